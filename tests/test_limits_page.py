@@ -70,7 +70,7 @@ LIMITS = {
     "Hits of a conversation search": [conversations.MAX_RESULTS],
     "Changed file": [changes.MAX_FILE_BYTES],
     "Uncommitted changes": [changes.MAX_TOTAL_BYTES, changes.MAX_FILES],
-    "Diff": [diff.MAX_LINES],
+    "Diff": [diff.MAX_LINES, diff.MAX_PATCH_CHARS],
     "Files shown of such a diff": [diff._MAX_PATHSPECS],
     "Line in a diff": [diff_view._MAX_LINE_CHARS],
     "Pull requests of a repository": [pull_requests.MAX_PULL_REQUESTS],

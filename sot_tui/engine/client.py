@@ -22,6 +22,7 @@ from sot_tui.engine.command_types.locks import *  # noqa: F403
 from sot_tui.engine.command_types.mail import *  # noqa: F403
 from sot_tui.engine.command_types.needs import *  # noqa: F403
 from sot_tui.engine.command_types.prompts import *  # noqa: F403
+from sot_tui.engine.command_types.reviews import *  # noqa: F403
 from sot_tui.engine.command_types.rows import *  # noqa: F403
 from sot_tui.engine.rows.terminal_values import (
     KeyPress as KeyPress,

@@ -25,6 +25,8 @@ if TYPE_CHECKING:
     from sot_tui.engine.answers.requests import PendingRequests
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.executors import ThreadRunner
+    from sot_tui.engine.git.reviews import ReviewService
+    from sot_tui.engine.git.status import GitStatusService
     from sot_tui.engine.mail.mail_service import MailService
     from sot_tui.engine.prompts.dispatcher import PromptDispatcher
     from sot_tui.engine.registry_observer import RegistryObserver
@@ -80,6 +82,8 @@ class RunningServices(NamedTuple):
     forget_turn: Callable[[str], None]
     """Marks a row's turn as over, after the user ended it deliberately."""
     dialogs: TerminalDialogs
+    git: GitStatusService
+    reviews: ReviewService
 
 
 class CommandContext:

@@ -109,7 +109,7 @@ async def _run_engine_until_signal(
         loop.add_signal_handler(signum, stop.set)
     gc.freeze()  # imported modules are never freed, so the collector can skip them
     gc.enable()
-    engine = Engine(home, dict(os.environ), hosting=hosting, window=False)
+    engine = Engine(home, dict(os.environ), hosting=hosting, window=False, reads_git=True)
     log = _DaemonLogWriter(home, engine)
     async with engine:
         writing = asyncio.create_task(log.write_event_log_forever(), name="sotd-log")

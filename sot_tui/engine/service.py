@@ -25,6 +25,9 @@ from sot_tui.engine.commands import CommandContext, RunningServices
 from sot_tui.engine.core import EngineCore
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.fleet_events import LogEvent, MailCounted, ServiceFailed
+from sot_tui.engine.git import commands as git_commands
+from sot_tui.engine.git.reviews import ReviewService
+from sot_tui.engine.git.status import GitStatusService
 from sot_tui.engine.home_watch import MailboxChangeTracker, watch_comm_home
 from sot_tui.engine.hosting import HOST_TRY_SECS, HostLock
 from sot_tui.engine.limits import commands as limit_commands
@@ -62,7 +65,15 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-HANDLER_MODULES = (door_commands, limit_commands, mail_commands, prompt_commands, row_commands, upkeep_commands)
+HANDLER_MODULES = (
+    door_commands,
+    git_commands,
+    limit_commands,
+    mail_commands,
+    prompt_commands,
+    row_commands,
+    upkeep_commands,
+)
 """Importing them registers the handler of every command."""
 TICK_SECS = 2.0
 """The polling interval when there is no file event. The banner for a held lock is due after two seconds."""
@@ -103,6 +114,7 @@ class Engine:
         hosting: HostLock | None = None,
         last: Fleet | None = None,
         window: bool = True,
+        reads_git: bool = False,
         tick_s: float = TICK_SECS,
         stamp_s: float = LAST_SEEN_SECS,
         why_not_user: Callable[[CommHome, int], str] = ancestry.non_user_reason,
@@ -111,7 +123,7 @@ class Engine:
 
         `hosting` is an existing claim on the daemon lock. While no window is open, the user has no address (operator).
         `last` is the state of the engine that this one replaces: its agents stay listed until they are read again, so
-        that the user's selection does not move.
+        that the user's selection does not move. With `reads_git`, it tracks the agents' git status for open windows.
         """
         self._home, self._environ = home, environ
         self._tick_s = tick_s
@@ -155,6 +167,9 @@ class Engine:
         )
         self._prompts: PromptDispatcher | None = None
         self._evidence: RowStateTracker | None = None
+        self._reads_git, self.git = reads_git, GitStatusService(self.core)
+        self.git.set_watched(watched=window)
+        self._reviews = ReviewService(self.core, self.git, self._store)
         running = RunningServices(
             lambda: self.rows,
             lambda: self._wakes,
@@ -162,6 +177,8 @@ class Engine:
             self._get_prompt_dispatcher,
             self._forget_turn,
             dialogs,
+            self.git,
+            self._reviews,
         )
         self._commands = CommandContext(
             self.core, self._observer, self._mailroom, self._store, running, self._row_work.run
@@ -198,6 +215,8 @@ class Engine:
         self._services.start("sessions", self._watch_agent_sessions)
         self._services.start("decisions", self._notifying.log_push_decisions)
         self._services.start("memory", free_memory.trim_heaps_periodically)
+        if self._reads_git:
+            self._services.start("git", self._track_git_status)
         return self
 
     async def __aexit__(
@@ -213,6 +232,8 @@ class Engine:
                 self.core.apply_event(LogEvent(EventTopic.ENGINE, "stopped"))
                 with suppress(SotError):  # there is nowhere left to report it
                     await self._write_event_log()
+            await self._reviews.close()
+            self.git.pool.close()
             await self.core.close()
             await self._notifying.close()
             self._starts.close()
@@ -284,6 +305,8 @@ class Engine:
             self._services.start("notify", self._notifying.receive_agent_hook_events)
             self._services.start("push", self._notifying.push_engine_events)
             self._services.start("answers", self._notifying.receive_phone_answers)
+            if self._reads_git:
+                self._services.start("reviews", self._reviews.end_reviews_of_removed_worktrees)
             self._set_window_count(0)
             self._services.start("operator", self._stamps.send_user_heartbeats)
         if not (hosts and self._window):
@@ -298,6 +321,7 @@ class Engine:
         """Record the number of windows in other processes. The user counts as present while any window is open."""
         self.windows = count
         self._stamps.set_window_open(bool(self._window or count))
+        self.git.set_watched(watched=bool(self._window or count))
 
     async def _poll_daemon_rows(self, mark_healthy: Callable[[], None]) -> None:
         """While this engine is read-only, poll this machine's daemon for its agent terminals (rows)."""
@@ -494,6 +518,10 @@ class Engine:
         """Keep the list of agent sessions on this machine up to date, whichever terminal they run in."""
         await wait_for_event(self._first_scan_done, self._tick_s)
         await self._sessions.run(mark_healthy)
+
+    async def _track_git_status(self, mark_healthy: Callable[[], None]) -> None:
+        await self._first_scan_done.wait()
+        await self.git.run(mark_healthy)
 
     async def _serve_hook_requests(self, mark_healthy: Callable[[], None]) -> None:
         """Accept requests from agents' hooks."""

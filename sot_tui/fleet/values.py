@@ -8,6 +8,7 @@ from types import MappingProxyType
 from sot_tui.agents.report import NO_REPORT, StatusReport
 from sot_tui.agents.sessions.handle_links import HandleLink  # noqa: TC001  (as below)
 from sot_tui.agents.sessions.session import Session  # noqa: TC001  (decoding a fleet uses its annotations)
+from sot_tui.base.git_status import GitStatus  # noqa: TC001  (as above)
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.registry import LIVE_SECS
 
@@ -414,6 +415,8 @@ class Fleet(NamedTuple):
     """Who cleared the last dead lock that this engine saw."""
     queues: Mapping[str, PromptQueue] = MappingProxyType({})
     """The non-empty prompt queues, by `fleet.prompts.queue_key`."""
+    git: Mapping[str, GitStatus] = MappingProxyType({})
+    """The git status of the folders of this machine's agents. Empty while no dashboard is open."""
 
     def get_mail(self, handle: str) -> Mail:
         """Return the mail counts of an address (handle), or an empty `Mail` if its inbox has not been counted."""

@@ -48,7 +48,7 @@ class KeyContext(Enum):
     ACCOUNT = "while you choose an account"
     HELP = "in the help"
     FILTER = "while you type a filter"
-    HITS = "while you search a terminal or a conversation"
+    HITS = "while you search a terminal, a conversation or a diff"
     WORDS = "while you search messages"
 
 
@@ -223,6 +223,17 @@ _ACTIONS = (
     UserAction(
         KeyContext.CHANGES, "merge", ("M",), "merge", "Merge this work. Shows what will happen first.", writes=True
     ),
+    UserAction(
+        KeyContext.CHANGES,
+        "viewed",
+        ("v",),
+        "viewed",
+        "Mark the file as viewed until it changes, or undo that.",
+        writes=True,
+    ),
+    UserAction(KeyContext.CHANGES, "search", ("slash",), "search", "Search the file names and the diff."),
+    UserAction(KeyContext.CHANGES, "next_match", ("n",), "next match", "Go to the next match."),
+    UserAction(KeyContext.CHANGES, "previous_match", ("N",), "", "Go to the previous match."),
     UserAction(KeyContext.CHANGES, "to_files", ("left",), "files", "Go to the list of files and comments."),
     UserAction(KeyContext.CHANGES, "to_diff", ("right",), "", "Go to the diff."),
     UserAction(
@@ -238,7 +249,9 @@ _ACTIONS = (
     UserAction(KeyContext.CHANGES, "copy", ("y",), "", "Copy the comments that are ready to send."),
     UserAction(KeyContext.CHANGES, "reload", ("R",), "refresh", "Read the changes again."),
     UserAction(KeyContext.CHANGES, "recover", ("ctrl+r",), "", _RECOVER),
-    UserAction(KeyContext.CHANGES, "back", ("escape",), "back", "End the range, or else go back. Comments are kept."),
+    UserAction(
+        KeyContext.CHANGES, "back", ("escape",), "back", "End the search or range, or else go back. Comments are kept."
+    ),
     UserAction(KeyContext.COMMENT, "keep", ("enter",), "add comment", "Add the comment, ready to send."),
     UserAction(KeyContext.COMMENT, "new_line", ("alt+enter", "ctrl+j"), "new line", _NEW_LINE),
     UserAction(KeyContext.COMMENT, "send", ("ctrl+s",), "", "Add the comment, and send all that are ready."),

@@ -218,13 +218,6 @@ class SotApp(App[None]):
         if len(self.window_state.drafts.list_unsent()) != count:
             self._refresh_status_lines()
 
-    def start_git_watch(self, home: CommHome) -> None:
-        """Start tracking the git status of the agents' folders in the background."""
-        from sot_tui.screens.changes.git_watch import GitStatusWatcher
-
-        self.window_state.git = GitStatusWatcher(self.window_state, home, self._post_fleet_changed)
-        self.run_worker(self.window_state.git.run(), group="git", exit_on_error=False)
-
     def _post_fleet_changed(self) -> None:
         self.post_message(FleetChanged())
 
@@ -269,8 +262,6 @@ class SotApp(App[None]):
         self._update_window_title()
         self._announce_waiting_agents()
         self._check_for_pushes()
-        if self.window_state.git:
-            self.window_state.git.fleet_changed()
         for screen in self._open_screens():
             screen.fleet_changed()
             screen.update_status_lines()
@@ -483,7 +474,6 @@ async def _load_engine_and_screens(app: SotApp, connection: EngineConnection, ho
         await opener.import_screens_and_engine()
         from sot_tui.screens.dialogs import set_up
 
-        app.call_later(app.start_git_watch, home)
         await set_up.offer_missing_setup(app.window_state, home)
     except Exception as error:  # noqa: BLE001  (`main` raises it)
         app.crash = app.crash or error

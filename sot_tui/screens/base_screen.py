@@ -86,7 +86,7 @@ class BaseScreen(Screen[T]):
         self.get_cached_child(name, show.SafeText).set_content(content)
 
     @work(exit_on_error=False)
-    async def start_worker(self, job: Callable[[], Awaitable[None]]) -> None:
+    async def start_worker(self, job: Callable[[], Awaitable[object]]) -> None:
         """Run a job in the background. An error in it is shown on the message line and does not end the app."""
         await job()
 

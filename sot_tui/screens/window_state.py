@@ -33,7 +33,6 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import EngineClient
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.fleet.values import Fleet
-    from sot_tui.screens.changes.git_watch import GitStatusWatcher
     from sot_tui.screens.dialogs.spawn_form import StartAgentForm
     from sot_tui.screens.list.outage import Outage
     from sot_tui.screens.messages.drafts import Draft
@@ -103,8 +102,6 @@ class WindowState(_PerMachineState):
     marks_file: MarksFile | None = None
     home: CommHome | None = None
     """Set only in the real dashboard, which can therefore set up hooks and pushes."""
-    git: GitStatusWatcher | None = None
-    """Tracks git status. None until the first frame is painted."""
     viewer: str = ""
     """The command that shows changes, if it is not the editor."""
     setup_hints: dict[str, str] = field(default_factory=dict)

@@ -12,6 +12,7 @@ import stat
 import time
 
 from sot_tui.base.errors import RefusedError, UnreadableError, describe_error
+from sot_tui.base.git_status import ChangedFile, GitStatus, sum_changes
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import checkout, git, tree_edits
 from sot_tui.work.branches import landed
@@ -25,23 +26,12 @@ TIMEOUT_S = 20.0
 MAX_FILE_BYTES, MAX_TOTAL_BYTES, MAX_FILES = 10 << 20, 100 << 20, 3000
 """Limits on how much uncommitted work is read. Files beyond them are listed without their lines."""
 NO_CHECKOUT = checkout.Checkout("", "", "", "", "", "", ())
+SQUASHED = "squashed"
+"""The note for a branch whose earlier commits are in its base as a squash commit."""
+_SUMMARY_FILES = 4
 _STATUS = {"A": "added", "D": "deleted", "R": "renamed", "?": "added"}
 _MODE_NOTES = {"160000": "submodule", "120000": "link"}
 _WATCHED_GIT_FILES = ("HEAD", "index", "logs/HEAD", "rebase-merge", "rebase-apply", "MERGE_HEAD", "reftable")
-
-
-class ChangedFile(NamedTuple):
-    """One changed file in a checkout."""
-
-    path: str
-    status: str
-    note: str = ""
-    """A label for anything but a plain text change, such as `binary` or `submodule`."""
-    added: int | None = None
-    removed: int | None = None
-    old_path: str = ""
-    blobs: tuple[str, str] = ("", "")
-    """Git's ids of the content before and after. All zeros if the file does not exist on that side."""
 
 
 class GitSnapshot(NamedTuple):
@@ -67,15 +57,45 @@ class GitSnapshot(NamedTuple):
     status: bytes = b""
     status_secs: float = 0.0
     """The output of `git status`, and how many seconds it took."""
+    base_commit: str = ""
+    """The tip of the base branch, if it has commits that this checkout lacks."""
 
     def is_outdated(self) -> bool:
         """Return whether `.git` has changed since this snapshot, without running git."""
         return any(_file_fingerprint(path) != previous for path, previous in self.fingerprints)
 
+    @property
+    def version(self) -> str:
+        """A hash that changes whenever any diff of this checkout does."""
+        return short_hash(repr((self.tree, self.fork, self.work_tree.head, self.omitted)))
 
-def line_totals(files: tuple[ChangedFile, ...]) -> tuple[int, int]:
-    """Return the total numbers of lines added and removed."""
-    return sum(file.added or 0 for file in files), sum(file.removed or 0 for file in files)
+    def summarize(self) -> GitStatus:
+        """Return the facts that a list or a header shows, without the full list of files."""
+        work_tree, files = self.work_tree, self.files or ()
+        largest = sorted(files, key=lambda file: -(file.added or 0) - (file.removed or 0))[:_SUMMARY_FILES]
+        return GitStatus(
+            at=self.at,
+            top=work_tree.top,
+            common=work_tree.common,
+            branch=work_tree.branch,
+            head=work_tree.head,
+            base=self.base,
+            can_merge=bool(work_tree.base and (self.ahead or files)),
+            ahead=self.ahead,
+            behind=self.behind,
+            clean=self.clean,
+            notes=self.notes,
+            totals=None if self.files is None else sum_changes(files),
+            largest_files=tuple(file._replace(blobs=("", "")) for file in largest),
+            version=self.version,
+        )
+
+
+def short_hash(text: str) -> str:
+    """Return the first 16 hex digits of a string's SHA-256."""
+    import hashlib  # noqa: PLC0415  (slow to import)
+
+    return hashlib.sha256(text.encode("utf-8", "backslashreplace")).hexdigest()[:16]
 
 
 def read_changes(
@@ -163,9 +183,13 @@ def _compare_with_base_branch(reader: GitReader, snapshot: GitSnapshot) -> GitSn
     snapshot = snapshot._replace(base=work_tree.base or ref.split("/", 2)[-1])
     if not comparison.fork:
         return snapshot._replace(fork=work_tree.head, notes=(*notes, "no common history"))
-    notes += ("squashed",) * bool(comparison.squashed) + (f"reverted in {snapshot.base}",) * bool(comparison.reverted)
+    notes += (SQUASHED,) * bool(comparison.squashed) + (f"reverted in {snapshot.base}",) * bool(comparison.reverted)
     return snapshot._replace(
-        fork=comparison.fork, notes=notes, ahead=len(comparison.unmerged), behind=comparison.behind
+        fork=comparison.fork,
+        notes=notes,
+        ahead=len(comparison.unmerged),
+        behind=comparison.behind,
+        base_commit=commit if comparison.behind else "",
     )
 
 

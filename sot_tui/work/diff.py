@@ -8,16 +8,21 @@ from __future__ import annotations
 import io
 import re
 
+from sot_tui.base.errors import UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from sot_tui.work.changes import ChangedFile
+    from collections.abc import Sequence
+
+    from sot_tui.base.git_status import ChangedFile
     from sot_tui.work.timed_process import GitReader
 
 ADDED, REMOVED, SAME, FOLD, NOTE = "+", "-", " ", "fold", "\\"
 CODE_SIGNS = (ADDED, REMOVED, SAME)
 MAX_LINES, _MAX_PATHSPECS = 200_000, 1000
 """If a diff has more than `MAX_LINES` lines, only its smallest files are shown."""
+MAX_PATCH_CHARS = 16_000_000
+"""The same for the length of a diff, which may have to reach another machine."""
 _CONTEXT_LINES, _MAX_WORDS = 3, 200
 
 
@@ -32,10 +37,13 @@ class DiffLine(NamedTuple):
     """How many lines a fold hides. 0 means the rest of the file."""
 
 
-def read_diff(reader: GitReader, old: str, new: str, files: tuple[ChangedFile, ...]) -> dict[str, list[DiffLine]]:
-    """Return the diff lines of each file between the trees `old` and `new`, by path."""
+def read_patches(reader: GitReader, old: str, new: str, files: tuple[ChangedFile, ...]) -> dict[str, tuple[str, ...]]:
+    """Return the hunks of each file between the trees `old` and `new`, by path.
+
+    A file that became a link has two patches, and one that is beyond the size limits has none.
+    """
     lines_left, fitting = MAX_LINES, []
-    for lines, file in sorted(((file.added or 0) + (file.removed or 0), file) for file in files):
+    for lines, _, file in sorted(((file.added or 0) + (file.removed or 0), file.path, file) for file in files):
         lines_left -= lines
         if lines and lines_left >= 0:
             fitting.append(file)
@@ -43,21 +51,51 @@ def read_diff(reader: GitReader, old: str, new: str, files: tuple[ChangedFile, .
         f":(literal){path}" for file in fitting[:_MAX_PATHSPECS] for path in (file.path, file.old_path) if path
     ]
     args = ("diff-tree", "-r", "-M", f"-U{_CONTEXT_LINES}", "--full-index", "--ignore-submodules=none", old, new, "--")
-    patch = reader.output_bytes(*args, *pathspecs * (lines_left < 0)).decode("utf-8", "replace") if fitting else ""
-    hunks = {}
-    for part in patch.removesuffix("\n").split("\ndiff --git "):
+    patch = decode_text(reader.output_bytes(*args, *pathspecs * (lines_left < 0))) if fitting else ""
+    hunks, chars_left = {}, MAX_PATCH_CHARS
+    for part in sorted(patch.removesuffix("\n").split("\ndiff --git "), key=len):
         head, start, body = part.partition("\n@@ ")
-        if start and (ids := re.search(r"\nindex (\w+)\.\.(\w+)", head)):
-            hunks[ids[1], ids[2]] = f"--- a\n+++ b{start}{body}\n"
+        chars_left -= len(body)
+        if start and chars_left >= 0 and (ids := re.search(r"\nindex (\w+)\.\.(\w+)", head)):
+            hunks[ids[1], ids[2]] = f"@@ {body}\n"
     by_path = {}
     for file in files:
         (before, after), null_id = file.blobs, "0" * len(file.blobs[0])
         pairs = [file.blobs] if file.blobs in hunks else [(before, null_id), (null_id, after)]  # a file became a link
-        rows = [row for pair in pairs if pair in hunks for row in _parse_patch(hunks[pair])]
-        by_path[file.path] = (
-            (rows or [DiffLine(NOTE, "Too many lines to show here")]) if file.added or file.removed else []
-        )
+        by_path[file.path] = tuple(hunks[pair] for pair in pairs if pair in hunks)
     return by_path
+
+
+def decode_text(data: bytes) -> str:
+    """Decode a file's content as UTF-8. Invalid bytes are kept, for `reveal_hidden_characters` to show."""
+    return data.decode("utf-8", "surrogateescape")
+
+
+def reveal_hidden_characters(text: str) -> str:
+    """Spell out invalid bytes as `<FC>`, and invisible or unassigned characters as `<U+200B>`, as less does.
+
+    A terminal would show them all alike, or not at all, and a change among them would look like none.
+    """
+    return text if text.isascii() else "".join(map(_reveal_character, text))
+
+
+def _reveal_character(char: str) -> str:
+    if "\udc80" <= char <= "\udcff":
+        return f"<{ord(char) - 0xDC00:02X}>"
+    return char if char.isascii() or char.isprintable() else f"<U+{ord(char):04X}>"
+
+
+def parse_patches(file: ChangedFile, patches: tuple[str, ...]) -> list[DiffLine]:
+    """Return the diff lines of one file. Raises UnreadableError if a patch is malformed."""
+    from unidiff.errors import UnidiffParseError  # noqa: PLC0415  (only the changes screen needs it)
+
+    if not (file.added or file.removed):
+        return []
+    try:
+        rows = [row for patch in patches for row in _parse_patch(f"--- a\n+++ b\n{patch}")]
+    except (UnidiffParseError, IndexError, ValueError) as error:
+        raise UnreadableError(f"the diff of {file.path} is malformed") from error
+    return rows or [DiffLine(NOTE, "Too many lines to show here")]
 
 
 def _parse_patch(patch: str) -> list[DiffLine]:
@@ -78,9 +116,8 @@ def _parse_patch(patch: str) -> list[DiffLine]:
     return [*rows, DiffLine(FOLD, "", old, new)] if all(row.sign == SAME for row in rows[-_CONTEXT_LINES:]) else rows
 
 
-def expand_fold(fold: DiffLine, lines: list[str]) -> list[DiffLine]:
-    """Return the unchanged lines hidden behind a collapsed part of a diff, given the lines of the new file."""
-    hidden = lines[fold.new - 1 :][: fold.hidden_count or None]
+def expand_fold(fold: DiffLine, hidden: Sequence[str]) -> list[DiffLine]:
+    """Return the diff lines for a collapsed part of a diff, given the unchanged text that it hides."""
     return [
         DiffLine(SAME, text.removesuffix("\r"), fold.old + index, fold.new + index) for index, text in enumerate(hidden)
     ]

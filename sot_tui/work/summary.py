@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from sot_tui.base.clock import format_age as format_duration, format_timestamp
+from sot_tui.base.git_status import sum_changes
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.work import changes
 
 if TYPE_CHECKING:
-    from sot_tui.work.changes import ChangedFile, GitSnapshot
+    from sot_tui.base.git_status import ChangedFile, ChangeTotals, GitStatus, PredictedConflict
+    from sot_tui.work.changes import GitSnapshot
     from sot_tui.work.pull_requests import RepoPullRequests
 
 
@@ -16,10 +17,10 @@ def format_line_counts(added: int | None, removed: int | None) -> tuple[str, str
     return f"+{added}" if added else "", f"−{removed}" if removed else ""
 
 
-def format_change_totals(files: tuple[ChangedFile, ...]) -> str:
+def format_change_totals(totals: ChangeTotals) -> str:
     """Summarize changed files, such as `2 files changed +3 −2`."""
-    count = f"{len(files):,} file{'s' * (len(files) > 1)} changed" if files else "no changes"
-    return " ".join(filter(None, (count, *format_line_counts(*changes.line_totals(files)))))
+    count = f"{totals.files:,} file{'s' * (totals.files > 1)} changed" if totals.files else "no changes"
+    return " ".join(filter(None, (count, *format_line_counts(totals.added, totals.removed))))
 
 
 def describe_file_change(file: ChangedFile) -> str:
@@ -28,13 +29,19 @@ def describe_file_change(file: ChangedFile) -> str:
     return ", ".join(filter(None, (status, file.note)))
 
 
-def describe_branch_status(snapshot: GitSnapshot) -> list[str]:
+def describe_branch_status(status: GitStatus) -> list[str]:
     """Return phrases for how far a checkout is ahead of and behind its base, and whether everything is committed."""
-    distance = [f"{snapshot.ahead} ahead"] * bool(snapshot.ahead) + [f"{snapshot.behind} behind"] * bool(
-        snapshot.behind
+    distance = [f"{status.ahead} ahead"] * bool(status.ahead) + [f"{status.behind} behind"] * bool(status.behind)
+    phrases = [f"{', '.join(distance)}{'' if status.behind else ' of'} {status.base}"] if distance else []
+    return phrases if status.clean is None else [*phrases, "clean" if status.clean else "not committed"]
+
+
+def describe_conflict(conflict: PredictedConflict) -> str:
+    """Describe a predicted merge conflict, such as `conflicts with main in a.py, b.py and 12 more`."""
+    unlisted = conflict.file_count - len(conflict.paths)
+    return f"conflicts with {conflict.branch} in {', '.join(conflict.paths)}" + f" and {unlisted:,} more" * (
+        unlisted > 0
     )
-    phrases = [f"{', '.join(distance)}{'' if snapshot.behind else ' of'} {snapshot.base}"] if distance else []
-    return phrases if snapshot.clean is None else [*phrases, "clean" if snapshot.clean else "not committed"]
 
 
 def describe_pull_request(
@@ -62,27 +69,16 @@ def format_age(at: float, now: float) -> str:
     return f"{format_duration(now - at)} ago" if now - at >= 60 else "just now"
 
 
-def summary_parts(snapshot: GitSnapshot, pulls: RepoPullRequests | None, now: float) -> list[str]:
+def summary_parts(status: GitStatus, now: float, pull_request: str = "") -> list[str]:
     """Return the parts of a checkout's one-line git summary, most important first."""
-    amount = "" if snapshot.files is None else format_change_totals(snapshot.files)
-    amount += f" ({format_age(snapshot.at, now)})" if amount and now - snapshot.at >= 60 else ""
-    return list(
-        filter(
-            None,
-            (
-                snapshot.work_tree.branch,
-                amount,
-                *snapshot.notes,
-                describe_pull_request(snapshot, pulls, now),
-                *describe_branch_status(snapshot),
-            ),
-        )
-    )
+    amount = "" if status.totals is None else format_change_totals(status.totals)
+    amount += f" ({format_age(status.at, now)})" if amount and now - status.at >= 60 else ""
+    return list(filter(None, (status.branch, amount, *status.notes, pull_request, *describe_branch_status(status))))
 
 
 def as_json(snapshot: GitSnapshot, pulls: RepoPullRequests | None) -> dict[str, object]:
     """Return a checkout's git state in the documented JSON format."""
-    added, removed = (None, None) if snapshot.files is None else changes.line_totals(snapshot.files)
+    added, removed = (None, None) if snapshot.files is None else sum_changes(snapshot.files)[1:]
     request = None
     if pulls and (match := pulls.find_for_checkout(snapshot.work_tree)):
         request = match._asdict() | {"failed": list(match.failed), "at": format_timestamp(pulls.fetched_at)}

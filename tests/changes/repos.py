@@ -3,6 +3,14 @@
 import json
 import os
 import subprocess
+from contextlib import asynccontextmanager
+from types import SimpleNamespace
+
+from sot_tui.work import diff
+from sot_tui.work.review.objects import ReviewDiffReader
+from sot_tui.work.review.store import ReviewStore
+from sot_tui.work.review.values import DiffRange, ReviewedVersion
+from tests.screens.real import joined, put
 
 CODE = "".join(f"value_{number} = {number}\n" for number in range(1, 41))
 GIT = ["git", "-c", "user.name=T", "-c", "user.email=t@example.com", "-c", "protocol.file.allow=always"]
@@ -26,6 +34,48 @@ def repository(folder):
     commit(folder, cart=CODE)
     git(folder, "checkout", "-b", "work")
     return folder
+
+
+def worktree(repo, name):
+    """Return a new linked worktree on the branch `name`, and put the main worktree on `main`."""
+    git(repo, "checkout", "main")
+    git(repo, "worktree", "add", "-B", name, str(repo.parent / name), "main")
+    return repo.parent / name
+
+
+def look(folder, diff_range=DiffRange.SINCE_SEEN, *, writes=True):
+    """Review a folder as the changes screen does, and with `writes` record it as seen."""
+    reader, store = ReviewDiffReader(os.environ, writes=writes), ReviewStore(os.environ, str(folder))
+    snapshot = reader.take_snapshot(str(folder))
+    found = reader.build_diff(snapshot, diff_range, store.load_seen_version())
+    if writes:
+        store.save_seen_version(ReviewedVersion(snapshot.tree, snapshot.fork, snapshot.work_tree.branch))
+    reader.close()
+    return SimpleNamespace(
+        snapshot=snapshot,
+        note=found.note,
+        entries={entry.file.path: entry for entry in found.files},
+        files=[entry.file for entry in found.files],
+        rows={entry.file.path: diff.parse_patches(entry.file, entry.patches) for entry in found.files},
+    )
+
+
+def sizes(found):
+    return {one.path: (one.status, one.note, one.added, one.removed) for one in found.files}
+
+
+async def sees(opened, *texts):
+    await opened.until(lambda: all(text in opened.screen_text() for text in texts), str(texts))
+
+
+@asynccontextmanager
+async def reviewing(comm_home, repo, size=(120, 40), branch="work"):
+    put(comm_home, shop={"root": str(repo), "state": "idle"})
+    async with joined(comm_home, size) as opened:
+        opened.nav.select("shop")
+        await opened.pilot.press("f")
+        await sees(opened, f"{branch} · ")
+        yield opened
 
 
 def files_below(folder):

@@ -8,24 +8,13 @@ import tempfile
 
 import pytest
 
-from sot_tui.work import changes, diff, new_worktree, review
-from tests.changes.repos import CODE, commit, files_below, git, repository
+from sot_tui.work import changes, diff, new_worktree
+from sot_tui.work.review.objects import ReviewDiffReader
+from sot_tui.work.review.values import DiffRange
+from tests.changes.repos import CODE, commit, files_below, git, look, repository, sizes
 from tests.e2e.box import Box
 from tests.e2e.verbs.test_json import asked
 from tests.screens.real import put
-
-
-def sizes(found):
-    return {one.path: (one.status, one.note, one.added, one.removed) for one in found.files}
-
-
-def look(folder, view=review.SINCE_SEEN, *, writes=True):
-    kept = review.CodeReview(os.environ, str(folder), writes=writes)
-    kept.open()
-    found = kept.build_diff(kept.take_snapshot(), view)
-    kept.mark_seen(found.snapshot)
-    kept.close()
-    return found
 
 
 def test_changes_when_of_every_kind_then_each_is_listed_and_the_repository_is_untouched(tmp_path):
@@ -70,7 +59,7 @@ def test_changes_when_of_every_kind_then_each_is_listed_and_the_repository_is_un
         0,
         False,
     )
-    assert "done.py" not in sizes(look(repo, review.UNCOMMITTED))
+    assert "done.py" not in sizes(look(repo, DiffRange.UNCOMMITTED))
     assert files_below(repo / ".git") == before
 
 
@@ -105,7 +94,7 @@ def test_conflict_and_submodule_when_there_then_both_are_shown(repo):
     commit(repo, cart="ours\n")
     git(repo, "merge", "main", check=False)
     (repo / "sub/cart.py").write_text("dirty")
-    found = look(repo, review.UNCOMMITTED)
+    found = look(repo, DiffRange.UNCOMMITTED)
     assert found.snapshot.notes == ("merge under way",)
     assert sizes(found) == {"cart.py": ("modified", "", 4, 0), "sub": ("modified", "submodule", None, None)}
 
@@ -139,8 +128,8 @@ def test_review_when_closed_while_git_still_writes_then_it_ends_well_and_nothing
     """A read-only dashboard that was left just then ended with "Directory not empty"."""
     (scratch := tmp_path / "scratch").mkdir()
     monkeypatch.setattr(tempfile, "tempdir", str(scratch))
-    kept, rmdir = review.CodeReview(os.environ, str(repo), writes=False), os.rmdir
-    kept.open()
+    kept, rmdir = ReviewDiffReader(os.environ, writes=False), os.rmdir
+    kept.take_snapshot(str(repo))
 
     def too_late(folder, **how):
         os.mkdir(f"{folder}/2b")
@@ -149,7 +138,7 @@ def test_review_when_closed_while_git_still_writes_then_it_ends_well_and_nothing
     with monkeypatch.context() as patch:
         patch.setattr(os, "rmdir", too_late)
         kept.close()
-    kept.take_snapshot()
+    kept.take_snapshot(str(repo))
     assert not list(scratch.iterdir())
 
 
@@ -157,9 +146,8 @@ def test_folds_when_all_are_opened_then_both_versions_are_whole(repo):
     new = CODE.replace("= 10\n", "= 10\nmore\n").replace("value_30 = 30\n", "")
     commit(repo, cart=new)
     rows = look(repo).rows["cart.py"]
-    rows = [
-        one for row in rows for one in (diff.expand_fold(row, new.splitlines()) if row.sign == diff.FOLD else [row])
-    ]
+    hidden = {row: new.splitlines()[row.new - 1 :][: row.hidden_count or None] for row in rows}
+    rows = [one for row in rows for one in (diff.expand_fold(row, hidden[row]) if row.sign == diff.FOLD else [row])]
     assert [(row.old, row.text) for row in rows if row.old] == list(enumerate(CODE.splitlines(), 1))
     assert [(row.new, row.text) for row in rows if row.new] == list(enumerate(new.splitlines(), 1))
 
@@ -216,6 +204,6 @@ def test_tree_when_only_changed_folders_are_written_then_it_is_the_one_that_git_
     subprocess.run(["sh", "-ec", start], cwd=repo, check=True)
     commit(repo)
     subprocess.run(["sh", "-ec", work], cwd=repo, check=True)
-    found = look(repo, review.UNCOMMITTED)
+    found = look(repo, DiffRange.UNCOMMITTED)
     git(repo, "add", "-A")
     assert found.snapshot.tree == git(repo, "write-tree")

@@ -2,7 +2,6 @@
 
 import json
 import os
-from contextlib import asynccontextmanager
 from pathlib import Path
 
 import pytest
@@ -10,24 +9,10 @@ import pytest
 from sot_tui.base import paths
 from sot_tui.comm import cursor
 from sot_tui.screens.changes import editor_command
-from tests.changes.repos import CODE, commit, git, pull
+from tests.changes.repos import CODE, commit, reviewing, sees
 from tests.screens.real import joined, put
 
 CHANGED = CODE.replace("= 20\n", "= twenty()\nextra = '[b]\x1b[2J'\n")
-
-
-async def sees(opened, *texts):
-    await opened.until(lambda: all(text in opened.screen_text() for text in texts), str(texts))
-
-
-@asynccontextmanager
-async def reviewing(comm_home, repo, size=(120, 40)):
-    put(comm_home, shop={"root": str(repo), "state": "idle"})
-    async with joined(comm_home, size) as opened:
-        opened.nav.select("shop")
-        await opened.pilot.press("f")
-        await sees(opened, "work · ")
-        yield opened
 
 
 async def test_comments_when_sent_then_one_message_quotes_the_code_and_its_reading_is_shown(comm_home, repo):
@@ -83,13 +68,11 @@ async def test_mouse_when_it_clicks_then_folds_open_and_a_long_file_is_there_to_
         assert opened.app.window_state.last_outcome.sentence == "There are no changes here"
 
 
-async def test_facts_when_a_turn_ends_or_git_changes_or_it_is_selected_then_they_are_read(comm_home, repo, gh):
-    gh.lists([pull(7, "work", git(repo, "rev-parse", "HEAD"))])
+async def test_facts_when_a_turn_ends_or_git_changes_or_it_is_selected_then_they_are_read(comm_home, repo):
     put(comm_home, shop={"root": str(repo), "state": "working"})
-    async with joined(comm_home, (200, 50)) as opened:
+    async with joined(comm_home, (200, 50), reads_git=True) as opened:
         opened.nav.select("shop")
-        opened.app.start_git_watch(opened.home)
-        await sees(opened, "work · no changes", "PR #7 open")
+        await sees(opened, "work · no changes")
         (repo / "one.py").write_text("1\n")
         put(comm_home, shop={"root": str(repo), "state": "idle"})
         await sees(opened, "1 file changed +1", "not committed", "one.py")

@@ -8,7 +8,7 @@ import pytest
 
 from sot_tui.comm.home import current_home
 from sot_tui.fleet.user_marks import MarksFile
-from sot_tui.work.review import CodeReview
+from sot_tui.work.review.store import ReviewStore
 from tests.compat.release import document, run
 from tests.compat.release_59f187a import COUPONS, WORKTREE, start_of
 from tests.doors.scripted import door_of
@@ -52,9 +52,9 @@ def test_marks_and_comments_when_they_are_opened_then_each_keeps_its_state(store
     mark = marks.for_agent(f"row:{row.name}")
     assert (mark.name, mark.note, mark.pinned) == ("Spring sale", "ask Ben about VAT", True)
     assert "light" in marks.get_string("theme")
-    review = CodeReview(os.environ, f"{stored.home}/src/worktrees/{WORKTREE}", writes=False)
-    comments, faults = review.open()
-    review.close()
+    review = ReviewStore(os.environ, f"{stored.home}/src/worktrees/{WORKTREE}")
+    comments, faults = review.load_comments()
+    assert not review.is_worktree_removed()
     states = [(comment.text[:14], bool(comment.sent), comment.draft) for comment in comments]
     assert states == [
         ("Ten is a magic", True, False),

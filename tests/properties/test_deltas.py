@@ -13,6 +13,7 @@ from sot_tui.agents.report import BackgroundTask, StatusReport
 from sot_tui.agents.sessions.handle_links import HandleLink
 from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.sessions.usage import RateLimitWindow, SessionUsage
+from sot_tui.base.git_status import ChangedFile, ChangeTotals, GitStatus, PredictedConflict
 from sot_tui.engine.ops import fleet_deltas, json_values
 from sot_tui.fleet.values import (
     Agent,
@@ -84,6 +85,15 @@ USAGE = st.builds(
     st.tuples(st.builds(RateLimitWindow, COUNT, NUMBER, NUMBER, NUMBER)),
     NUMBER,
 )
+GIT = st.builds(
+    GitStatus,
+    NUMBER,
+    TEXT,
+    ahead=st.none() | COUNT,
+    totals=st.none() | st.builds(ChangeTotals, COUNT),
+    largest_files=st.tuples(st.builds(ChangedFile, TEXT, TEXT)),
+    conflicts=st.tuples(st.builds(PredictedConflict, TEXT, st.booleans(), st.tuples(TEXT), COUNT)),
+)
 UNWOKEN = st.builds(WakeFailure, TEXT, NUMBER)
 LOCK = st.builds(
     LockState, st.sampled_from(LockPhase), TEXT, TEXT, NUMBER, st.booleans(), TEXT, TEXT, COUNT, NUMBER, NUMBER
@@ -117,6 +127,7 @@ FLEET = st.builds(
     sessions=mapping(st.builds(Session, TEXT, TEXT, report=REPORT, usage=USAGE, finished=NUMBER)),
     links=mapping(st.builds(HandleLink, TEXT, TEXT, st.booleans())),
     requests=mapping(REQUEST),
+    git=mapping(GIT),
     away=st.booleans(),
     queues=mapping(st.builds(PromptQueue, st.tuples(st.builds(QueuedPrompt, TEXT, TEXT, NUMBER)), TEXT, TEXT, TEXT)),
     lock_cleared=st.none() | st.builds(LockCleared, TEXT, TEXT, NUMBER),
@@ -135,6 +146,7 @@ def test_fleet_when_a_field_is_new_then_it_is_drawn_here_too() -> None:
     drawn = {"home", "host", "operator", "revision", "agents", "mail", "registry", "lock", "faults", "live_secs"}
     drawn |= {"doubt_secs", "aside", "stance", "stance_why", "events", "rows", "unwoken", "sessions", "links"}
     drawn |= {"requests", "away", "lock_cleared", "queues"}
+    drawn |= {"git"}
     assert set(Fleet._fields) == drawn
 
 

@@ -140,11 +140,18 @@ class Opened(NamedTuple):
 
 @asynccontextmanager
 async def dashboard(
-    path: Path, size: tuple[int, int] = (100, 30), *, tick_s: float = TICK_SECS, stamp_s: float = LAST_SEEN_SECS
+    path: Path,
+    size: tuple[int, int] = (100, 30),
+    *,
+    tick_s: float = TICK_SECS,
+    stamp_s: float = LAST_SEEN_SECS,
+    reads_git: bool = False,
 ) -> AsyncIterator[Opened]:
     """Open a dashboard on the comm home at `path`."""
     home = CommHome(str(path))
-    async with Engine(home, {**os.environ, "SOT_SELF_HOST": HOST}, tick_s=tick_s, stamp_s=stamp_s) as engine:
+    async with Engine(
+        home, {**os.environ, "SOT_SELF_HOST": HOST}, tick_s=tick_s, stamp_s=stamp_s, reads_git=reads_git
+    ) as engine:
         app = SotApp(engine)
         async with app.run_test(size=size, notifications=True) as pilot:
             opened = Opened(home, engine, app, pilot)
@@ -154,10 +161,15 @@ async def dashboard(
 
 @asynccontextmanager
 async def joined(
-    path: Path, size: tuple[int, int] = (100, 30), *, tick_s: float = TICK_SECS, stamp_s: float = LAST_SEEN_SECS
+    path: Path,
+    size: tuple[int, int] = (100, 30),
+    *,
+    tick_s: float = TICK_SECS,
+    stamp_s: float = LAST_SEEN_SECS,
+    reads_git: bool = False,
 ) -> AsyncIterator[Opened]:
     """Open a dashboard, and wait until its operator has joined and every inbox is counted."""
-    async with dashboard(path, size, tick_s=tick_s, stamp_s=stamp_s) as opened:
+    async with dashboard(path, size, tick_s=tick_s, stamp_s=stamp_s, reads_git=reads_git) as opened:
         await opened.until(lambda: opened.fleet.operator in opened.fleet.agents and opened.fleet.operator, "the join")
         await opened.until(lambda: set(opened.fleet.mail) == set(opened.fleet.agents), "the counts")
         yield opened

@@ -106,7 +106,12 @@ class EngineProvider:
     async def _run_local_engine(self) -> AsyncIterator[Engine]:
         """Run an engine in this process. On exit, start a daemon if it holds the lock and no window can take over."""
         engine = Engine(
-            self._home, self._environ, hosting=self._hosting, last=self._last_fleet, why_not_user=self._why_not_user
+            self._home,
+            self._environ,
+            hosting=self._hosting,
+            last=self._last_fleet,
+            why_not_user=self._why_not_user,
+            reads_git=True,
         )
         async with engine:
             self._set_transport(engine)

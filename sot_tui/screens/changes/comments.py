@@ -3,35 +3,33 @@
 from __future__ import annotations
 
 import asyncio
-from functools import partial
 from typing import TYPE_CHECKING
 
-from sot_tui.base.errors import describe_error
-from sot_tui.engine.client import HEAD_CHARS, ReadInbox
+from sot_tui.engine.client import HEAD_CHARS, MarkChangesSeen, MarkFileViewed, ReadInbox, SaveReviewComment
 from sot_tui.screens import show
-from sot_tui.screens.changes.git_watch import run_in_daemon_thread
 from sot_tui.screens.messages import message_list
 from sot_tui.screens.prompts.sending import describe_successful_send, send_text
-from sot_tui.work import review
+from sot_tui.work.changes import short_hash
+from sot_tui.work.review.comments import format_comments
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
+    from sot_tui.engine.client import Command, CommandOutcome
     from sot_tui.screens.window_state import WindowState
-    from sot_tui.work.changes import GitSnapshot
-    from sot_tui.work.review import CodeReview, ReviewComment
+    from sot_tui.work.review.values import ReviewComment, ReviewedVersion
 
 _PROMPT_PREFIX = "prompt:"
 """Prefix of a prompt id in `ReviewComment.sent`. Without this prefix, the field holds the digest of a message."""
 
 
 class ReviewComments:
-    """The user's comments on one agent's diff. `by_id` holds them oldest first."""
+    """The user's comments and marks on one agent's diff. `by_id` holds the comments oldest first."""
 
-    def __init__(self, window_state: WindowState, store: CodeReview) -> None:
-        self._window_state, self._review = window_state, store
+    def __init__(self, window_state: WindowState, folder: str) -> None:
+        self._window_state, self._folder = window_state, folder
         self.by_id: dict[str, ReviewComment] = {}
-        self._unsaved: dict[str, Callable[[], None]] = {}
+        self.viewed: set[str] = set()
+        """The fingerprints of the file changes that are marked as viewed."""
+        self._unsaved: dict[str, Command[CommandOutcome]] = {}
         self._save_task: asyncio.Task[None] | None = None
         self._delivery_status: dict[str, str] = {}
         self.send_task: asyncio.Task[None] | None = None
@@ -61,13 +59,19 @@ class ReviewComments:
     def save_comment(self, comment: ReviewComment) -> None:
         """Add or replace a comment, and save it in the background."""
         self.by_id[comment.id] = comment
-        self._queue_review_write(comment.id, partial(self._review.save_comment, comment))
+        self._queue_review_write(comment.id, SaveReviewComment(self._folder, comment))
 
-    def mark_seen(self, facts: GitSnapshot) -> None:
+    def mark_seen(self, version: ReviewedVersion) -> None:
         """Record which version of the diff the user has seen. The write is queued with the comment saves."""
-        self._queue_review_write("seen", partial(self._review.mark_seen, facts))
+        self._queue_review_write("seen", MarkChangesSeen(self._folder, version))
 
-    def _queue_review_write(self, key: str, write: Callable[[], None]) -> None:
+    def toggle_viewed(self, fingerprint: str) -> None:
+        """Set or clear the viewed mark of a file's change, and save it in the background."""
+        self.viewed ^= {fingerprint}
+        command = MarkFileViewed(self._folder, fingerprint, fingerprint in self.viewed)
+        self._queue_review_write(f"viewed {fingerprint}", command)
+
+    def _queue_review_write(self, key: str, write: Command[CommandOutcome]) -> None:
         self._unsaved[key] = write
         if self._save_task is None or self._save_task.done():
             self._save_task = asyncio.create_task(self._flush_review_writes())
@@ -80,11 +84,10 @@ class ReviewComments:
         while self._unsaved:
             key = min(self._unsaved)  # comments first
             write = self._unsaved[key]
-            try:
-                await run_in_daemon_thread(write)
-            except OSError as error:
+            outcome = await self._window_state.client.run_command(write)
+            if not outcome.good:
                 self._window_state.show_error(
-                    f"Not saved: {describe_error(error)}. Send or copy your comments before you leave"
+                    f"Not saved: {outcome.sentence}. Send or copy your comments before you leave"
                 )
                 return
             if self._unsaved[key] is write:
@@ -101,12 +104,12 @@ class ReviewComments:
     async def send(self, recipient: str, name: str) -> None:
         """Send the finished comments to the agent. On success, delete the comments that were sent earlier."""
         ready = self.ready_to_send
-        text = review.format_comments(ready)
+        text = format_comments(ready)
         outcome = await send_text(self._window_state, recipient, text, " ".join(comment.id for comment in ready))
         if not outcome.good:
             self._window_state.show_error(f"Your comments are kept. Not sent: {outcome.sentence}")
             return
-        sent = _PROMPT_PREFIX + outcome.id if outcome.id else review.short_hash(text[:HEAD_CHARS])
+        sent = _PROMPT_PREFIX + outcome.id if outcome.id else short_hash(text[:HEAD_CHARS])
         for comment in list(self.by_id.values()):
             if comment.sent:
                 self.delete_comment(comment)
@@ -120,5 +123,5 @@ class ReviewComments:
         if any(comment.sent and not comment.sent.startswith(_PROMPT_PREFIX) for comment in self.by_id.values()):
             page = await self._window_state.client.run_command(ReadInbox(handle))
             self._delivery_status |= {
-                review.short_hash(message.text): message_list.describe_delivery(message) for message in page.letters
+                short_hash(message.text): message_list.describe_delivery(message) for message in page.letters
             }

@@ -7,10 +7,11 @@ whole file, because a diff hunk may start in the middle of a string.
 from __future__ import annotations
 
 import os
+import re
 from bisect import bisect_left
 from contextlib import suppress
 from functools import lru_cache
-from itertools import chain, groupby, repeat
+from itertools import chain, groupby, islice, repeat
 from typing import TYPE_CHECKING, ClassVar, NamedTuple
 
 from rich.cells import chop_cells
@@ -18,17 +19,18 @@ from textual import work
 
 from sot_tui.base.errors import SotError
 from sot_tui.screens import show
-from sot_tui.screens.changes.git_watch import run_in_daemon_thread
+from sot_tui.screens.changes.threads import run_in_daemon_thread
 from sot_tui.screens.widgets.lines import LineList, LineSpan, NumberedKeys
-from sot_tui.work import diff, review, summary
+from sot_tui.work import diff, summary
+from sot_tui.work.review.comments import find_comment_anchor
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Awaitable, Callable, Iterator, Sequence
 
     from rich.style import Style
 
-    from sot_tui.work.changes import ChangedFile
-    from sot_tui.work.review import ReviewComment
+    from sot_tui.base.git_status import ChangedFile
+    from sot_tui.work.review.values import ReviewComment
 
 _HIGHLIGHT_BATCH, _MAX_LINE_CHARS, _MAX_HIGHLIGHT_CHARS = 600, 4000, 400
 """Lines highlighted per batch; maximum characters shown per line; longest line that is highlighted."""
@@ -41,6 +43,7 @@ _TOKEN_STYLES = {
     **dict.fromkeys(("Name.Function", "Name.Class", "Name.Tag", "Name.Decorator", "Generic.Heading"), "name"),
 }
 _BACKGROUNDS = {diff.ADDED: "plus", diff.REMOVED: "minus"}
+_REVEALED_CHARACTER = re.compile(r"<[0-9A-F]{2}>|<U\+[0-9A-F]{4,6}>")
 HEADER_ROW = -1
 
 
@@ -58,7 +61,8 @@ class DiffScreenRow(NamedTuple):
 
 def _sanitize_and_truncate(text: str) -> str:
     excess = len(text) - _MAX_LINE_CHARS
-    return show.sanitize_long_line(text if excess <= 0 else f"{text[:_MAX_LINE_CHARS]}… ({excess:,} more characters)")
+    shown = text if excess <= 0 else f"{text[:_MAX_LINE_CHARS]}… ({excess:,} more characters)"
+    return show.sanitize_long_line(diff.reveal_hidden_characters(shown))
 
 
 @lru_cache(256)
@@ -66,7 +70,7 @@ def _style_for_token(token: object) -> str:
     return next((part for name, part in _TOKEN_STYLES.items() if str(token).startswith(f"Token.{name}")), "")
 
 
-def highlight_syntax(path: str, lines: list[str]) -> list[list[str]]:
+def highlight_syntax(path: str, lines: Sequence[str]) -> list[list[str]]:
     """Return the syntax style of each character in each line, or no styles if the language is unknown."""
     from pygments.lexers import find_lexer_class_for_filename  # noqa: PLC0415  (slow to import, and not needed until a diff is shown)
 
@@ -83,21 +87,38 @@ def highlight_syntax(path: str, lines: list[str]) -> list[list[str]]:
 
 
 class DiffView(LineList):
-    """The diff widget. `read_blob` (blocking) returns a blob's lines; `wrap_comment` wraps a comment to a width."""
+    """The diff widget. `load_lines(blob, start, count)` fetches a file's lines; `wrap_comment` wraps a comment."""
 
     COMPONENT_CLASSES: ClassVar[set[str]] = {
         f"lines--{name}"
-        for name in ("plus", "minus", "plus-word", "minus-word", "remark", "range", *_TOKEN_STYLES.values())
+        for name in (
+            "plus",
+            "minus",
+            "plus-word",
+            "minus-word",
+            "remark",
+            "range",
+            "hidden",
+            "match",
+            *_TOKEN_STYLES.values(),
+        )
     }
 
-    def __init__(self, read_blob: Callable[[str], list[str]], wrap_comment: Callable[[str, int], list[str]]) -> None:
+    def __init__(
+        self,
+        load_lines: Callable[[str, int, int], Awaitable[Sequence[str]]],
+        wrap_comment: Callable[[str, int], list[str]],
+    ) -> None:
         super().__init__(self._paint_row, id="diff")
-        self._read_blob, self._wrap_comment = read_blob, wrap_comment
+        self._load_lines, self._wrap_comment = load_lines, wrap_comment
         self.files: tuple[ChangedFile, ...] = ()
         self.rows: dict[str, list[diff.DiffLine]] = {}
         self.screen_rows: list[DiffScreenRow] = []
         self.collapsed: set[str] = set()
         """Paths of the files that are collapsed to their header row."""
+        self.labels: dict[str, str] = {}
+        """Words to show after a file's name, such as `viewed`, by path."""
+        self._search_pattern: re.Pattern[str] | None = None
         self.range_from: DiffScreenRow | None = None
         self._code_rows: list[DiffScreenRow] = []
         self._anchors: dict[str, tuple[int, int]] = {}
@@ -185,6 +206,11 @@ class DiffView(LineList):
                 return True
         return False
 
+    def highlight_matches(self, pattern: re.Pattern[str] | None) -> None:
+        """Highlight the code that matches a search, or nothing for None."""
+        self._search_pattern, self._runs_cache = pattern, {}
+        self.repaint()
+
     # -- layout --------------------------------------------------------------------------------------------------------
 
     def wrap_code(self, width: int) -> None:
@@ -215,9 +241,7 @@ class DiffView(LineList):
             {comment.path: number for number, comment in enumerate(self.files)},
         )
         for comment in (comment for comment in comments if comment.path in numbers):
-            row = (
-                None if comment.path in self.collapsed else review.find_comment_anchor(comment, self.rows[comment.path])
-            )
+            row = None if comment.path in self.collapsed else find_comment_anchor(comment, self.rows[comment.path])
             file, row = self._anchors[comment.id] = numbers[comment.path], HEADER_ROW if row is None else row
             at, count = self.find_screen_row(file, row + 1), len(self._wrap_comment(comment.id, self.code_width))
             self.screen_rows[at:at] = [DiffScreenRow(file, row, part, None, comment.id) for part in range(count)]
@@ -243,11 +267,12 @@ class DiffView(LineList):
             edge = LineSpan("▌ ".rjust(self.gutter_width - 1), "remark bar")
             return bar, edge, LineSpan(show.fit_to_width(text, width), "remark" if spot.start else "remark second")
         if spot.row == HEADER_ROW:
-            name = "▸ " * (file.path in self.collapsed) + show.sanitize(file.path)
+            name = "▸ " * (file.path in self.collapsed) + show.sanitize(diff.reveal_hidden_characters(file.path))
+            about = ", ".join(filter(None, (summary.describe_file_change(file), self.labels.get(file.path))))
             return (
                 bar,
                 LineSpan(name, "strong"),
-                LineSpan(f"  {show.sanitize(summary.describe_file_change(file))}", "dim"),
+                LineSpan(f"  {show.sanitize(diff.reveal_hidden_characters(about))}", "dim"),
             )
         if row is None:
             return (bar,)
@@ -293,7 +318,12 @@ class DiffView(LineList):
             if (blob, block) not in self._syntax_cache and not self._is_highlighting:
                 self._is_highlighting = True
                 self.call_after_refresh(self._highlight_syntax_batch, file.path, blob, block)
-            parts = chain(*self._syntax_cache.get((blob, block), [])[line : line + 1], repeat(""))
+            syntax = chain(*self._syntax_cache.get((blob, block), [])[line : line + 1], repeat(""))
+            parts = list(islice(syntax, len(text)))
+            hidden = None if row.text.isascii() else _REVEALED_CHARACTER
+            for style, pattern in (("hidden", hidden), ("match", self._search_pattern)):
+                for match in pattern.finditer(text) if pattern else ():
+                    parts[match.start() : match.end()] = [style] * len(match[0])
             chars = list(zip(text, parts, chain(marks, repeat(False)), strict=False))[spot.start : spot.end]
             runs = groupby(chars, key=lambda char: char[1:])
             self._runs_cache[spot] = [("".join(char[0] for char in run), *style) for style, run in runs]
@@ -303,9 +333,8 @@ class DiffView(LineList):
     async def _highlight_syntax_batch(self, path: str, blob: str, block: int) -> None:
         styles = []
         with suppress(SotError):  # a submodule has no content
-            styles = await run_in_daemon_thread(
-                lambda: highlight_syntax(path, self._read_blob(blob)[block * _HIGHLIGHT_BATCH :][:_HIGHLIGHT_BATCH])
-            )
+            lines = await self._load_lines(blob, block * _HIGHLIGHT_BATCH, _HIGHLIGHT_BATCH)
+            styles = await run_in_daemon_thread(highlight_syntax, path, lines)
         self._syntax_cache[blob, block], self._is_highlighting, self._runs_cache = styles, False, {}
         self.repaint()
 

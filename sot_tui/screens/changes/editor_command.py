@@ -19,14 +19,14 @@ _PAGERS = ("delta", "diff-so-fancy")
 """Viewers that read a diff from stdin."""
 
 
-def build_open_command(editor: str, viewer: str, **values: str) -> list[str] | str:
+def build_open_command(editor: str, viewer: str, *, is_deleted: bool = False, **values: str) -> list[str] | str:
     """Return the arguments to run in the checkout's root folder, or an error message."""
     argv = split_editor_command(viewer or editor)
     if isinstance(argv, str):
         return argv
     program, is_bare = os.path.basename(argv[0]), not any(map(_PLACEHOLDER.search, argv))
     if is_bare and not viewer:
-        if not os.path.lexists(values["file"]):
+        if is_deleted:
             return "That file no longer exists"
         argv += _GOTO_LINE_ARGS.get(program, ("+{line}", "{file}"))
     elif is_bare and program in _PAGERS:

@@ -7,12 +7,13 @@ from itertools import groupby
 from typing import TYPE_CHECKING
 
 from sot_tui.screens import show
-from sot_tui.screens.changes.git_watch import format_file_stats
+from sot_tui.screens.changes.status_text import format_file_stats
 from sot_tui.screens.widgets.lines import LineList, LineSpan
+from sot_tui.work import diff
 
 if TYPE_CHECKING:
     from sot_tui.screens.changes.comments import ReviewComments
-    from sot_tui.work.changes import ChangedFile
+    from sot_tui.work.review.values import FileDiff
 
 
 class ChangedFileList(LineList):
@@ -22,14 +23,18 @@ class ChangedFileList(LineList):
         super().__init__(self._paint_row, id="files")
         self._spans_by_key: dict[str, list[LineSpan]] = {}
 
-    def populate(self, files: tuple[ChangedFile, ...], comments: ReviewComments, editing_id: str) -> None:
+    def populate(self, files: tuple[FileDiff, ...], comments: ReviewComments, editing_id: str) -> None:
         """List the files and comments, except the comment that is being edited."""
         spans, last_folder = {}, ""
-        for number, item in enumerate(files):
-            folder, name = os.path.split(item.path)
+        for number, entry in enumerate(files):
+            folder, name = os.path.split(diff.reveal_hidden_characters(entry.file.path))
             if folder != last_folder:
                 spans[f"folder:{number}"], last_folder = [LineSpan(folder, "dim")], folder
-            spans[f"file:{number}"] = [LineSpan("  " * bool(folder) + name), *format_file_stats(item)]
+            is_viewed = entry.fingerprint in comments.viewed
+            label = LineSpan(
+                "  " * bool(folder) + "✓ " * is_viewed + name, "dim" if is_viewed or entry.generated else ""
+            )
+            spans[f"file:{number}"] = [label, *format_file_stats(entry.file)]
         listed = sorted(
             (item for item in comments.by_id.values() if item.id != editing_id), key=comments.status_label, reverse=True
         )

@@ -7,7 +7,6 @@ while the user writes a comment or selects a range.
 from __future__ import annotations
 
 import asyncio
-import os
 from typing import TYPE_CHECKING
 
 from textual import on, work
@@ -15,7 +14,9 @@ from textual.containers import Container, Vertical
 from textual.content import Content
 from textual.widgets import TextArea
 
-from sot_tui.base.errors import SotError, describe_error
+from sot_tui.base.errors import UnreadableError
+from sot_tui.base.git_status import sum_changes
+from sot_tui.engine.client import LoadReview
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
@@ -24,7 +25,9 @@ from sot_tui.screens.changes import editor_command
 from sot_tui.screens.changes.comments import ReviewComments
 from sot_tui.screens.changes.diff_view import HEADER_ROW, DiffView
 from sot_tui.screens.changes.file_list import ChangedFileList
-from sot_tui.screens.changes.git_watch import run_in_daemon_thread
+from sot_tui.screens.changes.loading import DiffLoader, LoadedDiff, placeholder_diff
+from sot_tui.screens.changes.search import DiffSearchLine
+from sot_tui.screens.changes.threads import run_in_daemon_thread
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.dialogs.merge import MergeDialog
 from sot_tui.screens.messages import editor
@@ -32,17 +35,31 @@ from sot_tui.screens.prompts.field import SubmitField
 from sot_tui.screens.prompts.recipients import recipient_for_agent
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.status_lines import KeyLine, LockBanner, MessageLine
-from sot_tui.work import changes, diff, review, summary
+from sot_tui.work import diff, summary
+from sot_tui.work.review.comments import format_comments, new_comment
+from sot_tui.work.review.values import DiffRange, FileDiff, ReviewComment
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
     from textual.events import ScreenResume
 
     from sot_tui.screens.window_state import WindowState
-    from sot_tui.work.review import ReviewComment, ReviewDiff
 
-_NEEDS_DIFF = frozenset({"comment", "range", "fold", "open_outside", "next_change", "previous_change"})
-_MAX_EDITOR_ROWS, _SLOW_SECS, _FIRST_PAINT_WAIT_SECS = 8, 0.08, 0.15
+_NEEDS_DIFF = frozenset(
+    {
+        "comment",
+        "range",
+        "fold",
+        "open_outside",
+        "next_change",
+        "previous_change",
+        "viewed",
+        "search",
+        "next_match",
+        "previous_match",
+    }
+)
+_MAX_EDITOR_ROWS, _FIRST_PAINT_WAIT_SECS = 8, 0.15
 
 
 class ChangesScreen(BaseScreen[None]):
@@ -55,14 +72,17 @@ class ChangesScreen(BaseScreen[None]):
     def __init__(self, window_state: WindowState, key: str, name: str, folder: str) -> None:
         super().__init__(window_state)
         self._key, self._agent_name, self._folder = key, name, folder
-        self._review = review.CodeReview(os.environ, folder, writes=window_state.fleet.stance is EngineRole.HOST)
-        self.comments, self.files = ReviewComments(window_state, self._review), ChangedFileList()
-        self.diff = DiffView(
-            lambda blob: self._review.read_blob_lines(self._comparison.snapshot, blob), self._wrap_comment
-        )
+        self._loader = DiffLoader(window_state.client, folder)
+        self.comments, self.files = ReviewComments(window_state, folder), ChangedFileList()
+        self.diff = DiffView(self._loader.load_file_lines, self._wrap_comment)
+        self.search = DiffSearchLine(self.diff, self._go_to_row)
         self._field = SubmitField(KeyContext.COMMENT, id="comment")
-        self._comparison = review.ReviewDiff(changes.GitSnapshot(0.0), "", (), {}, "Reading the changes …")
-        self._view, self._editing_id, self._loading_lock = review.SINCE_SEEN, "", asyncio.Lock()
+        self._shown = placeholder_diff("Reading the changes …")
+        self._editing_id, self._loading_lock = "", asyncio.Lock()
+        self._folded_by_user: dict[tuple[str, str], bool] = {}
+        """Whether the user has folded or unfolded a file, by its path and fingerprint."""
+        self._has_review = False
+        self._failed_at_version = ""
         self._was_shown = False
         self._last_delivery_state: object = None
         self._layout_width = self._reload_count = 0
@@ -73,7 +93,7 @@ class ChangesScreen(BaseScreen[None]):
         above = (show.Buttons(id="changes-views"), show.SafeText(id="changes-facts"), show.SafeText(id="changes-note"))
         yield Container(
             Vertical(show.SafeText(id="changes-name"), self.files, id="changes-side"),
-            Vertical(*above, Container(self.diff, self._field, id="changes-code")),
+            Vertical(*above, Container(self.diff, self._field, id="changes-code"), self.search),
             id="changes",
         )
         yield MessageLine(self.window_state)
@@ -81,29 +101,26 @@ class ChangesScreen(BaseScreen[None]):
 
     # -- loading -------------------------------------------------------------------------------------------------------
 
-    async def _load_initial_diff(self) -> ReviewDiff:
+    async def _load_initial_diff(self) -> LoadedDiff:
         """Load the comments and the first diff.
 
         In a large repository, start with the files already known to have changed. A full scan follows.
         """
+        await self._load_review()
         try:
-            comments, damaged = await run_in_daemon_thread(self._review.open)
-        except OSError as error:
-            comments, damaged = [], [describe_error(error)]
-        self.comments.by_id = {comment.id: comment for comment in comments}
-        self.window_state.show_error("".join(f"Comments could not be read: {path}" for path in damaged[:1]))
-        last = self.window_state.git.facts.get(self._folder) if self.window_state.git else None
-        if last and last.files and last.status_secs > _SLOW_SECS:
-            quick = await run_in_daemon_thread(lambda: self._build_review_diff(self._review.take_snapshot(last)))
-            if quick.files:
-                return quick
-        return await run_in_daemon_thread(lambda: self._build_review_diff(self._review.take_snapshot()))
+            return await self._loader.load_diff(quick=True)
+        except UnreadableError as error:
+            return placeholder_diff(f"The changes could not be read: {error.message}. Press R to try again")
 
-    def _build_review_diff(self, facts: changes.GitSnapshot) -> ReviewDiff:
-        try:
-            return self._review.build_diff(facts, self._view)
-        except SotError as error:
-            return review.ReviewDiff(facts, "", (), {}, f"{self._folder}: {error.message}")
+    async def _load_review(self) -> None:
+        """Load the stored comments and marks, unless that has succeeded before."""
+        if self._has_review:
+            return
+        review = await self.window_state.client.run_command(LoadReview(self._folder))
+        self.comments.by_id = {comment.id: comment for comment in review.comments} | self.comments.by_id
+        self.comments.viewed |= set(review.viewed)
+        self._loader.seen, self._has_review = review.seen, bool(review.comments or review.seen.tree or not review.fault)
+        self.window_state.show_error(review.fault and f"Comments could not be read: {review.fault}")
 
     async def on_mount(self) -> None:
         """Start loading, and wait briefly for the result to avoid painting an empty screen first."""
@@ -124,66 +141,76 @@ class ChangesScreen(BaseScreen[None]):
         async with self._loading_lock:
             if request != self._reload_count:
                 return
-            facts, previous = await run_in_daemon_thread(self._review.take_snapshot), self._comparison.snapshot
-            if self.window_state.git:
-                self.window_state.git.store_status(self._folder, facts)
-            if self._comparison.old and _diff_cache_key(facts) == _diff_cache_key(previous):
-                self._comparison = self._comparison._replace(snapshot=facts)
+            if not self._shown.status.at:
+                await self._load_review()
+            try:
+                loaded = await self._loader.load_diff(current=self._shown)
+            except UnreadableError as error:  # keep what is shown
+                status = self.window_state.fleet.git.get(self._folder)
+                self._failed_at_version = status.version if status else ""
+                self.window_state.show_error(f"The changes could not be read: {error.message}")
+                return
+            if loaded.rows is self._shown.rows:
+                self._shown = loaded
                 self._mark_seen(by_user=by_user)
-            else:
-                comparison = await run_in_daemon_thread(self._build_review_diff, facts)
-                if not (self._editing_id or self.diff.range_from):
-                    self._show_review_diff(comparison, by_user=by_user)
+            elif not (self._editing_id or self.diff.range_from):
+                self._show_review_diff(loaded, by_user=by_user)
         self.fleet_changed()
 
     @work(group=OPENING, exit_on_error=False)
     async def action_view(self, number: str = "") -> None:
         """Switch to the next diff tab (such as uncommitted changes), or to the tab with the given number."""
         async with self._loading_lock:
-            self._view = (int(number) - 1 if number else self._view + 1) % 3
-            self._show_review_diff(await run_in_daemon_thread(self._build_review_diff, self._comparison.snapshot))
+            previous = self._loader.range
+            self._loader.range = DiffRange((int(number) - 1 if number else previous.value + 1) % len(DiffRange))
+            try:
+                self._show_review_diff(await self._loader.load_diff(quick=True))
+            except UnreadableError as error:
+                self._loader.range = previous
+                self.window_state.show_error(f"The changes could not be read: {error.message}")
 
-    def _show_review_diff(self, comparison: ReviewDiff, *, by_user: bool = True) -> None:
+    def _show_review_diff(self, loaded: LoadedDiff, *, by_user: bool = True) -> None:
         """Display a newly loaded diff, keeping the cursor on the same line of code."""
-        self.action_typed("back")
+        self._finish_comment("back")
         view, spot, row = self.diff, self.diff.cursor_row, self.diff.diff_row_at(self.diff.cursor_row)
         path, above = view.files[spot.file].path if spot else "", view.cursor_index - view.scroll_offset.y
-        self._comparison, view.files, view.rows, view.range_from, view.screen_rows = (
-            comparison,
-            comparison.files,
-            comparison.rows,
-            None,
-            [],
-        )
+        self._shown, view.range_from, view.screen_rows = loaded, None, []
+        view.files, view.rows = tuple(entry.file for entry in loaded.diff.files), loaded.rows
         self._rewrap_diff()
-        if path in comparison.rows:
-            rows = enumerate(comparison.rows[path])
+        if path in loaded.rows:
+            rows = enumerate(() if path in view.collapsed else loaded.rows[path])
             near = (at for at, item in rows if row and (item.new >= row.new if row.new else item.old >= row.old))
-            view.move_cursor(view.find_screen_row(list(comparison.rows).index(path), next(near, HEADER_ROW)), above)
-        elif comparison.files:
-            changed = (at for at, item in enumerate(comparison.rows[comparison.files[0].path]) if item.sign in "+-")
-            view.move_cursor(view.find_screen_row(0, next(changed, HEADER_ROW)), len(view.screen_rows))
+            view.move_cursor(view.find_screen_row(list(loaded.rows).index(path), next(near, HEADER_ROW)), above)
+        elif view.files:
+            first = next((at for at, file in enumerate(view.files) if file.path not in view.collapsed), 0)
+            rows = enumerate(() if view.files[first].path in view.collapsed else loaded.rows[view.files[first].path])
+            changed = (at for at, item in rows if item.sign in "+-")
+            view.move_cursor(view.find_screen_row(first, next(changed, HEADER_ROW)), len(view.screen_rows))
         self._mark_seen(by_user=by_user)
         self.time_passed()
 
     def _mark_seen(self, *, by_user: bool = True) -> None:
-        if by_user and self._comparison.old and self._view != review.UNCOMMITTED:
-            self.comments.mark_seen(self._comparison.snapshot)
+        may_write = self.window_state.fleet.stance is EngineRole.HOST
+        if by_user and may_write and self._shown.version.tree and self._loader.range is not DiffRange.UNCOMMITTED:
+            self.comments.mark_seen(self._shown.version)
 
     def fleet_changed(self) -> None:
         """Update the delivery status of sent comments, and reload if the agent has made new changes."""
         fleet, line = self.window_state.fleet, self.window_state.find_entry(self._key)
-        if not self.is_open or not self._comparison.snapshot.at:
+        if not self.is_open or not self._shown.status.at:
             return
         if line and self._last_delivery_state != (
             now := (fleet.get_mail(line.agent.handle), fleet.events, line.state, fleet.queues)
         ):
             self._last_delivery_state = now
             self._update_delivery_status(line.agent.handle)
-        facts = self.window_state.git.facts.get(self._folder) if self.window_state.git else None
+        status = fleet.git.get(self._folder)
         busy = self._editing_id or self.diff.range_from or self._loading_lock.locked()
-        if facts and facts.at > self._comparison.snapshot.at and not busy:
-            self.action_reload(by_user=False)
+        if status and status.at >= self._shown.status.at and not busy:
+            if status.version == self._shown.status.version:
+                self._shown = self._shown._replace(status=status)
+            elif status.at > self._shown.status.at and status.version != self._failed_at_version:
+                self.action_reload(by_user=False)
         self.time_passed()
 
     @work(group="follow", exclusive=True, exit_on_error=False)
@@ -195,7 +222,6 @@ class ChangesScreen(BaseScreen[None]):
         """Save the comments, however the screen was closed."""
         self._initial_load.cancel()
         await self.comments.flush()
-        await run_in_daemon_thread(self._review.close)
 
     # -- display -------------------------------------------------------------------------------------------------------
 
@@ -208,41 +234,45 @@ class ChangesScreen(BaseScreen[None]):
         """Update the headers above the file list and the diff."""
         if not self.diff.is_attached:
             return
-        (facts, old, files, _, note), now, width = self._comparison, self.window_state.now(), self.app.size.width
-        plus, minus = summary.format_line_counts(*changes.line_totals(files))
+        status, files, now, width = self._shown.status, self.diff.files, self.window_state.now(), self.app.size.width
+        plus, minus = summary.format_line_counts(*sum_changes(files)[1:])
         size = Content.assemble((f" {plus}", "$state-done"), (f" {minus:>3}", "$state-error"))
         name = show.fit_to_width(show.sanitize(self._agent_name), (self._sidebar_width or width + 1) - 3 - len(size))
         self.set_text("changes-name", Content.styled(name, "b") + size)
-        base = facts.base if facts.ahead is not None else ""
+        base = status.base if status.ahead is not None else ""
         names = ["Since I last looked", f"All since {base}" if base else "All", "Not committed"]
         if len("   ".join(names)) > width - self._sidebar_width - 2:
             names[1] = "All"
-        tabs = (show.safe_content(name, "b u" if at == self._view else "$faint") for at, name in enumerate(names))
+        tabs = (
+            show.safe_content(name, "b u" if at == self._loader.range.value else "$faint")
+            for at, name in enumerate(names)
+        )
         self.get_cached_child("changes-views", show.Buttons).set_buttons(
             [(tab, f"view('{at}')") for at, tab in enumerate(tabs, 1)], 3
         )
+        viewed = sum(entry.fingerprint in self.comments.viewed for entry in self._shown.diff.files)
         about = (
-            facts.work_tree.branch,
-            *facts.notes,
-            *summary.describe_branch_status(facts),
-            f"updated {summary.format_age(facts.at, now)}",
+            status.branch,
+            f"{viewed} of {len(files)} viewed" * bool(viewed),
+            *status.notes,
+            *summary.describe_branch_status(status),
+            f"updated {summary.format_age(status.at, now)}",
         )
-        self.set_text("changes-facts", show.safe_content(" · ".join(filter(None, about)) if old else "", "$faint"))
-        if old and not files:
-            note = f"Nothing has changed since {base}" if base else "Everything is committed"
-            if self._view == review.UNCOMMITTED:
-                note = "Everything is committed"
-            elif self._view == review.SINCE_SEEN and old == self._review.seen.tree:
-                note = f"Nothing has changed since you last looked, {summary.format_age(self._review.seen.at, now)}"
-                note += ". Press tab to see all changes" * bool(facts.files)
-        answer = self.window_state.git.cached_pull_requests(facts) if self.window_state.git else None
-        pull = (
-            summary.describe_pull_request(facts, answer, now, detailed=True)
-            if answer and answer.find_for_checkout(facts.work_tree)
-            else ""
-        )
-        self.get_cached_child("changes-note", show.SafeText).display = bool(pull or note)
-        self.set_text("changes-note", Content("\n").join(map(show.safe_content, filter(None, (pull, note)))))
+        is_loaded = bool(self._shown.version.tree)
+        self.set_text("changes-facts", show.safe_content(" · ".join(filter(None, about)) * is_loaded, "$faint"))
+        note = self._describe_empty_diff(base) if is_loaded and not files else self._shown.diff.note
+        conflicts = " · ".join(map(summary.describe_conflict, status.conflicts))
+        notes = list(filter(None, (conflicts and f"This work {conflicts}", note)))
+        self.get_cached_child("changes-note", show.SafeText).display = bool(notes)
+        self.set_text("changes-note", Content("\n").join(map(show.safe_content, notes)))
+
+    def _describe_empty_diff(self, base: str) -> str:
+        if self._shown.diff.is_since_seen:
+            totals, age = self._shown.status.totals, summary.format_age(self._loader.seen.at, self.window_state.now())
+            hint = ". Press tab to see all changes" * bool(totals and totals.files)
+            return f"Nothing has changed since you last looked, {age}{hint}"
+        is_since_base = base and self._loader.range is not DiffRange.UNCOMMITTED
+        return f"Nothing has changed since {base}" if is_since_base else "Everything is committed"
 
     def on_screen_resume(self, event: ScreenResume) -> None:
         """Skip Textual's redundant style refresh when the screen first opens."""
@@ -256,19 +286,29 @@ class ChangesScreen(BaseScreen[None]):
 
     def _rewrap_diff(self) -> None:
         self._layout_width = self.app.size.width
+        labels = {
+            entry: "viewed" if entry.fingerprint in self.comments.viewed else entry.generated
+            for entry in self._shown.diff.files
+        }
+        self.diff.labels = {entry.file.path: label for entry, label in labels.items()}
+        self.diff.collapsed = {
+            entry.file.path
+            for entry, label in labels.items()
+            if self._folded_by_user.get(_fold_key(entry), bool(label))
+        }
         self.diff.wrap_code(self._layout_width - self._sidebar_width)
         self._show_comments()
 
     def _show_comments(self) -> None:
         if self.diff.is_attached:
             self.diff.place_comments(list(self.comments.by_id.values()))
-            self.files.populate(self.diff.files, self.comments, self._editing_id)
+            self.files.populate(self._shown.diff.files, self.comments, self._editing_id)
             self._position_comment_editor()
             self.update_key_line()
 
     def _wrap_comment(self, key: str, width: int) -> list[str]:
         """Return the wrapped rows of a comment. While it is being edited, return blank rows for the input to cover."""
-        comment = self.comments.by_id.get(key, review.ReviewComment())
+        comment = self.comments.by_id.get(key, ReviewComment())
         rows = [
             row for line in comment.text.split("\n") for row in show.wrap_text(show.sanitize_long_line(line), width - 2)
         ]
@@ -330,13 +370,52 @@ class ChangesScreen(BaseScreen[None]):
             self.action_to_diff()
         elif row and row.sign == diff.FOLD:
             file, rows = view.files[spot.file], view.rows[view.files[spot.file].path]
-            lines = await run_in_daemon_thread(self._review.read_blob_lines, self._comparison.snapshot, file.blobs[1])
-            rows[:] = [new for old in rows for new in (diff.expand_fold(row, lines) if old is row else [old])]
+            try:
+                hidden = await self._loader.load_file_lines(file.blobs[1], row.new - 1, row.hidden_count)
+            except UnreadableError as error:
+                self.window_state.show_error(f"Those lines could not be read: {error.message}")
+                return
+            rows[:] = [new for old in rows for new in (diff.expand_fold(row, hidden) if old is row else [old])]
             view.range_from = None
             self._rewrap_diff()
         elif spot.row == HEADER_ROW:
-            view.collapsed ^= {view.files[spot.file].path}
+            entry = self._shown.diff.files[spot.file]
+            self._folded_by_user[_fold_key(entry)] = entry.file.path not in view.collapsed
             self._rewrap_diff()
+
+    def action_viewed(self) -> None:
+        """Mark the current file as viewed, fold it and go to the next one that is not. On a viewed file, undo that."""
+        files, number = self._shown.diff.files, self.diff.cursor_row.file if self.diff.cursor_row else 0
+        if not files[number].fingerprint:
+            self.window_state.show_error("This file was not read, so a later change in it would go unnoticed")
+            return
+        self.comments.toggle_viewed(files[number].fingerprint)
+        self._folded_by_user.pop(_fold_key(files[number]), None)
+        self.diff.range_from = None
+        self._rewrap_diff()
+        order = (*range(number, len(files)), *range(number))
+        target = next((at for at in order if files[at].fingerprint not in self.comments.viewed), number)
+        self.diff.move_cursor(self.diff.find_screen_row(target, HEADER_ROW), self.diff.size.height // 3)
+        self.files.select(f"file:{target}")
+        self.time_passed()
+
+    def action_search(self) -> None:
+        self.search.open()
+
+    def action_next_match(self, direction: int = 1) -> None:
+        self.action_to_diff()
+        self.search.go_to_next_match(direction)
+
+    def action_previous_match(self) -> None:
+        self.action_next_match(-1)
+
+    def _go_to_row(self, file: int, row: int) -> None:
+        """Move the cursor to a row of a file, unfolding the file if needed."""
+        entry = self._shown.diff.files[file]
+        if row != HEADER_ROW and entry.file.path in self.diff.collapsed:
+            self._folded_by_user[_fold_key(entry)] = False
+            self._rewrap_diff()
+        self.diff.move_cursor(self.diff.find_screen_row(file, row), self.diff.size.height // 3)
 
     def action_range(self) -> None:
         """Start a range selection at the cursor, or cancel the current one."""
@@ -345,7 +424,10 @@ class ChangesScreen(BaseScreen[None]):
         self.diff.repaint()
 
     def action_back(self) -> None:
-        """Cancel the range selection or, without one, close the screen."""
+        """End the search or the range selection or, without either, close the screen."""
+        if self.search.display:
+            self.search.close()
+            return
         if self.diff.range_from:
             self.action_range()
             return
@@ -361,6 +443,10 @@ class ChangesScreen(BaseScreen[None]):
         line = self.window_state.find_entry(self._key)
         reasons = {
             "There are no changes here": name in _NEEDS_DIFF and not self.diff.files,
+            "Press / to search first": name in {"next_match", "previous_match"} and not self.search.field.value,
+            f"That file is on {self.window_state.machine}. To edit it there, press Esc and then ! for a shell": (
+                name == "open_outside" and self.window_state.machine
+            ),
             "Select a comment first": name == "delete" and not self._selected_comment(),
             "No comment is ready. Press c to write or finish one": name in {"send", "copy"}
             and not self.comments.ready_to_send,
@@ -377,25 +463,24 @@ class ChangesScreen(BaseScreen[None]):
         return super().should_show_key(name) and not (name == "fold" and self.diff.selected_code_rows())
 
     def typing_context(self) -> KeyContext | None:
-        """Return the comment editor's key bindings while a comment is being written."""
+        """Return the key bindings of the search line or the comment editor, while the user types in it."""
+        if self.focused is self.search.field:
+            return KeyContext.HITS
         return KeyContext.COMMENT if self._editing_id else None
 
     @work(group="outside", exit_on_error=False)
     async def action_open_outside(self) -> None:
         """Open the line under the cursor in the external editor or diff viewer."""
-        facts, (path, line) = self._comparison.snapshot, self.diff.cursor_location()
-        base = facts.work_tree.head if self._view == review.UNCOMMITTED and facts.work_tree.head else facts.fork
-        values = {
-            "file": f"{facts.work_tree.top}/{path}",
-            "line": str(line),
-            "base": base,
-            "folder": facts.work_tree.top,
-        }
+        status, (path, line) = self._shown.status, self.diff.cursor_location()
+        base = status.head if self._loader.range is DiffRange.UNCOMMITTED and status.head else self._shown.version.fork
+        values = {"file": f"{status.top}/{path}", "line": str(line), "base": base, "folder": status.top}
+        is_deleted = any(file.path == path and file.status == "deleted" for file in self.diff.files)
+        commands = self.window_state.editor, self.window_state.viewer
         argv = await run_in_daemon_thread(
-            lambda: editor_command.build_open_command(self.window_state.editor, self.window_state.viewer, **values)
+            lambda: editor_command.build_open_command(*commands, is_deleted=is_deleted, **values)
         )
         self.window_state.show_error(
-            argv if isinstance(argv, str) else await editor.run_in_terminal(self.app, argv, facts.work_tree.top)
+            argv if isinstance(argv, str) else await editor.run_in_terminal(self.app, argv, status.top)
         )
         self.action_reload(by_user=False)
 
@@ -416,7 +501,7 @@ class ChangesScreen(BaseScreen[None]):
             if not view.selected_code_rows():
                 self.window_state.show_error("Select lines of code in one file first")
                 return
-            new = review.new_comment(view.cursor_location()[0], view.selected_code_rows())
+            new = new_comment(view.cursor_location()[0], view.selected_code_rows())
             comment = next((old for old in self.comments.by_id.values() if not old.sent and old[1:6] == new[1:6]), new)
         if comment.path not in view.rows:
             self.window_state.show_error("That file is not in this view. Press tab for another")
@@ -447,16 +532,26 @@ class ChangesScreen(BaseScreen[None]):
 
     def on_descendant_focus(self) -> None:
         """Stop editing the comment when the user clicks elsewhere."""
-        if self.focused in {self.diff, self.files}:
-            self.action_typed("back")
+        if self.focused in {self.diff, self.files, self.search.field}:
+            self._finish_comment("back")
 
     def action_typed(self, name: str) -> None:
-        """Run an action of the comment editor: insert a newline, or finish editing."""
-        if name == "new_line":
+        """Run an action of the focused text field, whether by its key or by a click on its key hint."""
+        if self.focused is self.search.field:
+            if name == "back":
+                self.search.close()
+            else:
+                self.search.go_to_next_match(1 if name == "further_down" else -1)
+        elif name == "new_line":
             self._field.insert("\n")
-        elif self._editing_id:
+        else:
+            self._finish_comment(name)
+
+    def _finish_comment(self, action: str) -> None:
+        """Close the comment editor, if it is open. After the action `back`, a new comment stays a draft."""
+        if self._editing_id:
             comment, self._editing_id = self.comments.by_id[self._editing_id], ""
-            comment = comment._replace(text=self._field.text, draft=comment.draft and name == "back")
+            comment = comment._replace(text=self._field.text, draft=comment.draft and action == "back")
             (self.comments.save_comment if comment.text.strip() else self.comments.delete_comment)(comment)
             if self.focused is self._field:
                 self.action_to_diff()
@@ -478,7 +573,7 @@ class ChangesScreen(BaseScreen[None]):
 
     def action_copy(self) -> None:
         """Copy the comments as the message that would be sent."""
-        self.app.copy_to_clipboard(show.sanitize_for_editing(review.format_comments(self.comments.ready_to_send)))
+        self.app.copy_to_clipboard(show.sanitize_for_editing(format_comments(self.comments.ready_to_send)))
         self.window_state.show_success(show.format_clipboard_notice("the comments"))
 
     @work(group="send", exit_on_error=False)
@@ -493,5 +588,5 @@ class ChangesScreen(BaseScreen[None]):
             self._show_comments()
 
 
-def _diff_cache_key(facts: changes.GitSnapshot) -> object:
-    return facts.tree, facts.fork, facts.work_tree.head, facts.omitted
+def _fold_key(entry: FileDiff) -> tuple[str, str]:
+    return entry.file.path, entry.fingerprint

@@ -11,6 +11,7 @@ from sot_tui.fleet import explanation, overview, state as rules
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import Dialog
+from sot_tui.screens.changes import status_text
 from sot_tui.screens.list import wording
 from sot_tui.screens.widgets.status_lines import KeyLine
 
@@ -48,7 +49,7 @@ class AgentDetailsDialog(Dialog[None]):
             ("address", "" if agent.label else rules.format_agent_name(agent)),
             ("agent", line.label.kind_and_location if line.label.agent else ""),
             ("machine", agent.host),
-            *(self.window_state.git.format_details(line) if self.window_state.git else ()),
+            *status_text.format_details(fleet, line, now),
             ("needs you", overview.describe_why_user_is_needed(line.why) if line.why else ""),
             *(
                 fact

@@ -31,7 +31,7 @@ from sot_tui.screens.widgets.radio_choice import RadioGroup, RadioOption
 from sot_tui.screens.widgets.status_lines import KeyLine
 from sot_tui.work.merge import plan as plans, steps, wording
 from sot_tui.work.merge.plan import MERGE, PULL_REQUEST, SQUASH, MergeOptions
-from sot_tui.work.review import CodeReview
+from sot_tui.work.review.store import ReviewStore
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -116,9 +116,7 @@ class MergeDialog(Dialog[None]):
         try:
             if line is None or not (line.agent.root and rules.is_local(self.window_state.fleet, line.agent)):
                 raise RefusedError("That agent has no folder on this machine")
-            self._unsent = await asyncio.to_thread(
-                CodeReview(os.environ, line.agent.root, writes=False).count_unsent_comments
-            )
+            self._unsent = await asyncio.to_thread(ReviewStore(os.environ, line.agent.root).count_unsent_comments)
             self._plan = await asyncio.to_thread(
                 plans.plan_merge, self._home, line.agent.root, self._list_folder_occupants()
             )

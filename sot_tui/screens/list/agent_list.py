@@ -18,6 +18,7 @@ from sot_tui.fleet.overview import ListSection
 from sot_tui.fleet.prompts import get_prompt_queue
 from sot_tui.fleet.values import MailCountStatus, RegistryReadStatus, State
 from sot_tui.screens import show
+from sot_tui.screens.changes import status_text
 from sot_tui.screens.list import columns, layout, wording
 from sot_tui.screens.list.columns import EntryHeading, EntryHeight
 from sot_tui.screens.list.layout import ListRow, ListRowKind
@@ -240,11 +241,8 @@ class AgentList(LineList):
 
     def _render_diff_stat(self, line: AgentListEntry) -> list[LineSpan]:
         """Render the number of lines that an agent has added and removed."""
-        return (
-            self._window_state.git.format_list_suffix(line)
-            if self._window_state.git and line.state is not State.BLOCKED
-            else []
-        )
+        fleet = self._window_state.for_entry(line).fleet
+        return [] if line.state is State.BLOCKED else status_text.format_list_suffix(fleet, line)
 
     def _render_counts_and_age(self, line: AgentListEntry) -> list[LineSpan]:
         """Render the end of an entry: queued prompts, unread messages and age, as far as they fit."""
@@ -256,6 +254,7 @@ class AgentList(LineList):
         mail, since = fleet.get_mail(line.agent.handle), rules.display_status(fleet, line.agent, now).since
         context = usage.format_context_usage_if_high(rules.find_session(fleet, line.agent), short=narrow)
         tail = [LineSpan(context, "strong")] if context else []
+        tail += status_text.format_conflict_warning(fleet, line, self.size.width)
         if (queue := get_prompt_queue(fleet, line.agent)).prompts:
             tail.append(
                 LineSpan(f" {format_queue_count(queue, narrow=narrow)}", "strong" if queue.paused else "second")

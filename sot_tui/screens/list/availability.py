@@ -9,6 +9,7 @@ from sot_tui.comm.names import is_handle
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.prompts import get_prompt_queue
 from sot_tui.fleet.values import State
+from sot_tui.screens.changes import status_text
 from sot_tui.screens.conversation.values import transcript_for_agent
 from sot_tui.screens.list import jumping, replying, wording
 from sot_tui.screens.list.outage import format_nobody_needs_you
@@ -176,8 +177,8 @@ class ActionAvailability:
             case "clear_done":
                 return not (line and line.state is State.BLOCKED)
             case "changes" | "merge":
-                git = window_state.git.status_for_agent(line) if window_state.git and line else None
-                return bool(git and (git.work_tree.top if name == "changes" else git.work_tree.base and git.ahead))
+                git = status_text.find_git_status(window_state.for_entry(line).fleet, line)
+                return bool(git and (git.top if name == "changes" else git.can_merge))
             case "go_on" if not (line and wording.is_interrupted(window_state.fleet, line, window_state.now())):
                 return any(
                     limit.until <= window_state.now()

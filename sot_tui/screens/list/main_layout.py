@@ -7,11 +7,14 @@ from typing import TYPE_CHECKING
 from textual.containers import Vertical
 from textual.content import Content
 
+from sot_tui.engine.client import RefreshGitStatus
 from sot_tui.fleet.values import RegistryReadStatus, State
 from sot_tui.screens import show
+from sot_tui.screens.changes import status_text
 from sot_tui.screens.list import layout, wording
 
 if TYPE_CHECKING:
+    from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.base_screen import BaseScreen
     from sot_tui.screens.list.selection import AgentSelection
     from sot_tui.screens.prompts.bar import PromptBar
@@ -27,6 +30,7 @@ class MainLayout:
         self._screen, self._window_state, self._selection = screen, screen.window_state, selection
         self.pane, self.prompt_bar = pane, prompt_bar
         self.full_screen = False
+        self._selected_folder = ("", "")
 
     def compose(self) -> show.BlankContainer:
         """Return the widgets with their first layout, because a later change of classes restyles all of them."""
@@ -55,12 +59,19 @@ class MainLayout:
         banners = self._screen.get_cached_child("banners", Vertical).outer_size.height
         return self.window_split.terminal_size(width, height - 3 - filtered - banners)
 
+    def _refresh_git_on_selection(self, line: AgentListEntry | None) -> None:
+        """Have a newly selected agent's git status read again, if its machine's engine tracks git at all."""
+        machine = self._window_state.for_entry(line)
+        folder = status_text.find_agent_folder(machine.fleet, line) if machine.fleet.git else ""
+        previous, self._selected_folder = self._selected_folder, (machine.machine, folder)
+        if folder and previous != self._selected_folder:
+            self._screen.start_worker(lambda: machine.client.run_command(RefreshGitStatus(folder)))
+
     def refresh(self) -> None:
         """Apply the layout, and show the selected agent in the pane."""
         window_state, pane, lines = self._window_state, self.pane, self._selection.lines
         line, shape = self._selection.sync_with_cursor(), self.window_split
-        if window_state.git:
-            window_state.git.set_selected_agent(line)
+        self._refresh_git_on_selection(line)
         placeholder = Content("")
         if window_state.has_no_agents and window_state.fleet.registry.reading is RegistryReadStatus.NOT_YET:
             line = None

@@ -22,6 +22,7 @@ from sot_tui.engine.client import ReadInbox
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import MAIL, State
 from sot_tui.screens import actions, show
+from sot_tui.screens.changes import status_text
 from sot_tui.screens.conversation.values import transcript_for_agent
 from sot_tui.screens.conversation.view import ConversationView
 from sot_tui.screens.list import wording
@@ -218,8 +219,7 @@ class Pane(Horizontal):
         if placeholder:  # otherwise every change of an age would repaint the whole pane
             needed = placeholder.get_height({}, max(1, self._labels["card"].size.width - 1)) + 1
             self._labels["known"].styles.max_height = max(needed, _PLACEHOLDER_ROWS)
-        git = self._window_state.git
-        git_details = git.format_card_summary(line) if git and line else ()
+        git_details = status_text.format_pane_summary(fleet, line, now) if line else ()
         header = (
             wording.format_pane_header(fleet, line, now, self._format_view_status(asked), width, git_details)
             if line
@@ -232,7 +232,7 @@ class Pane(Horizontal):
                 return self._format_recent_messages(line, cells) if line and not placeholder else Content("")
 
             self._labels["panel"].set_content(
-                git.render_changes_panel(line, width, messages) if git and line else messages(width)
+                status_text.render_changes_panel(fleet, line, width, messages) if line else messages(width)
             )
         current, hits = view.match_position
         search_status = f" {current} of {hits}" if hits else " No matches" if self.search_field.value else ""

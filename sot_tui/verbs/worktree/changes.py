@@ -12,7 +12,7 @@ from sot_tui.base.text import sanitize
 from sot_tui.comm.home import current_home
 from sot_tui.verbs.shared import agent_lookup, fleet_snapshot
 from sot_tui.verbs.shared.console import print_json, report_failure, report_usage_error, write_stdout
-from sot_tui.work import changes, summary
+from sot_tui.work import changes, diff, summary
 from sot_tui.work.pull_requests import PullRequestCache
 
 if TYPE_CHECKING:
@@ -55,7 +55,7 @@ def main(argv: list[str]) -> int:
     elif facts.files is not None:
         now = home.clock.now()
         lines = [
-            " · ".join(summary.summary_parts(facts, None, now)),
+            " · ".join(summary.summary_parts(facts.summarize(), now)),
             summary.describe_pull_request(facts, pulls, now, detailed=True),
         ]
         for file in facts.files:
@@ -64,7 +64,7 @@ def main(argv: list[str]) -> int:
                 summary.describe_file_change(file),
             )
             lines.append(f"{added:>7} {removed:>6}  {file.path}{about and f'  ({about})'}")
-        write_stdout("".join(f"{sanitize(line)}\n" for line in lines if line))
+        write_stdout("".join(f"{sanitize(diff.reveal_hidden_characters(line))}\n" for line in lines if line))
     return report_failure(f"FAILED: {folder}: {facts.notes[-1]}") if facts.files is None else ExitCode.OK
 
 

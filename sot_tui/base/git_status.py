@@ -1,0 +1,72 @@
+"""The git status of an agent's folder as plain values, shared by the code that runs git and the code that shows it."""
+
+from __future__ import annotations
+
+from sot_tui.base.light_typing import NamedTuple
+
+
+class ChangedFile(NamedTuple):
+    """One changed file in a checkout."""
+
+    path: str
+    status: str
+    note: str = ""
+    """A label for anything but a plain text change, such as `binary` or `submodule`."""
+    added: int | None = None
+    removed: int | None = None
+    old_path: str = ""
+    blobs: tuple[str, str] = ("", "")
+    """Git's ids of the content before and after. All zeros if the file does not exist on that side."""
+
+
+class ChangeTotals(NamedTuple):
+    """How many files have changed, and how many lines were added and removed in them."""
+
+    files: int = 0
+    added: int = 0
+    removed: int = 0
+
+
+class PredictedConflict(NamedTuple):
+    """A merge conflict that a checkout's work would have with another branch."""
+
+    branch: str
+    is_base: bool
+    """Whether `branch` is the checkout's base branch. Otherwise it is another agent's."""
+    paths: tuple[str, ...]
+    """The first few conflicting files."""
+    file_count: int
+
+
+class GitStatus(NamedTuple):
+    """A summary of one folder's git state, small enough to send to every dashboard. None means unknown."""
+
+    at: float = 0.0
+    """When git was read, by the clock of the folder's machine."""
+    top: str = ""
+    """The checkout's top folder; empty outside a repository."""
+    common: str = ""
+    """The git folder that all worktrees of the repository share."""
+    branch: str = ""
+    head: str = ""
+    base: str = ""
+    """The branch that the work is compared with: its base, or else its upstream."""
+    can_merge: bool = False
+    """Whether there is a base branch, and work that it lacks."""
+    ahead: int | None = None
+    behind: int | None = None
+    clean: bool | None = None
+    notes: tuple[str, ...] = ()
+    """Short labels for anything unusual, such as `detached`."""
+    totals: ChangeTotals | None = None
+    largest_files: tuple[ChangedFile, ...] = ()
+    version: str = ""
+    """A hash that changes whenever the folder's diff does."""
+    conflicts: tuple[PredictedConflict, ...] = ()
+    conflicts_error: str = ""
+    """Why conflicts could not be predicted."""
+
+
+def sum_changes(files: tuple[ChangedFile, ...]) -> ChangeTotals:
+    """Count changed files and their added and removed lines. Files with unknown line counts add no lines."""
+    return ChangeTotals(len(files), sum(file.added or 0 for file in files), sum(file.removed or 0 for file in files))

@@ -1,0 +1,106 @@
+"""Commands for reading an agent's changes, and for storing the user's review of them."""
+
+from __future__ import annotations
+
+from sot_tui.base.git_status import GitStatus
+from sot_tui.engine.command_types.command import READS, WRITES, Command, CommandOutcome, ResultWithError
+from sot_tui.engine.command_types.frozen_dataclass import frozen
+from sot_tui.work.review.values import DiffRange, ReviewComment, ReviewDiff, ReviewedVersion
+
+
+@frozen
+class RefreshGitStatus(Command[CommandOutcome], name="refresh_git_status", access=READS):
+    """Read the git status of the selected agent's folder again, ahead of all others."""
+
+    folder: str
+
+
+@frozen
+class StoredReview(ResultWithError):
+    """What the user has written and marked in the review of one folder."""
+
+    comments: tuple[ReviewComment, ...] = ()
+    seen: ReviewedVersion = ReviewedVersion()
+    viewed: tuple[str, ...] = ()
+    """The fingerprints of the file changes that are marked as viewed."""
+    fault: str = ""
+    """Why some or all comments could not be read."""
+
+
+@frozen
+class LoadReview(Command[StoredReview], name="load_review", access=READS):
+    """Return the comments and marks of a folder's review."""
+
+    folder: str
+
+
+@frozen
+class DiffResult(ResultWithError):
+    """A folder's git status and one of its diffs."""
+
+    status: GitStatus = GitStatus()
+    shown: ReviewedVersion = ReviewedVersion()
+    """The version that the diff leads to, for `MarkChangesSeen`."""
+    diff: ReviewDiff | None = None
+    """None after a failure, or if the caller has this version already."""
+    fault: str = ""
+
+
+@frozen
+class ReadDiff(Command[DiffResult], name="read_diff", access=READS):
+    """Compare a folder's working files with an earlier version."""
+
+    folder: str
+    range: DiffRange = DiffRange.SINCE_BASE
+    seen: ReviewedVersion = ReviewedVersion()
+    """The earlier version for the range `since_seen`."""
+    quick: bool = False
+    """In a large repository, read only the files that are already known to have changed."""
+    known_version: str = ""
+    """The `status.version` of the diff that the caller has. If that is still current, it is not sent again."""
+
+
+@frozen
+class FileLines(ResultWithError):
+    """Consecutive lines of a file. Invalid bytes are escaped as lone surrogates."""
+
+    lines: tuple[str, ...] = ()
+    fault: str = ""
+
+
+@frozen
+class ReadFileLines(Command[FileLines], name="read_file_lines", access=READS):
+    """Return lines of one version of a file in a diff."""
+
+    folder: str
+    blob: str
+    """Git's id of the file's content."""
+    start: int = 0
+    """The index of the first line, counted from 0."""
+    count: int = 0
+    """0 means all up to the end of the file."""
+
+
+@frozen
+class SaveReviewComment(Command[CommandOutcome], name="save_review_comment", access=WRITES):
+    """Add or replace a review comment, or delete it if its text is empty."""
+
+    folder: str
+    comment: ReviewComment
+
+
+@frozen
+class MarkChangesSeen(Command[CommandOutcome], name="mark_changes_seen", access=WRITES):
+    """Record the version of a folder that the user has looked at."""
+
+    folder: str
+    version: ReviewedVersion
+
+
+@frozen
+class MarkFileViewed(Command[CommandOutcome], name="mark_file_viewed", access=WRITES):
+    """Set or clear the viewed mark of one change of one file."""
+
+    folder: str
+    fingerprint: str
+    viewed: bool = True

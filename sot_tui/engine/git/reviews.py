@@ -1,0 +1,170 @@
+"""Serves code reviews to dashboards, and ends the review of a worktree that has been removed (decision 0073).
+
+Comments that were never sent then become a draft, so that the user decides what happens to them.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from functools import partial
+from typing import TYPE_CHECKING, TypeVar
+
+from sot_tui.base.errors import RefusedError, UnreadableError, describe_error
+from sot_tui.engine.client import UNSENT_PROMPT, DiffResult, EventTopic, FileLines, SavedDraft, StoredReview
+from sot_tui.engine.executors import GrowingThreadPool
+from sot_tui.engine.fleet_events import LogEvent
+from sot_tui.engine.service_supervisor import wait_for_event
+from sot_tui.fleet.values import EngineRole
+from sot_tui.work import checkout
+from sot_tui.work.review.comments import format_comments
+from sot_tui.work.review.objects import ReviewDiffReader
+from sot_tui.work.review.store import ReviewStore, list_reviews_of_removed_worktrees
+from sot_tui.work.review.values import ReviewedVersion
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sot_tui.engine.client import ReadDiff, ReadFileLines
+    from sot_tui.engine.core import EngineCore
+    from sot_tui.engine.git.status import GitStatusService
+    from sot_tui.engine.window_state_store import WindowStateStore
+    from sot_tui.work.changes import GitSnapshot
+
+T = TypeVar("T")
+
+SWEEP_SECS = 60.0
+"""How often to look for reviews of removed worktrees, while a dashboard is open."""
+_EXPIRY_INTERVAL_SECS = 86400
+_SLOW_STATUS_SECS = 0.08
+"""A repository in which `git status` takes longer counts as large."""
+
+
+class ReviewService:
+    """Reads diffs and stores comments and marks for the changes screens of all dashboards."""
+
+    def __init__(self, core: EngineCore, git: GitStatusService, drafts: WindowStateStore) -> None:
+        self._core, self._git, self._drafts = core, git, drafts
+        self._readers = {writes: ReviewDiffReader(core.environ, writes=writes) for writes in (False, True)}
+        self._store_thread = GrowingThreadPool("reviews", 1)
+        self._ending_lock = asyncio.Lock()
+        """Keeps a comment from being saved while its review is turned into a draft and deleted."""
+
+    async def close(self) -> None:
+        """Remove the temporary git objects of read-only reviews."""
+        for reader in self._readers.values():
+            await self._core.run_in_thread("desk", reader.close)
+        self._store_thread.close()
+
+    @property
+    def _may_write(self) -> bool:
+        return self._core.fleet.stance is EngineRole.HOST
+
+    # -- diffs ---------------------------------------------------------------------------------------------------------
+
+    async def read_diff(self, command: ReadDiff) -> DiffResult:
+        """Take a snapshot of the folder, publish it as its git status, and return the requested diff."""
+        reader, folder = self._readers[self._may_write], command.folder
+        last = self._git.snapshots.get(folder)
+        snapshot: GitSnapshot | None = None
+        if command.quick and last and last.files and last.status_secs > _SLOW_STATUS_SECS:
+            snapshot = await self._run_git(partial(reader.take_snapshot, folder, last))
+        if snapshot is None or not snapshot.files:
+            snapshot = await self._run_git(partial(reader.take_snapshot, folder))
+            self._git.store_snapshot(folder, snapshot)
+        status = snapshot.summarize()
+        shown = ReviewedVersion(snapshot.tree, snapshot.fork, status.branch)
+        if snapshot.files is not None and status.version == command.known_version:
+            return DiffResult(status, shown)
+        try:
+            diff = await self._run_git(partial(reader.build_diff, snapshot, command.range, command.seen))
+        except RefusedError as error:
+            return DiffResult(status, fault=error.message)
+        return DiffResult(status, shown, diff)
+
+    async def read_file_lines(self, command: ReadFileLines) -> FileLines:
+        reader, last = self._readers[self._may_write], self._git.snapshots.get(command.folder)
+
+        def read() -> FileLines:
+            work_tree = last.work_tree if last and last.work_tree.top else checkout.find_checkout(command.folder)
+            lines = reader.read_blob_lines(work_tree, command.blob)
+            return FileLines(tuple(lines[max(0, command.start) :][: max(0, command.count) or None]))
+
+        return await self._run_git(read)
+
+    async def _run_git(self, function: Callable[[], T]) -> T:
+        return await self._git.pool.run(partial(_refuse_on_error, function))
+
+    # -- comments and marks --------------------------------------------------------------------------------------------
+
+    async def load_review(self, folder: str) -> StoredReview:
+        """Return a folder's comments and marks. Those of an earlier worktree at the same path are left out."""
+        store = ReviewStore(self._core.environ, folder)
+        if await self._run_in_store_thread(store.is_worktree_removed):
+            if self._may_write:
+                await self._end_review(store)
+            return StoredReview()
+
+        def load() -> StoredReview:
+            comments, damaged_paths = store.load_comments()
+            return StoredReview(
+                comments, store.load_seen_version(), store.load_viewed_marks(), "".join(damaged_paths[:1])
+            )
+
+        return await self._run_in_store_thread(load)
+
+    async def update_review(self, folder: str, update: Callable[[ReviewStore], None]) -> None:
+        """Apply a change to a folder's stored review. Raises RefusedError if it cannot be written."""
+        if not os.path.isabs(folder):
+            raise RefusedError("a review's folder must be an absolute path")
+        async with self._ending_lock:
+            await self._run_in_store_thread(partial(update, ReviewStore(self._core.environ, folder)))
+
+    async def _run_in_store_thread(self, function: Callable[[], T]) -> T:
+        return await self._store_thread.run(partial(_refuse_on_error, function))
+
+    # -- removed worktrees ---------------------------------------------------------------------------------------------
+
+    async def end_reviews_of_removed_worktrees(self, mark_healthy: Callable[[], None]) -> None:
+        """While a dashboard is open, end reviews whose worktree is gone, until cancelled. Runs no git."""
+        folder_vanished, expired_at = asyncio.Event(), 0.0
+        stop_listening = self._git.listen(lambda _, snapshot: None if snapshot.work_tree.top else folder_vanished.set())
+        try:
+            while await self._git.watched.wait():
+                folder_vanished.clear()
+                for store in await self._run_git(partial(list_reviews_of_removed_worktrees, self._core.environ)):
+                    await self._end_review(store)
+                if self._core.home.clock.now() - expired_at > _EXPIRY_INTERVAL_SECS:
+                    expired_at = self._core.home.clock.now()
+                    await self._run_git(self._readers[True].remove_expired_objects)
+                mark_healthy()
+                await asyncio.sleep(1)  # many folders may vanish at once
+                await wait_for_event(folder_vanished, SWEEP_SECS)
+        finally:
+            stop_listening()
+
+    async def _end_review(self, store: ReviewStore) -> None:
+        """Delete the review of a removed worktree, but only once its unsent comments are safe in a draft."""
+        async with self._ending_lock:
+            if not await self._run_in_store_thread(store.is_worktree_removed):
+                return
+            stored = await self._run_in_store_thread(store.load_comments)
+            unsent, name = [comment for comment in stored.comments if not comment.sent], os.path.basename(store.folder)
+            if unsent:
+                slot = f"{UNSENT_PROMPT}review-{unsent[0].id}"
+                draft = SavedDraft(slot, "", format_comments(unsent), f"Comments on {name}", "its worktree was removed")
+                if error := await self._core.run_in_thread("desk", partial(self._drafts.save_draft, draft)):
+                    raise RefusedError(f"the unsent comments on the earlier {name} could not be saved: {error}")
+            await self._run_in_store_thread(store.delete)
+        if unsent:
+            comments = f"{len(unsent)} unsent comments are" if len(unsent) > 1 else "1 unsent comment is"
+            notice = f"The worktree {name} was removed. {comments} now a draft; u in the list shows it"
+            self._core.apply_event(LogEvent(EventTopic.NOTICE, notice))
+
+
+def _refuse_on_error(function: Callable[[], T]) -> T:
+    """Call a function, and turn a failure of git or the disk into the error that fails a command."""
+    try:
+        return function()
+    except (UnreadableError, OSError) as error:
+        raise RefusedError(describe_error(error)) from error

@@ -1,0 +1,224 @@
+"""Keeps the git status and the predicted conflicts of the agents' folders up to date (decisions 0049 and 0073).
+
+Git runs for a folder when it first appears, when an agent's turn ends there, when its `.git` changes and when it is
+selected. The selected folder never waits for the others. While no dashboard is open, git does not run at all.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from functools import partial
+from time import monotonic
+from typing import TYPE_CHECKING
+
+from sot_tui.engine.executors import GrowingThreadPool
+from sot_tui.engine.service_supervisor import wait_for_event
+from sot_tui.fleet import state as rules
+from sot_tui.fleet.values import State
+from sot_tui.work import changes
+from sot_tui.work.conflict_forecast import ConflictForecast, ConflictForecaster
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
+
+    from sot_tui.engine.core import EngineCore
+    from sot_tui.work.changes import GitSnapshot
+
+STAT_SECS = 2.0
+"""How often to check the modification times of a few files in each `.git`."""
+SETTLE_SECS = 0.1
+"""The pause before the agents' states are compared, so that a change is painted first and a burst is handled once."""
+_SELECT_DELAY_SECS = 0.02
+"""A short delay so that a cursor move is painted before git starts."""
+_THREADS = 8
+_MID_TURN = (State.WORKING, State.BLOCKED)
+
+
+class GitStatusService:
+    """Runs git for the folders of this machine's agents, and publishes the results as `Fleet.git`."""
+
+    def __init__(self, core: EngineCore) -> None:
+        self._core = core
+        self.watched = asyncio.Event()
+        """Set while a dashboard is open."""
+        self.snapshots: dict[str, GitSnapshot] = {}
+        self.selected = ""
+        """The folder that a dashboard has selected most recently."""
+        self.pool = GrowingThreadPool("git", _THREADS)
+        self._listeners: list[Callable[[str, GitSnapshot], None]] = []
+        self._turns: dict[str, tuple[str, State, object]] = {}
+        """For each agent: its folder, its state, and a value that changes with every turn."""
+        self._folders: set[str] = set()
+        self._pending_folders: dict[str, None] = {}
+        self._pending_repositories: set[str] = set()
+        self._forecasters: dict[str, ConflictForecaster] = {}
+        self._forecasts: dict[str, dict[str, ConflictForecast]] = {}
+        """By the repository's git folder, and then by the checkout's top folder."""
+        self._selection_changed, self._refresh_needed = asyncio.Event(), asyncio.Event()
+        self._forecast_needed = asyncio.Event()
+
+    def listen(self, callback: Callable[[str, GitSnapshot], None]) -> Callable[[], None]:
+        """Call `callback(folder, snapshot)` after each read of a folder. Return a function that unsubscribes."""
+        self._listeners.append(callback)
+        return lambda: self._listeners.remove(callback)
+
+    def set_watched(self, *, watched: bool) -> None:
+        """Start or stop running git, depending on whether a dashboard is open."""
+        (self.watched.set if watched else self.watched.clear)()
+
+    def select_folder(self, folder: str) -> None:
+        """Read the folder that the user has just selected, ahead of all others."""
+        self.selected = folder
+        self._selection_changed.set()
+
+    def request_refresh(self, folder: str) -> None:
+        """Queue a folder for reading. Ignored if no agent works in it."""
+        if folder in self._folders:
+            self._pending_folders[folder] = None
+            self._refresh_needed.set()
+
+    async def run(self, mark_healthy: Callable[[], None]) -> None:
+        """Keep the status up to date while a dashboard is open, until cancelled."""
+        loops = (
+            self._refresh_selected_folder,
+            self._refresh_queued_folders,
+            self._poll_git_folders,
+            self._predict_conflicts,
+        )
+        while await self.watched.wait():
+            try:
+                async with asyncio.TaskGroup() as group:
+                    tasks = [group.create_task(loop()) for loop in loops]
+                    await self._follow_agents(mark_healthy)
+                    for task in tasks:
+                        task.cancel()
+            finally:  # the next dashboard must not see an old status
+                self._turns, self._folders, self._pending_folders = {}, set(), {}
+                self.snapshots, self._forecasts, self._forecasters = {}, {}, {}
+                self._core.update(git={})
+
+    # -- deciding what to read -----------------------------------------------------------------------------------------
+
+    async def _follow_agents(self, mark_healthy: Callable[[], None]) -> None:
+        """Queue new folders, and those where a turn has ended. Returns when the last dashboard has closed."""
+        changed = asyncio.Event()
+        stop_listening = self._core.listen(changed.set)
+        changed.set()
+        try:
+            while self.watched.is_set():
+                if await wait_for_event(changed, STAT_SECS):
+                    await asyncio.sleep(SETTLE_SECS)
+                    changed.clear()
+                    self._queue_finished_turns()
+                    mark_healthy()
+        finally:
+            stop_listening()
+
+    def _list_agent_folders(self) -> dict[str, tuple[str, State, object]]:
+        fleet, now, turns = self._core.fleet, self._core.home.clock.now(), {}
+        for agent in rules.list_agents(fleet):
+            if agent.root and agent.handle != fleet.operator and rules.is_local(fleet, agent):
+                session = rules.find_session(fleet, agent)
+                turn = (agent.status_at, session and session.finished)
+                turns[agent.handle] = (agent.root, rules.get_state(fleet, agent, now), turn)
+        return turns
+
+    def _queue_finished_turns(self) -> None:
+        previous, self._turns = self._turns, self._list_agent_folders()
+        self._folders = {folder for folder, _, _ in self._turns.values()}
+        for key, (folder, state, _) in self._turns.items():
+            if previous.get(key) != self._turns[key] and (state is not State.WORKING or folder not in self.snapshots):
+                self.request_refresh(folder)
+        if gone := self.snapshots.keys() - self._folders:
+            for folder in gone:
+                self._request_forecast(self.snapshots.pop(folder))
+            self._publish(gone)
+
+    async def _poll_git_folders(self) -> None:
+        while True:
+            await asyncio.sleep(STAT_SECS)
+            if snapshots := {folder: snapshot for folder, snapshot in self.snapshots.items() if snapshot.fingerprints}:
+                for folder in await self.pool.run(partial(_list_outdated_folders, snapshots)):
+                    if self.snapshots.get(folder) is snapshots[folder]:
+                        self.request_refresh(folder)
+
+    # -- reading -------------------------------------------------------------------------------------------------------
+
+    async def _refresh_selected_folder(self) -> None:
+        while await self._selection_changed.wait():
+            self._selection_changed.clear()
+            await asyncio.sleep(_SELECT_DELAY_SECS)
+            if not self._selection_changed.is_set():
+                await self._read_folder(self.selected)
+
+    async def _refresh_queued_folders(self) -> None:
+        while await self._refresh_needed.wait():
+            self._refresh_needed.clear()
+            while pending := self._pending_folders:
+                began = monotonic()
+                await self._read_folder(self.selected if self.selected in pending else next(iter(pending)))
+                await asyncio.sleep(min(STAT_SECS, monotonic() - began))  # leave CPU time for the agents
+
+    async def _read_folder(self, folder: str) -> None:
+        self._pending_folders.pop(folder, None)
+        if folder in self._folders and self.watched.is_set():
+            self.store_snapshot(folder, await self.pool.run(partial(changes.read_changes, folder)))
+
+    def store_snapshot(self, folder: str, snapshot: GitSnapshot) -> None:
+        """Publish a folder's git state, unless a newer one is already known or no agent works there."""
+        previous = self.snapshots.get(folder)
+        if folder not in self._folders or (previous and snapshot.at < previous.at <= self._core.home.clock.now()):
+            return
+        self.snapshots[folder] = snapshot
+        self._request_forecast(snapshot if snapshot.work_tree.common else previous or snapshot)
+        self._publish([folder])
+        for callback in tuple(self._listeners):
+            callback(folder, snapshot)
+
+    def _publish(self, folders: Iterable[str]) -> None:
+        """Update or remove these folders' entries in the state that dashboards see."""
+        statuses = dict(self._core.fleet.git)
+        for folder in folders:
+            if (snapshot := self.snapshots.get(folder)) is None:
+                statuses.pop(folder, None)
+                continue
+            checkout = snapshot.work_tree
+            forecast = self._forecasts.get(checkout.common, {}).get(checkout.top, ConflictForecast())
+            statuses[folder] = snapshot.summarize()._replace(
+                conflicts=forecast.conflicts, conflicts_error=forecast.error
+            )
+        self._core.update(git=statuses)
+
+    # -- predicting conflicts ------------------------------------------------------------------------------------------
+
+    def _request_forecast(self, snapshot: GitSnapshot) -> None:
+        if snapshot.work_tree.common:
+            self._pending_repositories.add(snapshot.work_tree.common)
+            self._forecast_needed.set()
+
+    async def _predict_conflicts(self) -> None:
+        while await self._forecast_needed.wait():
+            self._forecast_needed.clear()
+            while self._pending_repositories:
+                began = monotonic()
+                await self._predict_for_repository(self._pending_repositories.pop())
+                await asyncio.sleep(min(STAT_SECS, monotonic() - began))  # as above
+
+    async def _predict_for_repository(self, common: str) -> None:
+        snapshots = {
+            folder: snapshot for folder, snapshot in self.snapshots.items() if snapshot.work_tree.common == common
+        }
+        if not snapshots:
+            self._forecasters.pop(common, None)
+            self._forecasts.pop(common, None)
+            return
+        mid_turn = {folder for folder, state, _ in self._turns.values() if state in _MID_TURN}
+        busy = {snapshots[folder].work_tree.top for folder in mid_turn & snapshots.keys()}
+        newest_last = sorted(snapshots.values(), key=lambda snapshot: snapshot.at)
+        forecaster = self._forecasters.setdefault(common, ConflictForecaster())
+        self._forecasts[common] = await self.pool.run(partial(forecaster.predict, newest_last, busy))
+        self._publish(snapshots)
+
+
+def _list_outdated_folders(snapshots: dict[str, GitSnapshot]) -> list[str]:
+    return [folder for folder, snapshot in snapshots.items() if snapshot.is_outdated()]

@@ -1,0 +1,68 @@
+"""Fetches diffs and file contents from the engine of an agent's machine, and parses them for display."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, NamedTuple
+
+from sot_tui.base.errors import UnreadableError
+from sot_tui.base.git_status import GitStatus
+from sot_tui.engine.client import ReadDiff, ReadFileLines
+from sot_tui.screens.changes.threads import run_in_daemon_thread
+from sot_tui.work import diff
+from sot_tui.work.review.values import DiffRange, ReviewDiff, ReviewedVersion
+
+if TYPE_CHECKING:
+    from sot_tui.engine.client import EngineClient
+
+
+class LoadedDiff(NamedTuple):
+    """A diff that is ready to be displayed, with the git status that it belongs to."""
+
+    status: GitStatus
+    version: ReviewedVersion
+    """Empty unless the diff could be read."""
+    diff: ReviewDiff
+    rows: dict[str, list[diff.DiffLine]]
+    """The parsed lines of each file, by path."""
+
+
+def placeholder_diff(note: str, status: GitStatus | None = None) -> LoadedDiff:
+    """Return an empty diff with a note that says why there is nothing to show."""
+    return LoadedDiff(status or GitStatus(), ReviewedVersion(), ReviewDiff(note=note), {})
+
+
+class DiffLoader:
+    """Loads the diffs of one folder through an engine, which may be on another machine."""
+
+    def __init__(self, client: EngineClient, folder: str) -> None:
+        self._client, self._folder = client, folder
+        self.range = DiffRange.SINCE_SEEN
+        self.seen = ReviewedVersion()
+        """What the user had seen before this screen was opened."""
+
+    async def load_diff(self, *, quick: bool = False, current: LoadedDiff | None = None) -> LoadedDiff:
+        """Load the selected diff. If `current` is still up to date, its lines are reused.
+
+        Raises UnreadableError if the engine does not answer. If only git fails, the result's note says so.
+        """
+        known_version = current.status.version if current and current.version.tree else ""
+        result = await self._client.run_command(ReadDiff(self._folder, self.range, self.seen, quick, known_version))
+        if not result.status.at:
+            raise UnreadableError(result.fault)
+        if result.diff is not None:
+            rows = await run_in_daemon_thread(_parse_diff, result.diff)
+            return LoadedDiff(result.status, result.shown, result.diff, rows)
+        if current and not result.fault:
+            return current._replace(status=result.status, version=result.shown)
+        return placeholder_diff(f"{self._folder}: {result.fault}", result.status)
+
+    async def load_file_lines(self, blob: str, start: int, count: int) -> tuple[str, ...]:
+        """Return `count` lines of a file from index `start`, or all the rest for 0. Raises UnreadableError."""
+        result = await self._client.run_command(ReadFileLines(self._folder, blob, start, count))
+        if result.fault:
+            raise UnreadableError(result.fault)
+        return result.lines
+
+
+def _parse_diff(review_diff: ReviewDiff) -> dict[str, list[diff.DiffLine]]:
+    return {entry.file.path: diff.parse_patches(entry.file, entry.patches) for entry in review_diff.files}

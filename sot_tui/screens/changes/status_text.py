@@ -1,0 +1,101 @@
+"""Formats an agent's git status and predicted conflicts for the list, the pane and the details dialog. No I/O."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from textual.content import Content
+
+from sot_tui.fleet import state as rules
+from sot_tui.fleet.values import State
+from sot_tui.screens import show
+from sot_tui.screens.widgets.lines import LineSpan
+from sot_tui.work import summary
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sot_tui.base.git_status import ChangedFile, GitStatus, PredictedConflict
+    from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.fleet.values import Fleet
+
+_PANEL_FILES = 4
+_NAMES_BRANCH_FROM, _MAX_BRANCH_CELLS = 70, 20
+"""The list width from which a conflict warning names the other branch, and the most cells that the name takes."""
+
+
+def find_agent_folder(fleet: Fleet, line: AgentListEntry | None) -> str:
+    """Return the folder that a listed agent works in. Empty if it is not on the machine that `fleet` comes from."""
+    return line.agent.root if line and line.state is not State.YOU and rules.is_local(fleet, line.agent) else ""
+
+
+def find_git_status(fleet: Fleet, line: AgentListEntry | None) -> GitStatus | None:
+    """Return the git status of an agent's folder, or None if it has not been read yet."""
+    return fleet.git.get(find_agent_folder(fleet, line)) if fleet.git else None
+
+
+def format_line_counts(added: int | None, removed: int | None) -> list[LineSpan]:
+    """Format the counts of added and removed lines as two columns."""
+    plus, minus = summary.format_line_counts(added, removed)
+    return [LineSpan(f" {plus:>3}", "added"), LineSpan(f" {minus:>3}", "removed")] if plus or minus else []
+
+
+def format_file_stats(file: ChangedFile) -> list[LineSpan]:
+    """Return the spans shown after a file name: its line counts, or else its status."""
+    sized = format_line_counts(file.added, file.removed) if file.note != "submodule" else []
+    return sized or [LineSpan(f" {show.sanitize(file.note or file.status)}", "dim")]
+
+
+def _conflicts_to_show(status: GitStatus | None, line: AgentListEntry) -> tuple[PredictedConflict, ...]:
+    """Return an agent's predicted conflicts, except during its turn, when they may be out of date."""
+    return status.conflicts if status and line.state not in {State.WORKING, State.BLOCKED} else ()
+
+
+def format_conflict_warning(fleet: Fleet, line: AgentListEntry, list_width: int) -> list[LineSpan]:
+    """Return the words in an agent's list entry that warn of a merge conflict, if one is predicted."""
+    conflicts = _conflicts_to_show(find_git_status(fleet, line), line)
+    if not conflicts or list_width < _NAMES_BRANCH_FROM:
+        return [LineSpan(" conflicts", "removed")] * bool(conflicts)
+    branch = show.fit_to_width(show.sanitize(conflicts[0].branch), _MAX_BRANCH_CELLS).rstrip()
+    return [LineSpan(f" conflicts with {branch}" + f" and {len(conflicts) - 1} more" * (len(conflicts) > 1), "removed")]
+
+
+def format_list_suffix(fleet: Fleet, line: AgentListEntry) -> list[LineSpan]:
+    """Return the counts of added and removed lines that end an agent's list entry."""
+    status = find_git_status(fleet, line)
+    return format_line_counts(status.totals.added, status.totals.removed) if status and status.totals else []
+
+
+def format_pane_summary(fleet: Fleet, line: AgentListEntry, now: float) -> list[str]:
+    """Return the parts of the git summary above an agent's terminal, with any conflicts first."""
+    status = find_git_status(fleet, line)
+    conflicts = map(summary.describe_conflict, _conflicts_to_show(status, line))
+    return [*conflicts, *summary.summary_parts(status, now)] if status else []
+
+
+def format_details(fleet: Fleet, line: AgentListEntry, now: float) -> list[tuple[str, str]]:
+    """Return the labels and texts about git for the details dialog."""
+    if (status := find_git_status(fleet, line)) is None:
+        return []
+    conflicts = [summary.describe_conflict(conflict) for conflict in _conflicts_to_show(status, line)]
+    conflicts += [f"conflicts not known: {status.conflicts_error}"] * bool(status.conflicts_error)
+    return [("git", " · ".join(summary.summary_parts(status, now))), *(("merging", text) for text in conflicts)]
+
+
+def render_changes_panel(fleet: Fleet, line: AgentListEntry, width: int, messages: Callable[[int], Content]) -> Content:
+    """Render the conflicting and most changed files beside the messages, which `messages` renders at a given width."""
+    status, cells = find_git_status(fleet, line), width * 2 // 5
+    if status is None or not (status.totals and status.totals.files):
+        return messages(width)
+    rows = [Content.styled(show.fit_to_width(summary.format_change_totals(status.totals), cells), "$faint")]
+    styles = {"added": "$state-done", "removed": "$state-error", "dim": "$faint"}
+    conflicts = _conflicts_to_show(status, line)
+    stats_by_path = {path: [LineSpan(" conflict", "removed")] for conflict in conflicts for path in conflict.paths}
+    for file in status.largest_files:
+        stats_by_path.setdefault(file.path, format_file_stats(file))
+    for path, stats in list(stats_by_path.items())[:_PANEL_FILES]:
+        tail = Content.assemble(*((text, styles[part]) for text, part in stats), "    ")
+        rows.append(Content(show.fit_to_width(show.sanitize(path), cells - len(tail))) + tail)
+    rows += [Content(" " * cells)] * (_PANEL_FILES + 1 - len(rows))
+    beside = [*messages(width - cells).split("\n"), *[Content("")] * len(rows)]
+    return Content("\n").join(left + right for left, right in zip(rows, beside, strict=False))

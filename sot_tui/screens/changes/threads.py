@@ -1,0 +1,28 @@
+"""Runs slow computations of the changes screen off the event loop."""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+from concurrent.futures import Future
+from typing import TYPE_CHECKING, TypeVar
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+T = TypeVar("T")
+
+
+async def run_in_daemon_thread(function: Callable[..., T], *args: object) -> T:
+    """Run a function in a daemon thread. Unlike `asyncio.to_thread`, this does not delay the dashboard's exit."""
+    future: Future[T] = Future()
+    future.set_running_or_notify_cancel()
+
+    def run() -> None:
+        try:
+            future.set_result(function(*args))
+        except Exception as error:  # noqa: BLE001  (re-raised in the awaiting caller)
+            future.set_exception(error)
+
+    threading.Thread(target=run, name="sot-diff", daemon=True).start()
+    return await asyncio.wrap_future(future)

@@ -1,0 +1,194 @@
+"""Predicts which checkouts would conflict with their base branch or with each other (decision 0073).
+
+Uncommitted work counts, because a merge can commit it. Two sides are merged only if they have changed a file in common,
+and the result is remembered until one of them changes.
+"""
+
+from __future__ import annotations
+
+import os
+from itertools import combinations
+
+from sot_tui.base.errors import UnreadableError, describe_error
+from sot_tui.base.git_status import PredictedConflict
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.work import changes, tree_merge
+from sot_tui.work.timed_process import GitReader
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Collection, Iterable
+
+    from sot_tui.work.changes import GitSnapshot
+
+MAX_LISTED_PATHS = 10
+
+
+class ConflictForecast(NamedTuple):
+    """The conflicts predicted for one checkout, the one with its base first."""
+
+    conflicts: tuple[PredictedConflict, ...] = ()
+    error: str = ""
+    """Why at least one trial merge could not be made."""
+
+
+class _TrialResult(NamedTuple):
+    paths: tuple[str, ...] = ()
+    error: str = ""
+
+
+class _ChangedPaths(NamedTuple):
+    """The files that one side of a merge has changed, and all their parent folders."""
+
+    files: frozenset[str]
+    folders: frozenset[str]
+
+    def overlaps(self, other: _ChangedPaths) -> bool:
+        """Return whether both sides changed the same file, or one has a file where the other has a folder."""
+        return bool(self.files & other.files or self.files & other.folders or self.folders & other.files)
+
+
+def _collect_paths(paths: Iterable[str]) -> _ChangedPaths:
+    files, folders = frozenset(filter(None, paths)), set[str]()
+    for path in files:
+        folder = path
+        while (folder := os.path.dirname(folder)) and folder not in folders:
+            folders.add(folder)
+    return _ChangedPaths(files, frozenset(folders))
+
+
+def _target_branch(snapshot: GitSnapshot) -> str:
+    """Return the branch on which a checkout's work will end up. Work on the main branch is there already."""
+    return snapshot.work_tree.base or snapshot.work_tree.branch
+
+
+def _display_name(snapshot: GitSnapshot) -> str:
+    if not snapshot.work_tree.base:
+        return f"the work in {os.path.basename(snapshot.work_tree.top)}"
+    return snapshot.work_tree.branch or os.path.basename(snapshot.work_tree.top)
+
+
+class ConflictForecaster:
+    """Predicts merge conflicts among the checkouts of one repository. Its methods block; use it from one thread."""
+
+    def __init__(self) -> None:
+        self._results: dict[object, _TrialResult] = {}
+
+    def predict(self, snapshots: Iterable[GitSnapshot], busy: Collection[str] = ()) -> dict[str, ConflictForecast]:
+        """Return a forecast for each checkout that has changes, by its top folder.
+
+        `busy` has the top folders in which an agent is in the middle of a turn. Those are compared only with the
+        others, and not with their base or among themselves.
+        """
+        by_top = {
+            snapshot.work_tree.top: snapshot for snapshot in snapshots if snapshot.files and snapshot.work_tree.head
+        }
+        paths = {
+            top: _collect_paths(path for file in snapshot.files or () for path in (file.path, file.old_path))
+            for top, snapshot in by_top.items()
+        }
+        forecasts, merger = dict.fromkeys(by_top, ConflictForecast()), _TrialMerger(self._results)
+
+        def record(top: str, branch: str, result: _TrialResult, *, is_base: bool) -> None:
+            conflict = PredictedConflict(branch, is_base, result.paths[:MAX_LISTED_PATHS], len(result.paths))
+            conflicts = forecasts[top].conflicts + (conflict,) * bool(result.paths)
+            forecasts[top] = ConflictForecast(conflicts, forecasts[top].error or result.error)
+
+        with_base: dict[str, tuple[str, ...]] = dict.fromkeys(by_top, ())
+        try:
+            for top, snapshot in by_top.items():
+                if snapshot.base_commit and top not in busy:
+                    result = merger.merge_with_base(snapshot, paths[top])
+                    with_base[top] = result.paths
+                    record(top, snapshot.base, result, is_base=True)
+            for (top, one), (other_top, other) in combinations(sorted(by_top.items()), 2):
+                if (
+                    (top not in busy or other_top not in busy)
+                    and _target_branch(one) == _target_branch(other)
+                    and paths[top].overlaps(paths[other_top])
+                ):
+                    result = merger.merge_checkouts(one, other)
+                    if one.fork != other.fork:  # one side contains newer commits of the base, which are not its work
+                        result = _keep_own_conflicts(
+                            result, paths[top], paths[other_top], with_base[top] + with_base[other_top]
+                        )
+                    record(top, _display_name(other), result, is_base=False)
+                    record(other_top, _display_name(one), result, is_base=False)
+        finally:
+            merger.close()
+        self._results = merger.used_results
+        return forecasts
+
+
+def _keep_own_conflicts(
+    result: _TrialResult, one: _ChangedPaths, other: _ChangedPaths, with_base: tuple[str, ...]
+) -> _TrialResult:
+    """Drop the conflicts in files that only one of two checkouts has changed, or that conflict with the base anyway."""
+    return result._replace(
+        paths=tuple(
+            path for path in result.paths if path in one.files and path in other.files and path not in with_base
+        )
+    )
+
+
+class _TrialMerger:
+    """Runs the trial merges of one forecast in a temporary object folder, unless their result is already known."""
+
+    def __init__(self, known_results: dict[object, _TrialResult]) -> None:
+        self._known_results = known_results
+        self.used_results: dict[object, _TrialResult] = {}
+        self._store = ""
+        self._trees: dict[str, str] = {}
+
+    def close(self) -> None:
+        import shutil  # noqa: PLC0415  (slow to import)
+
+        if self._store:
+            shutil.rmtree(self._store, ignore_errors=True)
+
+    def merge_with_base(self, snapshot: GitSnapshot, paths: _ChangedPaths) -> _TrialResult:
+        def merge(reader: GitReader) -> tuple[str, ...]:
+            fork = snapshot.fork  # it may be a commit that only the remote branch has
+            if changes.SQUASHED not in snapshot.notes:
+                fork = reader.output_text("merge-base", snapshot.base_commit, snapshot.work_tree.head) or fork
+            changed = reader.output_text("diff-tree", "-r", "-z", "--name-only", fork, snapshot.base_commit, "--")
+            if not paths.overlaps(_collect_paths(changed.split("\0"))):
+                return ()
+            tree = self._write_tree(snapshot)
+            return tree_merge.merge_trees(reader, fork, snapshot.base_commit, tree).conflicts
+
+        return self._run_once((snapshot.version, snapshot.base_commit), snapshot, merge)
+
+    def merge_checkouts(self, one: GitSnapshot, other: GitSnapshot) -> _TrialResult:
+        def merge(reader: GitReader) -> tuple[str, ...]:
+            base = reader.output_text("merge-base", one.work_tree.head, other.work_tree.head)
+            if not base:
+                return ()
+            return tree_merge.merge_trees(reader, base, self._write_tree(one), self._write_tree(other)).conflicts
+
+        return self._run_once((one.version, other.version), one, merge)
+
+    def _run_once(
+        self, key: object, snapshot: GitSnapshot, merge: Callable[[GitReader], tuple[str, ...]]
+    ) -> _TrialResult:
+        import tempfile  # noqa: PLC0415  (slow to import)
+
+        try:
+            if key not in self._known_results:
+                self._store = self._store or tempfile.mkdtemp(prefix="sot-conflicts-")
+                reader = GitReader(snapshot.work_tree.top, changes.TIMEOUT_S)
+                changes.use_object_store(reader, snapshot.work_tree, self._store)
+                self._known_results[key] = _TrialResult(merge(reader))
+        except (UnreadableError, OSError) as error:  # not remembered, so that the next forecast tries again
+            return _TrialResult(error=describe_error(error))
+        self.used_results[key] = self._known_results[key]
+        return self.used_results[key]
+
+    def _write_tree(self, snapshot: GitSnapshot) -> str:
+        """Return the tree of a checkout's working files. A snapshot does not keep the objects of uncommitted work."""
+        top = snapshot.work_tree.top
+        if top not in self._trees:
+            stored = snapshot if snapshot.clean else changes.read_changes(top, store=self._store, last=snapshot)
+            if not stored.tree:
+                raise UnreadableError(stored.notes[-1])
+            self._trees[top] = stored.tree
+        return self._trees[top]

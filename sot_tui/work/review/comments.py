@@ -1,0 +1,46 @@
+"""Creates review comments, places them in a diff, and formats them as a message. No I/O."""
+
+from __future__ import annotations
+
+import time
+
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.text import sanitize, sanitize_lines
+from sot_tui.work import diff
+from sot_tui.work.review.values import ReviewComment
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+_MAX_QUOTED_LINES, _MAX_QUOTED_CHARS = 40, 500
+
+
+def _quote_line(row: diff.DiffLine) -> str:
+    return diff.reveal_hidden_characters(row.text[:_MAX_QUOTED_CHARS])
+
+
+def new_comment(path: str, rows: Sequence[diff.DiffLine]) -> ReviewComment:
+    """Return an empty comment on the given diff lines."""
+    new = [row.new for row in rows if row.new]
+    numbers, quoted = new or [row.old for row in rows], [row.sign + _quote_line(row) for row in rows]
+    if len(quoted) > _MAX_QUOTED_LINES:
+        quoted[_MAX_QUOTED_LINES - 2 : -1] = [f" ({len(quoted) - _MAX_QUOTED_LINES + 1} more lines)"]
+    return ReviewComment(str(time.time_ns()), path, numbers[0], numbers[-1], not new, "\n".join(quoted))
+
+
+def find_comment_anchor(comment: ReviewComment, rows: Sequence[diff.DiffLine]) -> int | None:
+    """Return the index of the diff line under which to show a comment: the nearest match for its last quoted line."""
+    last = comment.quote.rpartition("\n")[2]
+    signs = (diff.REMOVED,) if last.startswith(diff.REMOVED) else (diff.ADDED, diff.SAME)
+    matches = [index for index, row in enumerate(rows) if _quote_line(row) == last[1:] and row.sign in signs]
+    return min(matches, key=lambda index: abs((rows[index].new or rows[index].old) - comment.last), default=None)
+
+
+def format_comments(comments: Sequence[ReviewComment]) -> str:
+    """Format review comments as one message. Every code line is quoted, so none can pass for the user's own words."""
+    parts = [f"{len(comments)} comment{'s' * (len(comments) > 1)} on your changes."]
+    for comment in sorted(comments, key=lambda comment: (comment.path, comment.first)):
+        location = f"{sanitize(comment.path)}:{comment.first}" + f"-{comment.last}" * (comment.last != comment.first)
+        quoted = (f"> {line}" for line in sanitize_lines(comment.quote).split("\n"))
+        parts.append("\n".join((location + " (in the old file)" * comment.removed, *quoted, comment.text.strip())))
+    return "\n\n".join(parts)

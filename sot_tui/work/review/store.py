@@ -1,0 +1,162 @@
+"""Stores the user's code review of a folder: comments, the version last seen, and the files marked as viewed.
+
+Each review is a folder in `tui/reviews/`, and each comment a separate file in it. A review also records which worktree
+it is about, so that a later worktree at the same path does not inherit it (decision 0073).
+"""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+
+from sot_tui.base import paths
+from sot_tui.base.disk import Disk
+from sot_tui.base.errors import RefusedError
+from sot_tui.base.json_file import JsonFile
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.work import git
+from sot_tui.work.changes import short_hash
+from sot_tui.work.review.values import ReviewComment, ReviewedVersion
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+    from typing import Any
+
+MAX_VIEWED_MARKS = 10_000
+_SEEN, _VIEWED, _WORKTREE = "seen.json", "viewed.json", "worktree.json"
+
+
+class StoredComments(NamedTuple):
+    """A review's comments, oldest first, and the paths of the comment files that could not be read."""
+
+    comments: tuple[ReviewComment, ...] = ()
+    damaged_paths: tuple[str, ...] = ()
+
+
+class _WorktreeStamp(NamedTuple):
+    """Tells one worktree from the next at the same path, by a file that git writes only when it creates one."""
+
+    folder: str = ""
+    marker: str = ""
+    """The path of that file. Empty if the folder was already gone."""
+    modified_ns: str = ""
+
+    def is_outdated(self) -> bool:
+        """Return whether the worktree is known to have been removed. An unreadable or unmounted one is not."""
+        if not self.marker:
+            return True
+        try:
+            return str(os.stat(self.marker).st_mtime_ns) != self.modified_ns
+        except FileNotFoundError:
+            repository, is_linked, _ = self.marker.rpartition("/worktrees/")
+            return self.marker.endswith("/commondir") and bool(is_linked) and os.path.isdir(repository)
+        except OSError:
+            return False
+
+
+def reviews_folder(environ: Mapping[str, str]) -> str:
+    return f"{paths.tui_state_folder(environ)}/reviews"
+
+
+def list_reviews_of_removed_worktrees(environ: Mapping[str, str]) -> list[ReviewStore]:
+    """Return the stored reviews whose worktree no longer exists. Runs no git. May raise OSError."""
+    root = reviews_folder(environ)
+    names = os.listdir(root) if os.path.isdir(root) else []
+    stamps = (_read_record(f"{root}/{name}/{_WORKTREE}", _WorktreeStamp()) for name in names)
+    reviews = (ReviewStore(environ, stamp.folder) for stamp in stamps if stamp)
+    return [review for review in reviews if review.is_worktree_removed()]
+
+
+class ReviewStore:
+    """The stored code review of one folder. The methods block, and may raise OSError."""
+
+    def __init__(self, environ: Mapping[str, str], folder: str) -> None:
+        self.folder = folder
+        self._disk, self._review_folder = Disk(), f"{reviews_folder(environ)}/{short_hash(folder)}"
+
+    def is_worktree_removed(self) -> bool:
+        """Return whether the reviewed worktree is gone, even if another has been created at its path."""
+        stamp: _WorktreeStamp | None = _read_record(f"{self._review_folder}/{_WORKTREE}", _WorktreeStamp())
+        return stamp is not None and stamp.is_outdated()
+
+    def load_comments(self) -> StoredComments:
+        by_name = {
+            name: _read_record(f"{self._review_folder}/{name}", ReviewComment()) for name in self._list_comment_files()
+        }
+        return StoredComments(
+            tuple(comment._replace(id=name.removesuffix(".json")) for name, comment in by_name.items() if comment),
+            tuple(f"{self._review_folder}/{name}" for name, comment in by_name.items() if not comment),
+        )
+
+    def count_unsent_comments(self) -> int:
+        """Return the number of readable comments on the current worktree that have not been sent."""
+        with suppress(OSError):
+            return (
+                0 if self.is_worktree_removed() else sum(not comment.sent for comment in self.load_comments().comments)
+            )
+        return 0
+
+    def save_comment(self, comment: ReviewComment) -> None:
+        """Save a comment, or delete it if its text is empty. Raises RefusedError for an invalid id."""
+        if not (comment.id.isascii() and comment.id.isdecimal()):
+            raise RefusedError("a comment's id must be a number")
+        if comment.text.strip():
+            self._write(f"{comment.id}.json", comment._asdict())
+        else:
+            self._remove(f"{comment.id}.json")
+
+    def load_seen_version(self) -> ReviewedVersion:
+        return _read_record(f"{self._review_folder}/{_SEEN}", ReviewedVersion()) or ReviewedVersion()
+
+    def save_seen_version(self, version: ReviewedVersion) -> None:
+        """Record what the user has looked at, so that the next review can show only what is new."""
+        self._write(_SEEN, version._asdict())
+
+    def load_viewed_marks(self) -> tuple[str, ...]:
+        """Return the fingerprints of the file changes that the user has marked as viewed, oldest first."""
+        marks = JsonFile(self._disk, f"{self._review_folder}/{_VIEWED}").fields_or_empty().get("fingerprints")
+        return tuple(mark for mark in marks if isinstance(mark, str)) if isinstance(marks, list) else ()
+
+    def set_viewed_mark(self, fingerprint: str, *, viewed: bool) -> None:
+        marks = [mark for mark in self.load_viewed_marks() if mark != fingerprint] + [fingerprint] * viewed
+        self._write(_VIEWED, {"fingerprints": marks[-MAX_VIEWED_MARKS:]})
+
+    def delete(self) -> None:
+        """Delete the review. Unreadable comment files are left alone."""
+        for comment in self.load_comments().comments:
+            self._remove(f"{comment.id}.json")
+        for name in (_SEEN, _VIEWED, _WORKTREE):  # the stamp last, so that an interrupted deletion is taken up again
+            self._remove(name)
+        with suppress(OSError):
+            os.rmdir(self._review_folder)
+
+    def _list_comment_files(self) -> list[str]:
+        names = os.listdir(self._review_folder) if os.path.isdir(self._review_folder) else []
+        return sorted(name for name in names if name.removesuffix(".json").isdecimal())
+
+    def _write(self, name: str, fields: Mapping[str, object]) -> None:
+        if not os.path.exists(path := f"{self._review_folder}/{_WORKTREE}") and (stamp := self._stamp_worktree()):
+            JsonFile(self._disk, path).write(stamp._asdict())
+        JsonFile(self._disk, f"{self._review_folder}/{name}").write(fields)
+
+    def _remove(self, name: str) -> None:
+        with suppress(FileNotFoundError):
+            self._disk.unlink(f"{self._review_folder}/{name}")
+
+    def _stamp_worktree(self) -> _WorktreeStamp | None:
+        """Identify the worktree that is in the folder now. None if that is not possible."""
+        if not os.path.lexists(self.folder):
+            return _WorktreeStamp(self.folder)
+        git_folder = git.git_folder(self.folder)
+        for name in ("commondir", "description") if git_folder else ():  # of a linked worktree, and of a main one
+            with suppress(OSError):
+                return _WorktreeStamp(self.folder, marker := f"{git_folder}/{name}", str(os.stat(marker).st_mtime_ns))
+        return None
+
+
+def _read_record(path: str, empty: Any) -> Any:
+    """Read a JSON file into a named tuple like `empty`. Return None if it is missing, unreadable or malformed."""
+    fields = JsonFile(Disk(), path).fields_or_empty()
+    if all(type(fields.get(key)) is type(value) for key, value in empty._asdict().items()):
+        return type(empty)(*(fields[key] for key in empty._fields))
+    return None

@@ -1,0 +1,94 @@
+"""Builds the three diffs of a code review: since the user last looked, since the base, and not committed.
+
+If the agent has merged or rebased since the last look, the version seen then is first merged with the newer base. The
+difference from that result is what the agent did, including anything that it dropped in a conflict (decision 0073).
+"""
+
+from __future__ import annotations
+
+import os
+
+from sot_tui.base.errors import UnreadableError
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.work import changes, diff, tree_merge
+from sot_tui.work.review.generated_files import classify_generated_files
+from sot_tui.work.review.values import DiffRange, FileDiff, ReviewDiff
+
+if TYPE_CHECKING:
+    from sot_tui.base.git_status import ChangedFile
+    from sot_tui.work.changes import GitSnapshot
+    from sot_tui.work.review.values import ReviewedVersion
+    from sot_tui.work.timed_process import GitReader
+
+CONFLICT_NOTE = "had a conflict"
+
+
+def build_diff(reader: GitReader, snapshot: GitSnapshot, diff_range: DiffRange, seen: ReviewedVersion) -> ReviewDiff:
+    """Compare a snapshot with an earlier version. Raises UnreadableError if git fails."""
+    if snapshot.files is None:
+        raise UnreadableError(snapshot.notes[-1])
+    result = _compare(reader, snapshot, diff_range, seen)
+    generated = classify_generated_files(reader, [entry.file.path for entry in result.files])
+    since_base = {file.path: file for file in snapshot.files}
+    files = (
+        entry._replace(
+            fingerprint=_fingerprint_change(since_base.get(entry.file.path, entry.file)),
+            generated="" if CONFLICT_NOTE in entry.file.note else generated.get(entry.file.path, ""),
+        )
+        for entry in result.files
+    )
+    return result._replace(files=tuple(files))
+
+
+def _fingerprint_change(file: ChangedFile) -> str:
+    """Hash both sides of a change: a file that stays the same while its base gains a fix now removes that fix."""
+    is_read = any(file.blobs) and file.note != "submodule"
+    return changes.short_hash(repr((file.path, file.old_path, file.note, file.blobs))) if is_read else ""
+
+
+def _compare(reader: GitReader, snapshot: GitSnapshot, diff_range: DiffRange, seen: ReviewedVersion) -> ReviewDiff:
+    note, head = "", snapshot.work_tree.head
+    if diff_range is DiffRange.UNCOMMITTED and head:
+        return ReviewDiff(_diff_against(reader, head, snapshot))
+    was_seen = seen.branch == snapshot.work_tree.branch and seen.tree.isalnum() and seen.fork.isalnum()
+    if diff_range is DiffRange.SINCE_SEEN and was_seen:
+        try:
+            if seen.fork != snapshot.fork and snapshot.work_tree.base:
+                return _compare_across_base_change(reader, snapshot, seen)
+            return ReviewDiff(_diff_against(reader, seen.tree, snapshot), is_since_seen=True)
+        except UnreadableError as error:
+            note = "What you saw last is no longer stored, so this is everything"
+            if error.message == tree_merge.NEEDS_NEWER_GIT:
+                note = f"This is everything: to leave out what you saw before {snapshot.base} moved, {error.message}"
+    return ReviewDiff(_add_patches(reader, snapshot.fork, snapshot.tree, snapshot.files or ()), note)
+
+
+def _compare_across_base_change(reader: GitReader, snapshot: GitSnapshot, seen: ReviewedVersion) -> ReviewDiff:
+    expected = tree_merge.merge_trees(reader, seen.fork, snapshot.fork, seen.tree)
+    by_path = {entry.file.path: entry for entry in _diff_against(reader, expected.tree, snapshot)}
+    # Some conflicts leave one side's file as it is, such as a binary or a deleted one. If the agent kept that side,
+    # the difference from the other side is what was dropped.
+    for other_side in (snapshot.fork, seen.tree):
+        if missing := set(expected.conflicts) - by_path.keys():
+            entries = _diff_against(reader, other_side, snapshot)
+            by_path |= {entry.file.path: entry for entry in entries if entry.file.path in missing}
+    base_label, seen_label = expected.marker_labels
+    for path in by_path.keys() & expected.conflicts:
+        file, patches, *_ = by_path[path]
+        by_path[path] = FileDiff(
+            file._replace(note=", ".join(filter(None, (file.note, CONFLICT_NOTE)))),
+            tuple(patch.replace(base_label, snapshot.base).replace(seen_label, "what you saw") for patch in patches),
+        )
+    note = f"Changes that came from {snapshot.base} are left out"
+    if expected.conflicts:
+        note = f"The work had a conflict with {snapshot.base}. Lines marked - were dropped when it was resolved"
+    return ReviewDiff(tuple(by_path[path] for path in sorted(by_path, key=os.path.split)), note, is_since_seen=True)
+
+
+def _diff_against(reader: GitReader, old: str, snapshot: GitSnapshot) -> tuple[FileDiff, ...]:
+    return _add_patches(reader, old, snapshot.tree, changes.diff_trees(reader, old, snapshot.tree, snapshot.omitted))
+
+
+def _add_patches(reader: GitReader, old: str, new: str, files: tuple[ChangedFile, ...]) -> tuple[FileDiff, ...]:
+    patches = diff.read_patches(reader, old, new, files)
+    return tuple(FileDiff(file, patches[file.path]) for file in files)
