@@ -60,7 +60,8 @@ async def _prepare_and_start_row(context: CommandContext, rows: RowManager, comm
     if isinstance(worktree, RowRefusal):
         return _build_refusal_result(worktree)
     _log_warnings(context, (f"{worktree.path}: {error}" for error in worktree.errors))
-    return replace(await _start_row(context, rows, replace(command, root=worktree.path)), worktree=worktree.path)
+    result = await _start_row(context, rows, replace(command, root=worktree.path))
+    return replace(result, worktree=worktree.path, base=worktree.base, warnings=worktree.errors)
 
 
 async def _start_row(context: CommandContext, rows: RowManager, command: CreateRow) -> StartRowResult:
@@ -154,6 +155,13 @@ async def _read_remote_screen(
     context: CommandContext, command: command_types.ReadRemoteScreen
 ) -> command_types.RemoteScreen:
     return await context.remote.fetch_screen(context.core.fleet, command.handle, viewed=command.viewed)
+
+
+@handles(command_types.ListBranches, rescan=False)
+async def _list_branches(
+    context: CommandContext, command: command_types.ListBranches
+) -> command_types.BranchSuggestions:
+    return await context.in_thread(partial(new_row.list_branches, context.environ, command.folder))
 
 
 @handles(command_types.ListFolders, rescan=False)

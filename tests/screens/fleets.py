@@ -12,6 +12,7 @@ from sot_tui.comm.lock_files import LockFileState
 from sot_tui.comm.lock_inspection import ReclaimMarker, ReclaimMarkers
 from sot_tui.engine.client import (
     AllLockStates,
+    BranchSuggestions,
     BroadcastResult,
     Command,
     CommandOutcome,
@@ -25,6 +26,7 @@ from sot_tui.engine.client import (
     InboxMessage,
     InspectAllLocks,
     InspectRegistryLock,
+    ListBranches,
     ListFolders,
     LoadDrafts,
     LockRecoveryResult,
@@ -293,6 +295,7 @@ class FakeClient:
             RecoverLock: LockRecoveryResult(LockRecoveryStatus.CLEARED, "cleared registry lock, held by box pid 4121"),
             LoadDrafts: SavedDraftList(),
             SearchMail: MailSearchResult(tuple(reversed(letters()))),
+            ListBranches: BranchSuggestions("main", ("v2", "main", "origin/main", "origin/v2")),
             ListFolders: FolderSuggestions(RECENT, RECENT, ("default", "work")),
             ReadDialog: DIALOG,
             ReadWholeDialog: DIALOG,

@@ -21,6 +21,10 @@ class StartRowResult(CommandResult):
     """The protocol's error code for a refusal (docs/reference/socket.md)."""
     worktree: str = ""
     """The folder inside the new worktree. The worktree is kept even if the row was refused."""
+    base: str = ""
+    """What the new worktree was started from, such as `origin/main`."""
+    warnings: tuple[str, ...] = ()
+    """What the user should know about the new worktree, such as a failed fetch."""
 
     @classmethod
     def failure(cls, reason: str) -> Self:
@@ -61,6 +65,8 @@ class CreateRow(
     """With `past`: the folder's existing row, which is ended and restarted in that conversation."""
     arguments: tuple[str, ...] = ()
     """Extra arguments for the agent. They are remembered for the project."""
+    base: str = ""
+    """With `worktree`: the local or remote branch to start from. Defaults to the main checkout's branch."""
 
     def is_user_only(self) -> bool:
         """Return whether the command includes a first task. That is a prompt, which only the user may send."""
@@ -144,6 +150,24 @@ class ListFolders(UsesCallerEnvironment, Command[FolderSuggestions], name="list_
     """Return the folders whose path begins with a prefix, and the accounts. `~` is the user's home."""
 
     prefix: str
+
+
+@frozen
+class BranchSuggestions(ResultWithError):
+    """The branches that a new worktree can start from."""
+
+    default: str = ""
+    names: tuple[str, ...] = ()
+    """Local branches, then remote ones as last fetched; each group newest first."""
+    fault: str = ""
+    """The error message; empty on success."""
+
+
+@frozen
+class ListBranches(Command[BranchSuggestions], name="list_branches", access=READS):
+    """Return the branches of the repository that contains a folder, without fetching."""
+
+    folder: str
 
 
 FOLDERS_LIMIT = 50

@@ -18,13 +18,14 @@ from sot_tui.base import real_paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import SotError
 from sot_tui.comm import names, registry
-from sot_tui.engine.client import FOLDERS_LIMIT, CreateRow, FolderSuggestions
+from sot_tui.engine.client import FOLDERS_LIMIT, BranchSuggestions, CreateRow, FolderSuggestions
 from sot_tui.engine.rows import launch, start_checks
 from sot_tui.engine.rows.row import Row, RowRefusal, RowSpec
 from sot_tui.fleet import state as rules
 from sot_tui.session import identity, spawning, start_defaults
 from sot_tui.session.handle_owners import HandleOwners
 from sot_tui.work import new_worktree
+from sot_tui.work.branches import start_point
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -93,10 +94,21 @@ def create_worktree(
         return refused
     subfolder = real_paths.resolve_as_stored(folder).removeprefix(identity.find_project(home, {}, folder).folder)
     try:
-        added = new_worktree.create_worktree(folder, request.worktree)
+        added = new_worktree.create_worktree(folder, request.worktree, request.base)
     except SotError as error:
         return RowRefusal("no_worktree", error.message)
     return added._replace(path=added.path + subfolder) if os.path.isdir(added.path + subfolder) else added
+
+
+def list_branches(environ: Mapping[str, str], typed_folder: str) -> BranchSuggestions:
+    """Return the base branches to offer for a new worktree of the project in a folder."""
+    folder = expand_home(typed_folder.strip(), environ)
+    if refused := start_checks.check_folder(folder):
+        return BranchSuggestions(fault=refused.sentence)
+    try:
+        return BranchSuggestions(*start_point.list_base_choices(folder))
+    except SotError as error:
+        return BranchSuggestions(fault=error.message)
 
 
 def build_row_spec(planned: spawning.SpawnPlan, request: CreateRow) -> RowSpec:

@@ -16,7 +16,7 @@ from textual.content import Content
 from textual.widgets import Button, Input, TextArea
 
 from sot_tui.agents import catalog
-from sot_tui.engine.client import CreateRow, FolderSuggestions, ListFolders
+from sot_tui.engine.client import BranchSuggestions, CreateRow, FolderSuggestions, ListBranches, ListFolders
 from sot_tui.fleet import state as rules
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
@@ -42,6 +42,7 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
     from textual.widget import Widget
 
+    from sot_tui.engine.client import StartRowResult
     from sot_tui.screens.window_state import WindowState
 
 AGENTS = (
@@ -52,8 +53,8 @@ AGENTS = (
 _SUGGESTION_LINES = 6
 _SHORT_WINDOW_SUGGESTION_LINES = 3
 """Maximum number of visible suggestions, in a normal window and in a short one."""
-_FIELDS = ("folder", "account", "command", "arguments", "branch", "name")
-_FOCUS_ORDER = ("folder", "task", "agent", "account", "command", "arguments", "where", "branch", "name")
+_FIELDS = ("folder", "account", "command", "arguments", "branch", "base", "name")
+_FOCUS_ORDER = ("folder", "task", "agent", "account", "command", "arguments", "where", "branch", "base", "name")
 _LOCATION_OPTIONS = (RadioOption(HERE, "this folder"), RadioOption(WORKTREE, "a new worktree"))
 
 
@@ -76,6 +77,9 @@ class StartAgentDialog(Dialog[str]):
         self._folders = FolderSuggestions()
         self._listed_path: str | None = None
         """The value of the folder field for which `_folders` was fetched."""
+        self._branches = BranchSuggestions()
+        self._branches_project = ""
+        """The project for which `_branches` was requested."""
         self._shown_arguments = self._form.arguments_text(self._folders)
         self._starting = False
         self._error = ""
@@ -108,6 +112,8 @@ class StartAgentDialog(Dialog[str]):
             )
             prefix = show.SafeText(Content(BRANCH_PREFIX), id="spawn-prefix")
             yield _build_form_row("branch", prefix, TextField(form.branch, id="spawn-branch", compact=True))
+            yield _build_form_row("base", TextField(form.base, id="spawn-base", compact=True))
+            yield _build_form_row("bases", LineList(self._paint_suggestion, id="spawn-bases"), label=False)
             yield _build_form_row(
                 "name", TextField(form.name, "Optional; only you see it", id="spawn-name", compact=True)
             )
@@ -140,6 +146,14 @@ class StartAgentDialog(Dialog[str]):
             self.get_cached_child("spawn-accounts", LineList),
             self._accept_account_suggestion,
             self.get_cached_child("spawn-accounts-line", Horizontal),
+        )
+        base = self.get_cached_child("spawn-base", TextField)
+        base.intercepted_keys, base.key_handler = folder.intercepted_keys, self._handle_base_key
+        self._base_autocomplete = Autocomplete(
+            base,
+            self.get_cached_child("spawn-bases", LineList),
+            self._accept_base_suggestion,
+            self.get_cached_child("spawn-bases-line", Horizontal),
         )
         task = self.get_cached_child("spawn-task", SanitizedTextArea)
         task.border_title = Content("Task (optional)")
@@ -186,6 +200,7 @@ class StartAgentDialog(Dialog[str]):
         max_lines = _SHORT_WINDOW_SUGGESTION_LINES if self.app.size.height < 30 else _SUGGESTION_LINES
         self._folder_autocomplete.show(self._folder_suggestions(), max_lines)
         self._account_autocomplete.show(self._account_suggestions(), max_lines)
+        self._base_autocomplete.show(self._base_suggestions(), max_lines)
         self._show_result()
 
     def _paint_suggestion(self, folder: str, width: int, selected: bool) -> tuple[LineSpan, ...]:
@@ -225,7 +240,9 @@ class StartAgentDialog(Dialog[str]):
 
     @property
     def _active_autocomplete(self) -> Autocomplete:
-        """The account suggestions if the account field has focus, otherwise the folder suggestions."""
+        """The suggestions of the base or account field if it has focus, otherwise the folder suggestions."""
+        if self.get_cached_child("spawn-base", TextField).has_focus:
+            return self._base_autocomplete
         return (
             self._account_autocomplete
             if self.get_cached_child("spawn-account", TextField).has_focus
@@ -288,6 +305,46 @@ class StartAgentDialog(Dialog[str]):
         for line in self.query(".spawn-line"):
             has_focus = self.focused is not None and self.focused in line.children
             line.query_one(".spawn-label").set_class(has_focus, "here")
+
+    # -- base ----------------------------------------------------------------------------------------------------------
+
+    @work(group="branches", exclusive=True, exit_on_error=False)
+    async def _load_branches(self, project: str) -> None:
+        self._branches = await self.window_state.client.run_command(ListBranches(project))
+        if self.is_open:
+            self.get_cached_child("spawn-base", TextField).placeholder = show.sanitize(self._branches.default)
+            self._show_suggestions()
+
+    def _base_suggestions(self) -> list[str]:
+        """Return the branches that contain the typed text, led by an exact match or else by the default."""
+        typed = self._form.base.strip()
+        matches = [name for name in self._branches.names if typed.lower() in name.lower()]
+        matches.sort(key=lambda name: name != (typed or self._branches.default))
+        return [] if matches == [typed or self._branches.default] else matches
+
+    def _handle_base_key(self, key: str) -> bool:
+        """Let Tab and Enter take the selected branch and move on. A default that was not typed stays the default."""
+        if key in {"up", "down"}:
+            return self._handle_suggestion_key(key)
+        if self._form.base or self.get_cached_child("spawn-bases", LineList).selected != self._branches.default:
+            self._base_autocomplete.accept_selected()
+        self._focus_next_field()
+        return True
+
+    def _accept_base_suggestion(self, branch: str) -> str:
+        self._form.base = branch
+        return branch
+
+    @on(LineList.Clicked, "#spawn-bases")
+    def _accept_clicked_base(self) -> None:
+        self._base_autocomplete.accept_clicked()
+
+    @on(Input.Changed, "#spawn-base")
+    def _handle_base_change(self, event: Input.Changed) -> None:
+        self._form.base = event.value
+        self._show_suggestions()
+        if suggestions := self._base_suggestions():
+            self.get_cached_child("spawn-bases", LineList).select(suggestions[0])
 
     # -- other fields --------------------------------------------------------------------------------------------------
 
@@ -365,6 +422,10 @@ class StartAgentDialog(Dialog[str]):
         where = self._form.where or (WORKTREE if self._folders.in_git and self._find_folder_occupant() else HERE)
         self.get_cached_child("spawn-where", RadioGroup).set_selected(where)
         self.get_cached_child("spawn-branch-line", Horizontal).display = where == WORKTREE
+        self.get_cached_child("spawn-base-line", Horizontal).display = where == WORKTREE
+        if where == WORKTREE and self._folders.in_git and self._folders.project != self._branches_project:
+            self._branches_project = self._folders.project
+            self._load_branches(self._folders.project)
         self.get_cached_child("spawn-branch", TextField).placeholder = self._form.proposed_branch(
             self.window_state.fleet
         )
@@ -457,6 +518,7 @@ class StartAgentDialog(Dialog[str]):
                 return
             branch = "-".join(self._form.branch.split()).removeprefix(BRANCH_PREFIX)
             request = replace(request, worktree=branch or self.get_cached_child("spawn-branch", TextField).placeholder)
+            request = replace(request, base=self.get_cached_child("spawn-base", TextField).value.strip())
         self._starting = True
         self._show_error("")
         # The app owns the worker, so that the new agent still gets its name if this dialog is closed.
@@ -468,7 +530,7 @@ class StartAgentDialog(Dialog[str]):
         try:
             result = await self.window_state.client.run_command(request)
             if result.good:
-                await self._handle_agent_started(result.row, result.worktree or request.root)
+                await self._handle_agent_started(result, result.worktree or request.root)
                 return
             if result.code in FOLDER_IN_USE_CODES:
                 self._listed_path, self._folders = (
@@ -489,13 +551,18 @@ class StartAgentDialog(Dialog[str]):
         else:
             self.window_state.show_error(message)
 
-    async def _handle_agent_started(self, row: str, folder: str) -> None:
+    async def _handle_agent_started(self, result: StartRowResult, folder: str) -> None:
+        row = result.row
         window_state, key = self.window_state, rules.row_key(row)
         window_state.form = StartAgentForm(agent=self._form.agent)  # default to the same agent next time
         if name := self._form.name.strip():
             window_state.update_marks(key, name=name)
         await window_state.wait_until_listed(row)
         line = window_state.find_entry(key)
-        window_state.show_success(f"Started {line.name if line else 'an agent'} in {folder}")
+        started = f"Started {line.name if line else 'an agent'}"
+        if result.warnings:
+            window_state.show_error(f"{started} from {result.base}; {'; '.join(result.warnings)}")
+        else:
+            window_state.show_success(f"{started} in {folder}{result.base and f', from {result.base}'}")
         if self.is_open:
             self.dismiss(row)

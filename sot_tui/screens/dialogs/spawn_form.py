@@ -52,6 +52,7 @@ class StartAgentForm:
     where: str = ""
     """Empty until the user chooses. Until then, the form proposes a worktree if the folder is in use."""
     branch: str = ""
+    base: str = ""
     prefilled: str = ""
     chose_agent: bool = False
     """Until the user chooses, the form proposes the agent that was last used in the project."""
@@ -127,7 +128,10 @@ def explain_start_failure(result: StartRowResult, request: CreateRow, occupant: 
         "not_a_directory": ("folder", f"{request.root} is not a folder"),
         "state_root_inside_project": ("folder", "This folder contains sot-tui's own files. Choose a project folder"),
         "registry_unread": ("", "The address book cannot be read. Run sot-tui doctor"),
-        "no_worktree": ("branch", f"Could not create the worktree: {result.sentence}"),
+        "no_worktree": (
+            "base" if request.base and " to start from" in result.sentence else "branch",
+            f"Could not create the worktree: {result.sentence}",
+        ),
         "unknown_account": ("account", f"There is no account named {request.account}"),
         "bad_arguments": ("command" if request.command else "arguments", f"Check the arguments: {result.sentence}"),
         "bad_agent": ("agent", f"There is no agent named {request.agent}"),

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import re
 import signal
 import subprocess
 from contextlib import suppress
@@ -147,8 +148,10 @@ async def test_new_when_the_folder_is_taken_then_a_worktree_is_proposed_and_each
         await refused("Start in a new worktree", "where", "tab", "enter", *"nope", "enter", "left")
         await refused("there is a branch wt/2 already", "branch", "right")
         await refused("a branch name has up to", "branch", *"../x")
+        await refused("there is no branch v9 to start from", "base", "ctrl+u", *"x", "enter", *"v9")
         assert not tree.parent.exists()
-        await refused("nope was not found", "command", "ctrl+u", "enter", *"Fix login")
+        await opened.pilot.press("ctrl+u", "shift+tab")
+        await refused("nope was not found", "command", "ctrl+u", "enter", "enter", *"Fix login")
         await opened.pilot.press("escape", "n")
         await until_open(opened)
         assert form(opened).query_one("#spawn-folder").value == str(tree)
@@ -157,6 +160,26 @@ async def test_new_when_the_folder_is_taken_then_a_worktree_is_proposed_and_each
         assert opened.app.window_state.last_outcome.sentence == f"Started Api/fix-login in {tree}"
         assert list(tree.parent.iterdir()) == [tree]
         assert (folder / ".git/worktrees" / tree.name / "sot-tui-worktree").exists()
+
+
+@pytest.mark.parametrize(
+    ("keys", "base"), [("enter", ""), ("down enter", "v2"), ("n / v tab", "origin/v2"), ("v 2 enter", "v2")]
+)
+async def test_base_when_a_worktree_is_chosen_then_it_is_shown_and_completed_and_warnings_are_told(keys, base):
+    async with cockpit({"a": "o"}, (50, 20)) as opened:
+        opened.engine.answers[ListFolders] = FolderSuggestions(project="/src/a", in_git=True)
+        opened.engine.answers[CreateRow] = StartRowResult(
+            good=True, sentence="", row="a", base="main", warnings=("could not fetch",)
+        )
+        opened.app.window_state.form = StartAgentForm("/src/a", where="worktree", task="x")
+        await press(opened, "n")
+        await opened.until(lambda: re.search(r"Base +main", opened.screen_text()), "the default base")
+        form(opened).query_one("#spawn-base").focus()
+        await opened.until(lambda: "origin/main" in opened.screen_text(), "the branches")
+        assert "^s start" in opened.screen_text()
+        await press(opened, *keys.split(), "ctrl+s")
+        await opened.until(lambda: "from main; could not fetch" in opened.screen_text(), "the warning")
+        assert opened.engine.asked_for(CreateRow)[0].base == base
 
 
 async def test_folder_when_the_form_opens_then_is_the_selected_project_above_the_recent_ones():
