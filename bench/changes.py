@@ -1,6 +1,7 @@
 """A dashboard on 30 worktrees of a repository of 50,000 files: at rest, a card's facts, a long diff, and GitHub.
 
-To save a minute of setting up, 29 of the worktrees are sparse. The one that is measured has all its files.
+To save a minute of setting up, 29 of the worktrees are sparse. The one that is measured has all its files. Four of the
+others conflict with each other, so the figures at rest include the conflict forecast.
 """
 
 from __future__ import annotations
@@ -22,20 +23,25 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
 _WORKTREES, _FILES, _LINES, _ROUNDS = 30, 50_000, 10_000, 5
+_CONFLICTING = 4
 _numbers = count(1000)
 
 
 def figures(folder: Path) -> Iterator[Figure]:
-    """Yield the four figures."""
+    """Yield the five figures."""
     needs("/proc/self/schedstat")
     fleet = Fleet(folder, _WORKTREES)
     trees = _worktrees(fleet)
     fleet.change({name: IDLE | {"root": str(tree)} for name, tree in zip(fleet.handles, trees, strict=True)})
     (folder / "gh").write_text(f'#!/bin/sh\nprintf x >> "{folder}/asked"; echo []\n')
     (folder / "gh").chmod(0o755)
+    for tree in trees[-_CONFLICTING:]:
+        (tree / "src/0/1.py").write_text(f"{tree.name}\n")
     environ = fleet.environ | {"PATH": f"{folder}:{fleet.environ['PATH']}"}
+    environ["GIT_TRACE"] = str(folder / "git-trace")
     with Pane([COMMAND], environ, str(folder)) as pane:
         pane.until("no changes")
+        pane.until("conflicts")
         peer = Fleet(folder / "peer", _WORKTREES)
         peer.change(dict.fromkeys(peer.handles, IDLE))
         with peer.dashboard() as plain:
@@ -43,6 +49,8 @@ def figures(folder: Path) -> Iterator[Figure]:
             _until_still(pane)
             shares = partial(share, pane, 5), partial(share, plain, 5)  # a list at rest is updated every five seconds
             yield Figure("at rest with 30 worktrees, of a core", *shares, 1, "<= 2 %", rounds=2, peer="no repositories")
+        forks = partial(_count_git_processes_at_rest, pane, folder / "git-trace")
+        yield Figure("git started in 10 s at rest, with conflicts predicted", forks, None, 1, "<= 0 forks", rounds=2)
         card, diff = partial(_card, pane, trees[0]), partial(_diff, pane, trees[0])
         yield Figure("selection to fresh facts, 50,000 files", card, None, 1, "<= 300 ms", rounds=_ROUNDS)
         yield Figure("f to a diff of 10,000 lines, 50,000 files", diff, None, 1, "<= 200 ms", rounds=_ROUNDS)
@@ -74,6 +82,12 @@ def _until_still(pane: Pane, secs: float = 1.0) -> None:
     was = None
     while was != (was := Path(f"/proc/{pane.pid}/stat").read_text().rpartition(")")[2].split()[8]):
         pane.drain(secs)
+
+
+def _count_git_processes_at_rest(pane: Pane, trace: Path) -> float:
+    before = trace.read_text().count("built-in: git")
+    pane.drain(10)
+    return trace.read_text().count("built-in: git") - before
 
 
 def _timed(pane: Pane, key: bytes, pattern: str) -> float:

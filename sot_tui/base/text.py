@@ -51,6 +51,13 @@ def sanitize_lines(text: str, limit: int = MAX_LINE_CHARS) -> str:
     return "\n".join(sanitize(line.replace("\t", "    "), limit) for line in lines)
 
 
+def short_hash(text: str) -> str:
+    """Return the first 16 hex digits of a string's SHA-256."""
+    import hashlib  # noqa: PLC0415  (slow to import)
+
+    return hashlib.sha256(text.encode("utf-8", "backslashreplace")).hexdigest()[:16]
+
+
 def is_utf8_locale(environ: Mapping[str, str]) -> bool:
     """Return whether the locale is UTF-8, so that the terminal can show non-ASCII characters.
 

@@ -14,6 +14,7 @@ import time
 from sot_tui.base.errors import RefusedError, UnreadableError, describe_error
 from sot_tui.base.git_status import ChangedFile, GitStatus, sum_changes
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.text import short_hash
 from sot_tui.work import checkout, git, tree_edits
 from sot_tui.work.branches import landed
 from sot_tui.work.timed_process import GitReader
@@ -89,13 +90,6 @@ class GitSnapshot(NamedTuple):
             largest_files=tuple(file._replace(blobs=("", "")) for file in largest),
             version=self.version,
         )
-
-
-def short_hash(text: str) -> str:
-    """Return the first 16 hex digits of a string's SHA-256."""
-    import hashlib  # noqa: PLC0415  (slow to import)
-
-    return hashlib.sha256(text.encode("utf-8", "backslashreplace")).hexdigest()[:16]
 
 
 def read_changes(

@@ -123,11 +123,8 @@ def _keep_own_conflicts(
     result: _TrialResult, one: _ChangedPaths, other: _ChangedPaths, with_base: tuple[str, ...]
 ) -> _TrialResult:
     """Drop the conflicts in files that only one of two checkouts has changed, or that conflict with the base anyway."""
-    return result._replace(
-        paths=tuple(
-            path for path in result.paths if path in one.files and path in other.files and path not in with_base
-        )
-    )
+    shared = ((one.files | one.folders) & (other.files | other.folders)).difference(with_base)
+    return result._replace(paths=tuple(path for path in result.paths if path in shared))
 
 
 class _TrialMerger:

@@ -45,4 +45,6 @@ def merge_trees(reader: GitReader, base_commit: str, ours: str, theirs: str) -> 
     tree, *conflicts = output.removesuffix("\0").split("\0")
     if not tree:
         raise UnreadableError("git merge-tree gave no result")
-    return MergedTree(tree, tuple(dict.fromkeys(filter(None, conflicts))), (first, second))
+    # A file that is in the way of a folder is reported as PATH~LABEL.
+    paths = (path.removesuffix(f"~{first}").removesuffix(f"~{second}") for path in conflicts if path)
+    return MergedTree(tree, tuple(dict.fromkeys(paths)), (first, second))

@@ -8,7 +8,10 @@ import pytest
 
 from sot_tui.base import paths
 from sot_tui.comm import cursor
+from sot_tui.engine.client import LoadReview
+from sot_tui.engine.ops import json_values
 from sot_tui.screens.changes import editor_command
+from sot_tui.screens.changes.screen import ChangesScreen
 from tests.changes.repos import CODE, commit, reviewing, sees
 from tests.screens.real import joined, put
 
@@ -99,3 +102,45 @@ def test_file_when_opened_outside_then_its_name_stays_one_word(tmp_path, editor,
     (file := tmp_path / "$(x) {line}'").touch()
     found = editor_command.build_open_command(editor, viewer, file=str(file), line="7", base="abc", folder="/")
     assert found == [word.replace("FILE", str(file)) for word in words]
+
+
+class JsonClient:
+    """An engine's client as another machine has it: every command and result crosses as JSON text."""
+
+    def __init__(self, engine):
+        self._engine, self.now, self.listen, self.is_lost = engine, engine.now, engine.listen, False
+
+    @property
+    def fleet(self):
+        return self._engine.fleet
+
+    async def run_command(self, command):
+        def cross(kind, value):
+            return json_values.decode_value(kind, json.loads(json.dumps(json_values.encode_value(value))))
+
+        if self.is_lost:
+            return command.refused("atlas is offline")
+        return cross(command.spec.result, await self._engine.run_command(cross(type(command), command)))
+
+
+async def test_screen_when_the_agent_is_on_another_machine_then_it_works_and_survives_an_outage(comm_home, repo):
+    commit(repo, cart=CHANGED)
+    put(comm_home, shop={"root": str(repo), "state": "idle"})
+    async with joined(comm_home, (120, 40)) as opened:
+        client, window = JsonClient(opened.engine), opened.app.window_state
+        screen = ChangesScreen(window.add_machine("atlas", client), "shop", "shop@atlas", str(repo))
+        await opened.app.push_screen(screen)
+        await sees(opened, "twenty()")
+        await opened.click_in(screen.diff, "2")
+        await sees(opened, "value_1 = 1")
+        await opened.pilot.press("o")
+        await sees(opened, "That file is on atlas")
+        await screen.comments.flush()
+        client.is_lost = True
+        await opened.pilot.press("R")
+        await sees(opened, "could not be read: atlas is offline", "twenty()")
+        await opened.pilot.press("c", *"Why", "enter")
+        await sees(opened, "Not saved: atlas is offline")
+        client.is_lost = False
+        await screen.comments.flush()
+        assert [comment.text for comment in (await client.run_command(LoadReview(str(repo)))).comments] == ["Why"]

@@ -5,11 +5,11 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING
 
+from sot_tui.base.text import short_hash
 from sot_tui.engine.client import HEAD_CHARS, MarkChangesSeen, MarkFileViewed, ReadInbox, SaveReviewComment
 from sot_tui.screens import show
 from sot_tui.screens.messages import message_list
 from sot_tui.screens.prompts.sending import describe_successful_send, send_text
-from sot_tui.work.changes import short_hash
 from sot_tui.work.review.comments import format_comments
 
 if TYPE_CHECKING:

@@ -14,8 +14,8 @@ from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.text import short_hash
 from sot_tui.work import git
-from sot_tui.work.changes import short_hash
 from sot_tui.work.review.values import ReviewComment, ReviewedVersion
 
 if TYPE_CHECKING:

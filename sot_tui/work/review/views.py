@@ -10,6 +10,7 @@ import os
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.text import short_hash
 from sot_tui.work import changes, diff, tree_merge
 from sot_tui.work.review.generated_files import classify_generated_files
 from sot_tui.work.review.values import DiffRange, FileDiff, ReviewDiff
@@ -43,7 +44,7 @@ def build_diff(reader: GitReader, snapshot: GitSnapshot, diff_range: DiffRange, 
 def _fingerprint_change(file: ChangedFile) -> str:
     """Hash both sides of a change: a file that stays the same while its base gains a fix now removes that fix."""
     is_read = any(file.blobs) and file.note != "submodule"
-    return changes.short_hash(repr((file.path, file.old_path, file.note, file.blobs))) if is_read else ""
+    return short_hash(repr((file.path, file.old_path, file.note, file.blobs))) if is_read else ""
 
 
 def _compare(reader: GitReader, snapshot: GitSnapshot, diff_range: DiffRange, seen: ReviewedVersion) -> ReviewDiff:

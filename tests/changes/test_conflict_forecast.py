@@ -1,0 +1,158 @@
+"""Conflicts are predicted with real git, cheaply, and shown at the end of a turn."""
+
+import asyncio
+import os
+import shutil
+
+import pytest
+
+from sot_tui.comm.home import CommHome
+from sot_tui.engine.git import status
+from sot_tui.engine.service import Engine
+from sot_tui.work import changes
+from sot_tui.work.conflict_forecast import ConflictForecaster
+from tests.changes.repos import CODE, commit, files_below, git, sees, worktree
+from tests.screens.real import DEADLINE_SECS, HOST, joined, put
+
+
+def edit(line, value):
+    return CODE.replace(f"= {line}\n", f"= {value}\n")
+
+
+def predict(*folders, busy=(), forecaster=None):
+    snapshots = [changes.read_changes(str(folder)) for folder in folders]
+    forecasts = (forecaster or ConflictForecaster()).predict(snapshots, [str(folder) for folder in busy])
+    assert not any(forecast.error for forecast in forecasts.values())
+    return {
+        os.path.basename(top): {conflict.branch: conflict.paths for conflict in forecast.conflicts}
+        for top, forecast in forecasts.items()
+        if forecast.conflicts
+    }
+
+
+@pytest.fixture
+def git_calls(gh):
+    """Put a git on PATH that logs its arguments. Return the function that reads the log."""
+    log = gh.folder / "git-calls"
+    log.touch()
+    real = shutil.which("git")
+    (gh.folder / "git").write_text(f'#!/bin/sh\necho "$*" >> "{log}"\nexec "{real}" "$@"\n')
+    (gh.folder / "git").chmod(0o755)
+    return lambda word="": [line for line in log.read_text().splitlines() if word in line]
+
+
+async def until(fact):
+    async with asyncio.timeout(DEADLINE_SECS):
+        while not fact():  # noqa: ASYNC110
+            await asyncio.sleep(0.02)
+
+
+def test_forecast_when_branches_share_a_file_then_only_real_conflicts_are_named(repo, git_calls):
+    one, two, apart, other = (worktree(repo, name) for name in ("one", "two", "apart", "other"))
+    commit(one, cart=edit(1, "one"))
+    (two / "cart.py").write_text(edit(1, "two"))  # not committed
+    commit(apart, cart=edit(20, "apart"))
+    commit(other, other="x\n")
+    before, forecaster = files_below(repo / ".git"), ConflictForecaster()
+    expected = {"one": {"two": ("cart.py",)}, "two": {"one": ("cart.py",)}}
+    assert predict(one, two, apart, other, forecaster=forecaster) == expected
+    assert len(git_calls("merge-tree")) == 3  # none with `other`
+    assert files_below(repo / ".git") == before
+    assert predict(one, two, apart, other, forecaster=forecaster) == expected
+    assert len(git_calls("merge-tree")) == 3
+    assert predict(one, two, busy=[one, two]) == {}
+    assert len(git_calls("merge-tree")) == 3
+
+
+def test_forecast_when_the_base_moves_then_its_conflict_is_not_blamed_on_a_newer_branch(repo, git_calls):
+    old, other = worktree(repo, "old"), worktree(repo, "other")
+    commit(old, cart=edit(1, "old"))
+    commit(other, other="x\n")
+    commit(repo, cart=edit(1, "main"))
+    assert (predict(other), git_calls("merge-tree")) == ({}, [])
+    new = worktree(repo, "new")
+    commit(new, cart=edit(1, "main").replace("= 30\n", "= new\n"))
+    assert predict(old, new, other) == {"old": {"main": ("cart.py",)}}
+    git(old, "merge", "-X", "ours", "main")
+    assert predict(old, new, other) == {}
+
+
+@pytest.mark.parametrize(
+    ("ours", "theirs"),
+    [
+        ("git mv cart.py a.py", "git mv cart.py b.py"),
+        ("rm cart.py", "echo x >>cart.py"),
+        ("echo 1 >new", "echo 2 >new"),
+        ("echo 1 >new", "mkdir new; echo 2 >new/in"),
+    ],
+)
+def test_forecast_when_the_conflict_is_about_names_then_it_is_found_too(repo, ours, theirs):
+    one, two = worktree(repo, "one"), worktree(repo, "two")
+    for folder, script in ((one, ours), (two, theirs)):
+        git(folder, "-c", f"alias.do=!{script}", "do")
+    found = predict(one, two)
+    assert (list(found["one"]), list(found["two"])) == (["two"], ["one"])
+    assert found["one"]["two"][0] in {"a.py", "b.py", "cart.py", "new"}
+
+
+def test_forecast_when_git_is_too_old_then_it_says_so(repo, gh):
+    one = worktree(repo, "one")
+    commit(one, cart=edit(1, "one"))
+    commit(repo, cart=edit(1, "main"))
+    real = shutil.which("git")
+    (gh.folder / "git").write_text(f'#!/bin/sh\ncase "$*" in *merge-tree*) exit 129; esac\nexec "{real}" "$@"\n')
+    (gh.folder / "git").chmod(0o755)
+    (forecast,) = ConflictForecaster().predict([changes.read_changes(str(one))]).values()
+    assert forecast == ((), "git 2.38 or newer is needed")
+
+
+async def test_list_when_a_turn_ends_in_a_conflict_then_the_line_warns_and_the_pane_has_the_files(comm_home, repo):
+    one, two = worktree(repo, "one"), worktree(repo, "two")
+    commit(two, cart=edit(1, "two"))
+    put(comm_home, one={"root": str(one), "state": "working"}, two={"root": str(two), "state": "idle"})
+    async with joined(comm_home, (80, 24), reads_git=True) as opened:
+        opened.nav.select("one")
+        await sees(opened, "one · no changes")
+        (one / "cart.py").write_text(edit(1, "one"))
+        put(comm_home, one={"root": str(one), "state": "idle"})
+        await sees(opened, "conflicts with two in cart.py")
+        assert "conflicts with two" in opened.line_of("one")
+        assert "conflicts with one" in opened.line_of("two")
+        put(comm_home, two=None)
+        await opened.until(lambda: "conflicts" not in opened.screen_text())
+        commit(repo, cart=edit(1, "main"))
+        await sees(opened, "conflicts with main in cart.py")
+
+
+async def test_engine_when_at_rest_or_unwatched_then_it_starts_no_git(comm_home, repo, git_calls, monkeypatch):
+    one, two = worktree(repo, "one"), worktree(repo, "two")
+    commit(one, cart=edit(1, "one"))
+    (two / "cart.py").write_text(edit(1, "two"))
+    put(comm_home, one={"root": str(one), "state": "idle"}, two={"root": str(two), "state": "idle"})
+    monkeypatch.setattr(status, "STAT_SECS", 0.02)
+    polls, list_outdated = [], status._list_outdated_folders
+    monkeypatch.setattr(status, "_list_outdated_folders", lambda known: polls.append(1) or list_outdated(known))
+
+    async def rest(engine):
+        """Wait for twenty polls of the registry, and as many of the `.git` folders if it is watching them."""
+        reads, first_poll = set(), len(polls)
+        await until(lambda: reads.add(engine.fleet.registry.read_at) or len(reads) > 20)
+        await until(lambda: not engine.fleet.git or len(polls) > first_poll + 20)
+
+    environ, before = {**os.environ, "SOT_SELF_HOST": HOST}, git_calls()
+    async with Engine(CommHome(str(comm_home)), environ, window=False, reads_git=True, tick_s=0.02) as engine:
+        await engine.serving.wait()
+        await rest(engine)
+        assert (git_calls(), engine.fleet.git) == (before, {})
+        engine._set_window_count(1)
+        await until(lambda: [len(found.conflicts) for found in engine.fleet.git.values()] == [1, 1])
+        before = git_calls()
+        await rest(engine)
+        assert (git_calls(), len(git_calls("merge-tree"))) == (before, 1)
+        engine._set_window_count(0)
+        await until(lambda: not engine.fleet.git)
+        commit(one, more="x\n")
+        before = git_calls()
+        put(comm_home, one={"root": str(one), "state": "done"})
+        await rest(engine)
+        assert git_calls() == before
