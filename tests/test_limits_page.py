@@ -6,7 +6,7 @@ from pathlib import Path
 from sot_tui.agents import arguments
 from sot_tui.agents.doors import file_edits, request_form
 from sot_tui.agents.transcripts.reading import entries, logs
-from sot_tui.base import config, crash_log, jsonline, paths
+from sot_tui.base import config, crash_log, jsonline, log_file, paths
 from sot_tui.comm import facts, names, poll_pages, questions, registry
 from sot_tui.engine import event_log, screen_verb, waking, window_state_store
 from sot_tui.engine.answers import hook_requests, requests
@@ -89,7 +89,7 @@ LIMITS = {
     "Nesting of a line in an inbox": [jsonline.MAX_DISPLAY_DEPTH],
     "Input of a hook": [hook_input.MAX_INPUT_BYTES],
     "Events shown": [event_log.MEMORY_LINES],
-    "`events.log` and `sotd.log`": [event_log.FILE_BYTES],
+    "`events.log` and `sotd.log`": [log_file.FILE_BYTES],
     "`crash.log` and `warnings.log`": [crash_log.MAX_LOG_BYTES],
     "Log of pushes": [decision_log.ROTATE_BYTES],
     "Projects with remembered start options": [start_defaults.MAX_PROJECTS],

@@ -7,11 +7,10 @@ are plain text, never markup.
 
 from __future__ import annotations
 
-import os
 from collections import deque
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from sot_tui.base import paths
+from sot_tui.base import log_file, paths
 from sot_tui.base.clock import format_age, format_timestamp
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.text import sanitize
@@ -48,8 +47,6 @@ if TYPE_CHECKING:
 
 MEMORY_LINES = 2000
 """How many lines are kept in memory. Also limits the unwritten lines while the disk is failing."""
-FILE_BYTES = 1 << 20
-"""The size at which the log file is rotated. One old file is kept, so the log takes at most twice this."""
 
 _ORIGINS = {
     CommandChannel.HOST: "in the first dashboard",
@@ -177,28 +174,7 @@ def append_to_event_log(home: CommHome, environ: Mapping[str, str], lines: Itera
 def append_to_log_file(home: CommHome, path: str, lines: Iterable[EventLogEntry]) -> None:
     """Append lines to the log file at `path`. Raises UnreadableError if they could not all be written."""
     data = "".join(f"{format_timestamp(line.at)} {line.what.value} {sanitize(line.text)}\n" for line in lines).encode()
-    disk = home.disk
     try:
-        paths.make_folder(disk, os.path.dirname(path))
-        descriptor = _open_log_with_rotation(home, path, len(data))
-        try:
-            disk.write(descriptor, data)
-        finally:
-            disk.close(descriptor)
+        log_file.append_with_rotation(home.disk, path, data)
     except OSError as error:
         raise UnreadableError(f"the event log {path} could not be written: {error.strerror}") from error
-
-
-def _open_log_with_rotation(home: CommHome, path: str, extra_bytes: int) -> int:
-    """Open the log for appending, rotating it first if `extra_bytes` would not fit."""
-    disk = home.disk
-    descriptor = disk.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND)
-    try:
-        full = disk.size(descriptor) + extra_bytes > FILE_BYTES
-    except OSError:
-        full = False
-    if not full:
-        return descriptor
-    disk.close(descriptor)
-    disk.rename(path, f"{path}.1")
-    return disk.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND)

@@ -10,7 +10,7 @@ from __future__ import annotations
 import os
 import re
 from binascii import b2a_base64
-from contextlib import suppress
+from contextlib import ExitStack, contextmanager, suppress
 
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError, SotError
@@ -19,7 +19,8 @@ from sot_tui.base.text import sanitize
 from sot_tui.work import git
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterator, Sequence
+    from subprocess import Popen
 
 SETUP_PENDING_FILE = "sot-tui-not-set-up"
 """An empty file that exists in a worktree's git folder until its set-up has succeeded."""
@@ -40,7 +41,11 @@ printf 'Setting up: %s\\n' "$1"
 rm -f "$5"
 fi; shift 5; exec "$@"
 """
+_WATCHDOG_SCRIPT = 'read -r _ || { kill -TERM "-$1" && sleep 2 && kill -KILL "-$1"; }'
+"""Stops a process group if its input ends without a line, which means that this process was killed."""
 _POLL_SECS, _KILL_WAIT_SECS = 0.1, 2.0
+_FIRST_EXIT_POLL_SECS = 0.0005
+"""A program that has closed its output is usually about to exit."""
 _READ_BYTES = 1 << 20
 
 
@@ -59,9 +64,19 @@ def read_settings(folder: str) -> ProjectSettings:
 
     Raises RefusedError if git fails, so that an unreadable check command is not mistaken for no check.
     """
-    entries = [entry.partition("\n") for entry in git.output_entries(folder, "config", "-z", "--list")]
-    last = {key: value.strip() for key, _, value in entries}
-    generated = (word for key, _, value in entries if key == "sot-tui.made" for word in value.replace(",", " ").split())
+    return parse_settings(read_git_config(folder))
+
+
+def read_git_config(folder: str) -> list[tuple[str, str]]:
+    """Return all git settings that apply in `folder`, in git's order. Raises RefusedError if git fails."""
+    entries = (entry.partition("\n") for entry in git.output_entries(folder, "config", "-z", "--list"))
+    return [(key, value) for key, _, value in entries]
+
+
+def parse_settings(config: Sequence[tuple[str, str]]) -> ProjectSettings:
+    """Pick the `sot-tui.*` values from a list of git settings."""
+    last = {key: value.strip() for key, value in config}
+    generated = (word for key, value in config if key == "sot-tui.made" for word in value.replace(",", " ").split())
     setup, check, method = (last.get(f"sot-tui.{key}", "") for key in ("setup", "check", "method"))
     return ProjectSettings(setup, check, method.lower(), tuple(generated))
 
@@ -111,38 +126,78 @@ def _setup_text_and_approval_file(command: str, flag_file: str) -> tuple[str, st
     return sanitize(command, len(command) + 1), f"{paths.tui_state_folder(os.environ)}/set-ups/{digest}"
 
 
-def run_shell_command(folder: str, command: str, on_output: Callable[[bytes], None]) -> int:
-    """Run a shell command in `folder` and return its exit code. Raises RefusedError if it cannot start.
+def environment_without_repository() -> dict[str, str]:
+    """Return this process's environment without the variables that would send git to another repository."""
+    return {name: value for name, value in os.environ.items() if name not in git.REPOSITORY_VARIABLES}
 
-    `on_output` is called at least ten times a second with any new output. If it raises, the command and its children
-    are stopped.
+
+def run_shell_command(folder: str, command: str, on_output: Callable[[bytes], None]) -> int:
+    """Run a shell command in `folder`, as `run_program` does, and return its exit code."""
+    return run_program(("/bin/sh", "-c", command), folder, environment_without_repository(), on_output)
+
+
+def run_program(
+    argv: Sequence[str],
+    folder: str,
+    environ: dict[str, str],
+    on_output: Callable[[bytes], None],
+    *,
+    stop_children: bool = False,
+) -> int:
+    """Run a program without a terminal or time limit, and return its exit code. Raises RefusedError if it cannot start.
+
+    `on_output` is called at least ten times a second with any new output. If it raises, or this process is killed, the
+    program and its children are stopped. `stop_children` also stops those that still run when the program has ended.
     """
-    import select  # noqa: PLC0415  (slow to import)
     import signal  # noqa: PLC0415  (slow to import)
     import subprocess  # noqa: PLC0415  (slow to import, and few verbs start a process)
 
-    environ = {name: value for name, value in os.environ.items() if name not in git.REPOSITORY_VARIABLES}
     try:
         process = subprocess.Popen(
-            ["/bin/sh", "-c", command], cwd=folder, env=environ, start_new_session=True,
+            argv, cwd=folder, env=environ, start_new_session=True,
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
         )  # fmt: skip
     except OSError as error:
-        raise RefusedError(f"`{command}` could not be run: {error.strerror}") from error
-    with process:
-        pipes, code = [process.stdout.fileno()] if process.stdout else [], None
+        raise RefusedError(f"{argv[0]} could not be run in {folder}: {error.strerror}") from error
+    code = None
+    with process, ExitStack() as watchdog:
         try:
-            while code is None:  # not until EOF: a server that it started may keep the pipe open
-                code, data = process.poll(), b""
-                if select.select(pipes, [], [], _POLL_SECS if code is None else 0)[0]:
-                    data = os.read(pipes[0], _READ_BYTES)
-                    pipes = pipes if data else []
-                on_output(data)
+            watchdog.enter_context(_stop_group_if_killed(process.pid))
+            code = _forward_output(process, on_output)
         finally:
-            for signal_number in [signal.SIGTERM, signal.SIGKILL] * (code is None):
+            for signal_number in [signal.SIGTERM, signal.SIGKILL] if code is None else [signal.SIGTERM] * stop_children:
                 with suppress(OSError, subprocess.TimeoutExpired):
                     os.killpg(process.pid, signal_number)
                     process.wait(_KILL_WAIT_SECS)
+    return code
+
+
+@contextmanager
+def _stop_group_if_killed(group: int) -> Iterator[None]:
+    import subprocess  # noqa: PLC0415  (slow to import)
+
+    watchdog = subprocess.Popen(
+        ["/bin/sh", "-c", _WATCHDOG_SCRIPT, "sh", str(group)], cwd="/", start_new_session=True,
+        stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
+    )  # fmt: skip
+    try:
+        yield
+    finally:
+        watchdog.communicate(b"\n")
+
+
+def _forward_output(process: Popen[bytes], on_output: Callable[[bytes], None]) -> int:
+    import select  # noqa: PLC0415  (slow to import)
+
+    pipes, code, pause = [process.stdout.fileno()] if process.stdout else [], None, _POLL_SECS
+    while code is None:  # not until EOF: a server that it started may keep the pipe open
+        code, data = process.poll(), b""
+        if select.select(pipes, [], [], pause if code is None else 0)[0]:
+            data = os.read(pipes[0], _READ_BYTES)
+            pipes, pause = (pipes, pause) if data else ([], _FIRST_EXIT_POLL_SECS)
+        elif not pipes:
+            pause = min(2 * pause, _POLL_SECS)
+        on_output(data)
     return code
 
 

@@ -107,5 +107,5 @@ def test_day_when_three_agents_are_reviewed_and_merged_then_every_commit_is_stil
     assert (project.git("branch"), project.git("status", "-s")) == ("* main\n", "")
     assert not list(project.tree("tax").parent.iterdir())
     assert project.git("show", "main:price.py", "main:guide", "main:test.py") == "RATE = 5\nfinal\nassert RATE\n"
-    assert len(commits := set(made.read_text().split())) == 6
+    assert len(commits := set(made.read_text().split())) == 7  # with the squash
     assert commits <= set(project.git("rev-list", "--all").split())

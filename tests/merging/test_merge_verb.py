@@ -65,9 +65,9 @@ def test_target_when_it_is_held_then_who_and_what_next(project):
         assert words in project.merge("a", code=1)
         assert project.picture() == before
 
-    project.agent("a", {"x.o": "tracked here"})
+    project.agent("a", {"x.o": "tracked here", "one": "edited"})
     project.report("boss", root=str(project.work), state="working", floor="user")
-    refused("where @boss is working. Merge when its turn has ended")
+    refused("where @boss is working. Try again when its turn has ended")
     project.report("boss", root=str(project.work))
     project.write(project.work, {"one": "edited", "x.o": "ignored here"})
     refused("(used by @boss), which has uncommitted changes")
@@ -86,12 +86,12 @@ def test_check_when_it_fails_or_the_branch_moves_meanwhile_then_nothing_is_merge
     project.git("config", "sot-tui.check", "echo broken $(cat a); exit 3")
     project.merge("a", "--dry-run")
     assert "broken a sot-tui merge: The check failed (exit 3)" in project.merge("a", code=1)
-    project.git("config", "sot-tui.check", "git commit -q --amend -m unseen")
+    project.git("config", "sot-tui.check", f"git -C {tree} commit -q --amend -m unseen")
     assert "has changed since you looked" in project.merge("a", code=1)
     project.write(tree, {"a": "edited"})
-    assert "would test changes that are not committed" in project.merge("a", code=1)
     assert project.tip("main") == before
-    assert "Left out 1 file not committed" in project.merge("a", "--no-check")
+    assert "Skips the check Updates" in (said := project.merge("a", "--no-check"))
+    assert "Left out 1 file not committed: a" in said
     assert (project.tip("main"), (tree / "a").read_text()) == (project.tip("wt/a"), "edited")
 
 

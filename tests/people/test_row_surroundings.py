@@ -15,8 +15,9 @@ from hypothesis import given, strategies as st
 
 from sot_tui.base import processes
 from sot_tui.comm.home import current_home
-from sot_tui.engine.rows import environment_origin, project_environment
+from sot_tui.engine.rows import environment_origin
 from sot_tui.engine.rows.row import RowPhase, RowSpec
+from sot_tui.work import project_environment
 from tests.e2e.box import Box
 from tests.e2e.test_sotd import Daemons, asked
 from tests.rows.supervised import DEADLINE_S, capsules_below, supervised, until

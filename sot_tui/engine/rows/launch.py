@@ -21,11 +21,10 @@ from sot_tui.agents.doors import own_server
 from sot_tui.base import paths, user_input
 from sot_tui.base.program import install_folder as commands_folder
 from sot_tui.comm import names
-from sot_tui.engine.rows import project_environment
 from sot_tui.engine.rows.resume import resuming
 from sot_tui.hooks import install_targets, row_setup
 from sot_tui.setup import scripts
-from sot_tui.work import project
+from sot_tui.work import project, project_environment
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

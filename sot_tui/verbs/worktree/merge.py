@@ -1,4 +1,4 @@
-"""`sot-tui merge`: merge an agent's branch and clean up, like `M` in the dashboard.
+"""`sot-tui merge`: merge agents' branches and clean up, like `M` in the dashboard, or undo the last merge.
 
 It needs a daemon only to stop a running agent.
 """
@@ -6,47 +6,65 @@ It needs a daemon only to stop a running agent.
 from __future__ import annotations
 
 import os
+from functools import partial
 
 from sot_tui.base import config, options, user_input
 from sot_tui.base.errors import ExitCode, RefusedError, SotError
-from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize
 from sot_tui.comm import registry
 from sot_tui.comm.home import current_home
 from sot_tui.fleet import occupants, scan
 from sot_tui.fleet.prompts import accepts_prompts
-from sot_tui.session import spawning, user_check
+from sot_tui.history.merge_status import locate_removed_worktree
+from sot_tui.session import identity, spawning, user_check
 from sot_tui.verbs import send
 from sot_tui.verbs.shared import agent_lookup
 from sot_tui.verbs.shared.command_output import CommandOutputForwarder
-from sot_tui.verbs.shared.console import identify_caller, print_result, report_failure, report_usage_error, write_stdout
+from sot_tui.verbs.shared.console import (
+    identify_caller,
+    print_result,
+    print_stderr,
+    report_failure,
+    report_usage_error,
+    write_stdout,
+)
 from sot_tui.verbs.worktree import pull_request
 from sot_tui.wire.local_engine import NO_ENGINE, LocalEngineClient
-from sot_tui.work.merge import plan as plans, steps, wording
+from sot_tui.work.merge import messages, plan as plans, steps, undo, wording
+from sot_tui.work.merge.context import MergeContext, MergeResult, MergeStage
 
 if TYPE_CHECKING:
     from sot_tui.agents.occupant import FolderOccupant
     from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values import Agent, Fleet
     from sot_tui.session.identity import SessionIdentity
 
 USAGE = """\
 Examples:
   sot-tui merge @api-wt-login-box              merge its branch into its base, then clean up
-  sot-tui merge @api-wt-login-box --dry-run    only show what would happen
-  sot-tui merge @api-wt-login-box --squash     merge it as one commit
+  sot-tui merge @api-wt-login-box --dry-run    only try it
+  sot-tui merge @cart @tax @docs --squash      merge several in turn, each as one commit
+  sot-tui merge --undo                         take back the last merge in this project
 
-Usage: sot-tui merge @HANDLE [--merge | --squash | --pr] [--into BRANCH] [--message TEXT]
-                     [--keep] [--no-check] [--ask-agent] [--dry-run] [--yes]
+Usage: sot-tui merge @HANDLE... [--merge | --squash | --rebase | --pr] [--into BRANCH] [--message TEXT]
+                     [--commit] [--commit-message TEXT] [--keep] [--check | --no-check] [--no-verify]
+                     [--ask-agent] [--dry-run] [--yes]
+       sot-tui merge --undo [@HANDLE] [--dry-run] [--yes]
 
   --pr           push the branch and open a pull request with gh
   --into         merge into this branch instead of the base
+  --commit       first commit what the agent left uncommitted; --commit-message also gives the message
   --keep         keep the agent, its worktree and its branch
   --no-check     skip the command in `git config sot-tui.check`
+  --no-verify    skip the hooks that git's --no-verify skips
   --ask-agent    send a conflict, a failed check or uncommitted work back to the agent as your prompt
-  --yes          do not ask first (it asks only in a terminal)
+  --dry-run      build the result and throw it away; the set-up and the check run only with --check
+  --undo         move the target back, unless something is built on the merge or it has been pushed
+  --yes          do not ask first (it asks only if its input is a terminal)
 
-The exit code is 1 if it could not be merged. Nothing is forced, and uncommitted work is never removed.
+The result is built with git's hooks and settings in a scratch worktree, and is checked there before the target moves.
+The exit code is 1 if any branch could not be merged. Nothing is forced, and uncommitted work is never removed.
 Only worktrees that sot-tui created are cleaned up; remove others with git worktree remove.
 --ask-agent needs an open dashboard or sotd. Without either, a shell that has joined sends a message.
 Run by an agent, it always sends a message from that agent.
@@ -55,82 +73,213 @@ _PREFIX = "sot-tui merge:"
 
 
 def main(argv: list[str]) -> int:
-    """Print the merge plan and run it. Exit codes: 0, 1 (not merged), 2 (usage)."""
+    """Print the merge plans and run them. Exit codes: 0, 1 (not merged), 2 (usage)."""
     args = options.parse_args(argv, USAGE)
-    methods = [method for method in plans.METHODS if args.has(f"--{method}")]
-    if args.error or len(args.positionals) != 1 or not user_input.parse_handle(args.positionals[0]):
-        return report_usage_error(USAGE, f"{_PREFIX} {args.error or 'name one agent'}")
-    if methods[1:]:
-        return report_usage_error(USAGE, f"{_PREFIX} choose one of --merge, --squash and --pr")
-    if args.values.get("--into") == "":
-        return report_usage_error(USAGE, f"{_PREFIX} --into needs a value")
+    if error := args.error or _find_usage_error(args):
+        return report_usage_error(USAGE, f"{_PREFIX} {error}")
     home = current_home()
     caller = identify_caller(home)
+    if caller.refusal:
+        return report_failure(f"{_PREFIX} {caller.refusal}")
     try:
-        return (
-            report_failure(f"{_PREFIX} {caller.refusal}")
-            if caller.refusal
-            else _plan_and_merge(home, caller, args, "".join(methods))
-        )
+        command = _MergeCommand(home, caller, args)
+        return command.undo_last_merge() if args.has("--undo") else command.merge_agents()
     except SotError as error:
         return report_failure(f"{_PREFIX} {error.message}")
 
 
-def _plan_and_merge(home: CommHome, caller: SessionIdentity, args: options.ParsedArgs, method: str) -> int:
-    def everybody() -> list[FolderOccupant]:
-        return occupants.list_occupants(_read_agents_or_raise(home), home.clock.now(), {})
+def _find_usage_error(args: options.ParsedArgs) -> str | None:
+    extra = next((name for name in args.values if name not in {"--undo", "--dry-run", "--yes"}), "")
+    errors = {
+        "name an agent": not (args.positionals or args.has("--undo"))
+        or not all(map(user_input.parse_handle, args.positionals)),
+        "choose one of --merge, --squash, --rebase and --pr": sum(args.has(f"--{name}") for name in plans.METHODS) > 1,
+        "choose one of --check and --no-check": args.has("--check") and args.has("--no-check"),
+        "--into needs a value": args.values.get("--into") == "",
+        "--commit-message needs a value": not args.values.get("--commit-message", "-").strip(),
+        "a rebase keeps the commits' own messages, so it takes no --message": args.has("--rebase")
+        and args.has("--message"),
+        "--message is for one agent": args.has("--message") and args.positionals[1:],
+        f"--undo does not go with {extra}": args.has("--undo") and extra,
+        "--undo takes back one merge at a time": args.has("--undo") and args.positionals[1:],
+    }
+    return next((message for message, applies in errors.items() if applies), None)
 
-    def end(row: str) -> None:
-        if isinstance(ended := spawning.despawn(home, os.environ, caller, row), spawning.RowCommandFailure):
-            raise RefusedError(ended.message)
 
-    fleet = _read_agents_or_raise(home)
-    agent = agent_lookup.resolve_agent(home, fleet, args.positionals[0])
-    folder = agent_lookup.local_folder(fleet, agent)
+class _PlannedMerge(NamedTuple):
+    agent: Agent
+    plan: plans.MergePlan
+    options: plans.MergeOptions
 
-    def ask_agent(task: str) -> None:
-        if not (accepts_prompts(fleet, agent) and _send_task_as_prompt(home, agent.handle, task)):
-            _send_task_as_message(home, caller, agent.handle, task)
 
-    with CommandOutputForwarder() as relay:
-        context = steps.MergeContext(home, everybody, end, relay.feed)
-        if (code := pull_request.run_if_pull_request(context, folder, args, ask_agent)) is not None:
-            return code
-    plan = plans.plan_merge(home, folder, everybody(), args.values.get("--into", ""))
-    if any(occupant.row == caller.row for occupant in plan.rows):
-        plan = plan._replace(keep_reason="this command runs in its terminal")
-    method, message = method or plan.default_method, args.values.get("--message", "").strip()
-    request = plans.MergeOptions(method, not args.has("--keep"), not args.has("--no-check"), message)
-    facts = (f"  {label:<10} {text}" for label, text in wording.describe_plan(plan, request))
-    write_stdout(
-        "".join(f"{sanitize(line, len(line) + 1)}\n" for line in (wording.format_title(plan, request), *facts))
-    )
-    obstacle = wording.merge_blocked_reason(plan, request)
-    if args.has("--dry-run"):
-        return report_failure(f"{_PREFIX} {obstacle}") if obstacle else ExitCode.OK
-    if (
-        not (obstacle or args.has("--yes"))
-        and (plan.subjects or wording.will_remove_worktree(plan, request))
-        and not _confirm_merge()
-    ):
-        raise RefusedError("Cancelled. Nothing was merged")
-    with CommandOutputForwarder() as relay:
-        result = steps.execute_plan(steps.MergeContext(home, everybody, end, relay.feed), plan, request)
-    if result.ok:
+class _MergeCommand:
+    """One run of `sot-tui merge`."""
+
+    def __init__(self, home: CommHome, caller: SessionIdentity, args: options.ParsedArgs) -> None:
+        self._home, self._caller, self._args = home, caller, args
+        self._fleet = _read_agents_or_raise(home)
+        self._relay = CommandOutputForwarder()
+        self._context = MergeContext(
+            home, self._list_occupants, self._end_agent, self._relay.feed,
+            requester=_describe_requester(home, caller), on_stage=_report_waiting,
+        )  # fmt: skip
+
+    def merge_agents(self) -> int:
+        """Show all plans, ask once, and merge in the order given. A failure does not stop the later merges."""
+        found = [agent_lookup.resolve_agent(self._home, self._fleet, name) for name in self._args.positionals]
+        agents = {agent_lookup.local_folder(self._fleet, agent): agent for agent in found}
+        merges, codes = [], [0]
+        for folder, agent in agents.items():
+            try:
+                with self._relay:
+                    ask_agent = partial(self._send_task, agent)
+                    code = pull_request.run_if_pull_request(self._context, folder, self._args, ask_agent)
+                if code is None:
+                    merges.append(self._plan_and_describe(agent, folder))
+                codes.append(code or 0)
+            except RefusedError as error:
+                codes.append(report_failure(f"{_PREFIX} {error.message}"))
+        startable = [merge for merge in merges if not wording.find_obstacle(merge.plan, merge.options)]
+        changing = [
+            wording.format_title(plan, choices)
+            for _, plan, choices in startable
+            if wording.has_work(plan, choices) or wording.will_remove_worktree(plan, choices)
+        ]
+        if changing and not self._confirm("; ".join(changing)):
+            raise RefusedError("Cancelled. Nothing was merged")
+        rehearsed: dict[tuple[str, str], str] = {}
+        for merge in merges:
+            with self._relay:
+                result = wording.find_obstacle(merge.plan, merge.options) or (
+                    self._rehearse(merge, rehearsed)
+                    if self._args.has("--dry-run")
+                    else steps.execute_plan(self._context, merge.plan, merge.options)
+                )
+            codes.append(self._report_result(merge, result, name_branch=len(agents) > 1))
+        return max(codes)
+
+    def undo_last_merge(self) -> int:
+        folder, agent_folder = identity.working_folder(), ""
+        for name in self._args.positionals:
+            agent = agent_lookup.resolve_agent(self._home, self._fleet, name)
+            agent_folder = os.path.realpath(agent_lookup.local_folder(self._fleet, agent))
+            folder = agent_folder if os.path.isdir(agent_folder) else locate_removed_worktree(agent_folder)[1] or folder
+        plan = undo.plan_undo(self._home, folder, self._list_occupants())
+        if agent_folder and not f"{agent_folder}/".startswith(f"{os.path.realpath(plan.record.folder)}/"):
+            raise RefusedError(f"The last merge was that of {plan.record.branch}, and only the last can be undone")
+        _print_plan(undo.format_undo_title(plan), undo.describe_undo(plan))
+        if plan.blocker:
+            raise RefusedError(plan.blocker)
+        if self._args.has("--dry-run"):
+            return ExitCode.OK
+        if not self._confirm(undo.format_undo_title(plan)):
+            raise RefusedError("Cancelled. Nothing was undone")
+        if not (result := undo.execute_undo(self._context, plan)).ok:
+            raise RefusedError(result.message)
         print_result(sanitize(result.message))
         return ExitCode.OK
-    hint = "; --ask-agent asks the agent to deal with that" if result.fix_prompt and not args.has("--ask-agent") else ""
-    code = report_failure(f"{_PREFIX} {result.message}{hint}")
-    if result.fix_prompt and not hint:
-        ask_agent(result.fix_prompt)
-    return code
+
+    def _plan_and_describe(self, agent: Agent, folder: str) -> _PlannedMerge:
+        args, clean = self._args, not self._args.has("--keep")
+        present = occupants.list_occupants(self._fleet, self._home.clock.now(), {})
+        plan = plans.plan_merge(self._home, folder, present, args.values.get("--into", ""), clean=clean)
+        if any(occupant.row == self._caller.row for occupant in plan.rows):
+            reason = "this command runs in its terminal"
+            plan = plan._replace(keep_reason=reason, keep_reason_if_committed=reason)
+        suggested = messages.suggest_commit_message(plan) if args.has("--commit") else ""
+        choices = plans.MergeOptions(
+            method=next((name for name in plans.METHODS if args.has(f"--{name}")), plan.default_method),
+            clean=clean,
+            check=not args.has("--no-check"),
+            message=args.values.get("--message", "").strip(),
+            commit_message=args.values.get("--commit-message", suggested).strip(),
+            hooks=not args.has("--no-verify"),
+        )
+        _print_plan(wording.format_title(plan, choices), wording.describe_plan(plan, choices))
+        return _PlannedMerge(agent, plan, choices)
+
+    def _rehearse(self, merge: _PlannedMerge, rehearsed: dict[tuple[str, str], str]) -> MergeResult:
+        """Try a merge on top of those `rehearsed` before it, which maps a repository and target to their result."""
+        _, plan, choices = merge
+        untried = []
+        if not self._args.has("--check"):  # the user has not yet seen the project's commands, let alone agreed to them
+            hooks_need_setup = bool(plan.settings.setup and plan.hooks_to_run(choices))
+            untried = ["the check"] * bool(choices.check and plan.settings.check) + ["the hooks"] * hooks_need_setup
+        key = plan.common, plan.target
+        result = steps.rehearse_plan(
+            self._context, plan, choices, rehearsed.get(key, ""), run_commands=self._args.has("--check")
+        )
+        if not result.ok:
+            return result
+        if not wording.has_work(plan, choices):
+            return result._replace(message="Dry run: nothing was changed")
+        rehearsed[key] = result.commit
+        rest = f", but {' and '.join(untried)} did not run (add --check)" if untried else ""
+        return result._replace(message=f"Dry run: {plan.source.branch} can be merged{rest}. Nothing was changed")
+
+    def _report_result(self, merge: _PlannedMerge, result: MergeResult, *, name_branch: bool) -> int:
+        if result.ok:
+            print_result(sanitize(result.message))
+            return ExitCode.OK
+        branch, asks = merge.plan.source.branch, self._args.has("--ask-agent") and not self._args.has("--dry-run")
+        subject = f"{branch}: " if name_branch and not result.message.startswith(branch) else ""
+        hints = ["--commit commits it"] * (not wording.has_work(merge.plan, merge.options))
+        hints += ["--ask-agent asks the agent to deal with that"] * (not self._args.has("--ask-agent"))
+        hint = f"; {', and '.join(hints)}" if hints and result.fix_prompt else ""
+        code = report_failure(f"{_PREFIX} {subject}{result.message}{hint}")
+        if result.fix_prompt and asks:
+            try:
+                self._send_task(merge.agent, result.fix_prompt)
+            except RefusedError as error:
+                report_failure(f"{_PREFIX} {error.message}")
+        return code
+
+    def _confirm(self, subject: str) -> bool:
+        """Ask a user who is at a terminal, even if the output goes to a pipe."""
+        if self._args.has("--yes", "--dry-run") or not os.isatty(0):
+            return True
+        if os.isatty(1):
+            write_stdout("Go ahead? [y/N] ")
+        else:
+            try:
+                with open(os.ttyname(0), "wb", buffering=0, opener=_open_without_controlling) as terminal:
+                    terminal.write(f"{sanitize(subject)}. Go ahead? [y/N] ".encode("utf-8", "replace"))
+            except OSError:  # after `su`, the terminal belongs to another user
+                print_stderr(f"{subject}. Go ahead? [y/N]")
+        return bool(user_input.parse_bool(os.fsdecode(os.read(0, 1024))))
+
+    def _list_occupants(self) -> list[FolderOccupant]:
+        return occupants.list_occupants(_read_agents_or_raise(self._home), self._home.clock.now(), {})
+
+    def _end_agent(self, row: str) -> None:
+        if isinstance(ended := spawning.despawn(self._home, os.environ, self._caller, row), spawning.RowCommandFailure):
+            raise RefusedError(ended.message)
+
+    def _send_task(self, agent: Agent, task: str) -> None:
+        if not (accepts_prompts(self._fleet, agent) and _send_task_as_prompt(self._home, agent.handle, task)):
+            _send_task_as_message(self._home, self._caller, agent.handle, task)
 
 
-def _confirm_merge() -> bool:
-    if not (os.isatty(0) and os.isatty(1)):
-        return True
-    write_stdout("Go ahead? [y/N] ")
-    return bool(user_input.parse_bool(os.fsdecode(os.read(0, 1024))))
+def _open_without_controlling(path: str, _flags: int) -> int:
+    return os.open(path, os.O_WRONLY | os.O_NOCTTY)
+
+
+def _print_plan(title: str, facts: list[tuple[str, str]]) -> None:
+    lines = (title, *(f"  {label:<10} {text}" for label, text in facts))
+    write_stdout("".join(f"{sanitize(line, len(line) + 1)}\n" for line in lines))
+
+
+def _report_waiting(stage: MergeStage) -> None:
+    if stage is MergeStage.WAITING:
+        print_stderr(f"{_PREFIX} waiting for another merge in this repository")
+
+
+def _describe_requester(home: CommHome, caller: SessionIdentity) -> str:
+    """Say who runs this command, for the event log: the user, or an agent and how that is known."""
+    pid = home.procs.pid()
+    if reason := user_check.user_refusal_reason(home, os.environ, pid):
+        return f"{f'@{caller.name}' if caller.name else 'an agent or script'} (pid {pid}: {reason})"
+    return f"the user (pid {pid})"
 
 
 def _send_task_as_prompt(home: CommHome, handle: str, task: str) -> bool:

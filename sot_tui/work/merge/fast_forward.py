@@ -1,9 +1,8 @@
-"""Fast-forwards a checked-out branch to a finished commit, either completely or not at all.
+"""Moves a checked-out branch to a finished commit, either completely or not at all.
 
 Git runs in its own session, so it finishes even if we are killed. In case git itself is killed, both commits are
 written to a journal first, and `undo_interrupted_fast_forward` reverts the files that git had written. Files edited
-since are left
-alone.
+since are left alone.
 """
 
 from __future__ import annotations
@@ -15,108 +14,150 @@ from contextlib import contextmanager, suppress
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work import git
+from sot_tui.work.merge import inspection
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Sequence
 
 JOURNAL_FILE = "sot-tui-merge"
-"""The file in a checkout's git folder that contains `OLD NEW` during a fast-forward, and is otherwise empty."""
+"""The file in a checkout's git folder that is empty except while its branch moves.
+
+It then contains the old commit, the new one, and the length of HEAD's reflog.
+"""
 _SPARE_BYTES = 1 << 18
 _SECTOR = 512
 """An interrupted write ends at a multiple of this."""
-_ABSENT, _SUBMODULE = "000000", "160000"
 
 
-def find_interrupted_fast_forward(top: str) -> tuple[str, str] | None:
-    """Return the old and new commits of an unfinished fast-forward in this checkout, or None."""
-    with (
-        suppress(FileNotFoundError, ValueError),
-        open(f"{git.git_folder(top)}/{JOURNAL_FILE}", encoding="ascii") as journal,
-    ):
-        old, new = journal.read().split()
+def is_branch_moving(top: str) -> bool:
+    """Return whether a merge, or a git that outlived one, is updating this checkout right now."""
+    try:
+        with open(f"{git.git_folder(top)}/{JOURNAL_FILE}", "rb") as journal:
+            fcntl.flock(journal, fcntl.LOCK_SH | fcntl.LOCK_NB)
+    except BlockingIOError:
+        return True
+    except FileNotFoundError:
+        pass
+    return False
+
+
+def find_interrupted_fast_forward(top: str, git_folder: str) -> tuple[str, str] | None:
+    """Return the old and new commits of an unfinished move of this checkout's branch, or None."""
+    with suppress(FileNotFoundError, ValueError), open(f"{git_folder}/{JOURNAL_FILE}", encoding="ascii") as journal:
+        old, new, *reflog_length = journal.read().split()
         if old == git.output(top, "rev-parse", "HEAD") and git.run(top, "cat-file", "-e", new).ok:
             # It is not unfinished if git completed it after we were killed and the user then reset the branch.
-            earlier = git.output_or_empty(top, "rev-list", "--walk-reflogs", "HEAD", "--").split()[1:]
-            return None if new in earlier else (old, new)
+            reflog = git.output_or_empty(top, "rev-list", "--walk-reflogs", "HEAD", "--").split()
+            added = len(reflog) - int(reflog_length[0] if reflog_length else 0)
+            return None if new in (reflog[:added] if added >= 0 else reflog) else (old, new)
     return None
 
 
-def advance_branch(top: str, branch: str, old: str, new: str, source: str = "") -> None:
-    """Fast-forward the branch of a clean checkout from `old` to `new`. Raises RefusedError or OSError on failure."""
-    with _lock_journal(top) as journal:
-        if name := git.find_overwritten_path(top, new):
-            raise RefusedError(f"The merge would overwrite {name} in {top}. Move it away first")
-        if not _has_disk_space(top, old, new):
+def advance_branch(
+    top: str, branch: str, old: str, new: str, source: str, changes: Sequence[inspection.ChangedPath]
+) -> None:
+    """Fast-forward a checkout's branch from `old` to `new`. Raises RefusedError or OSError on failure.
+
+    The paths that `changes` lists must have no local edits. Signatures and merge options were applied when `new` was
+    built, so they are turned off here.
+    """
+    settings = ("-c", f"branch.{branch}.mergeOptions=", "-c", "pull.twohead=recursive")
+    options = ("--ff-only", "--no-squash", "--no-autostash", "--no-overwrite-ignore", "--no-verify-signatures")
+    # A fast-forward leaves no trace of its source other than the reflog.
+    _move_branch(top, branch, (old, new), changes, (*settings, "merge", "--quiet", *options, new), f"merge {source}")
+
+
+def rewind_branch(top: str, branch: str, old: str, new: str) -> None:
+    """Move a checkout's branch back from `old` to `new`, keeping local edits. Raises RefusedError or OSError."""
+    args = ("checkout", "--quiet", "--no-overwrite-ignore", "--no-recurse-submodules", "-B", branch, new, "--")
+    _move_branch(top, branch, (old, new), inspection.list_changed_paths(top, old, new), args, "undo merge")
+
+
+def _move_branch(
+    top: str,
+    branch: str,
+    commits: tuple[str, str],
+    changes: Sequence[inspection.ChangedPath],
+    args: Sequence[str],
+    action: str,
+) -> None:
+    old, new = commits
+    git_folder = git.output(top, "rev-parse", "--absolute-git-dir")
+    with _lock_journal(git_folder) as journal:
+        if not _has_disk_space(top, git_folder, changes):
             raise RefusedError(f"There is not enough free disk space in {top}")
+        reflog_length = git.output_or_empty(top, "rev-list", "--count", "--walk-reflogs", "HEAD", "--") or 0
         if git.output(top, "rev-parse", "HEAD", "--symbolic-full-name", "HEAD").split() != [old, git.as_ref(branch)]:
             raise RefusedError(f"{branch} has just changed. Try again")
-        os.pwrite(journal, f"{old} {new}\n".encode(), 0)
+        os.ftruncate(journal, 0)
+        os.pwrite(journal, f"{old} {new} {reflog_length}\n".encode(), 0)
         os.fsync(journal)
-        args = ("merge", "--quiet", "--ff-only", "--no-squash", "--no-autostash", "--no-overwrite-ignore", new)
-        env = {"GIT_REFLOG_ACTION": f"merge {source}"}  # a fast-forward leaves no other trace of its source
+        env = {"GIT_REFLOG_ACTION": action}
         # Git inherits the journal as its stdin, so the lock stays held even if we are killed.
         result = git.run(top, *args, timeout=git.WRITE_TIMEOUT_S, detached=True, stdin_data=journal, extra_env=env)
-        succeeded = result.ok or git.run(top, "merge-base", "--is-ancestor", new, "HEAD").ok
+        succeeded = result.ok or _has_moved(top, old, new)
         try:
             if not succeeded and git.output(top, "rev-parse", "HEAD") == old:
                 _revert_written_files(top, old, new)
         except (RefusedError, OSError) as error:
-            raise RefusedError(f"The merge was interrupted ({result.error}). Merge again to repair {top}") from error
+            raise RefusedError(f"Git was interrupted ({result.error}). Try again to repair {top}") from error
         os.ftruncate(journal, 0)
         if not succeeded:
             raise RefusedError(result.error)
 
 
+def _has_moved(top: str, old: str, new: str) -> bool:
+    """Return whether git moved the branch although it reported a failure, as it does if a hook fails afterwards."""
+    head = git.output_or_empty(top, "rev-parse", "HEAD")
+    return head != old and git.run(top, "merge-base", "--is-ancestor", new, head).ok
+
+
 def undo_interrupted_fast_forward(top: str) -> None:
     """Revert the files that an interrupted fast-forward has written. Raises RefusedError or OSError on failure."""
-    with _lock_journal(top) as journal:
-        if commits := find_interrupted_fast_forward(top):
+    git_folder = git.output(top, "rev-parse", "--absolute-git-dir")
+    with _lock_journal(git_folder) as journal:
+        if commits := find_interrupted_fast_forward(top, git_folder):
             _revert_written_files(top, *commits)
         os.ftruncate(journal, 0)
 
 
 @contextmanager
-def _lock_journal(top: str) -> Iterator[int]:
-    journal = os.open(
-        f"{git.output(top, 'rev-parse', '--absolute-git-dir')}/{JOURNAL_FILE}", os.O_RDWR | os.O_CREAT, 0o666
-    )
+def _lock_journal(git_folder: str) -> Iterator[int]:
+    """Lock the journal. The caller holds the repository's merge lock, so this waits for readers at most."""
+    journal = os.open(f"{git_folder}/{JOURNAL_FILE}", os.O_RDWR | os.O_CREAT, 0o666)
     try:
-        try:
-            fcntl.flock(journal, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError as error:
-            raise RefusedError(f"Another merge is running in {top}. Try again when it has finished") from error
+        fcntl.flock(journal, fcntl.LOCK_EX)
         yield journal
+        fcntl.flock(journal, fcntl.LOCK_UN)  # a process that git left running may share the descriptor
     finally:
         os.close(journal)
 
 
-def _changed_blobs(top: str, old: str, new: str) -> dict[str, tuple[str, str]]:
-    """Return the new mode and blob id of each file that differs between two commits."""
-    raw = git.output_entries(top, "diff-tree", "-r", "-z", "--no-renames", old, new)
-    entries = zip(raw[1::2], map(str.split, raw[::2]), strict=True)
-    return {name: (fields[1], fields[3]) for name, fields in entries if fields[1] != _SUBMODULE}
+def _list_written_files(changes: Sequence[inspection.ChangedPath]) -> list[inspection.ChangedPath]:
+    return [change for change in changes if change.mode not in {inspection.ABSENT_MODE, inspection.SUBMODULE_MODE}]
 
 
-def _has_disk_space(top: str, old: str, new: str) -> bool:
-    blobs = "".join(f"{blob}\n" for mode, blob in _changed_blobs(top, old, new).values() if mode != _ABSENT)
+def _has_disk_space(top: str, git_folder: str, changes: Sequence[inspection.ChangedPath]) -> bool:
+    blobs = "".join(f"{change.id}\n" for change in _list_written_files(changes))
     sizes = git.output(top, "cat-file", "--batch-check=%(objectsize)", stdin_data=blobs.encode()).split("\n")
     disk, needed = os.statvfs(top), _SPARE_BYTES
     with suppress(FileNotFoundError):
-        needed += os.path.getsize(f"{git.git_folder(top)}/index")
+        needed += os.path.getsize(f"{git_folder}/index")
     needed += sum(int(size) + 8 * _SECTOR for size in sizes if size.isdigit())
     return not disk.f_blocks or disk.f_bavail * disk.f_frsize >= needed
 
 
 def _revert_written_files(top: str, old: str, new: str) -> None:
-    changes = _changed_blobs(top, old, new)
+    changes = inspection.list_changed_paths(top, old, new)
     if not git.run(top, "diff-index", "--cached", "--quiet", old, "--").ok:
         git.output(top, "read-tree", "-m", "-i", new, old)
-    for name, (mode, blob) in changes.items():
-        if mode != _ABSENT and _was_written_by_merge(top, name, blob):
-            os.unlink(f"{top}/{name}")
+    for change in _list_written_files(changes):
+        if _was_written_by_merge(top, change.name, change.id):
+            os.unlink(f"{top}/{change.name}")
             with suppress(OSError):
-                os.removedirs(os.path.dirname(f"{top}/{name}"))
-    if missing := [name for name in git.output_entries(top, "ls-files", "-z", "--deleted") if name in changes]:
+                os.removedirs(os.path.dirname(f"{top}/{change.name}"))
+    names = {change.name for change in changes}
+    if missing := [name for name in git.output_entries(top, "ls-files", "-z", "--deleted") if name in names]:
         git.output(top, "checkout-index", "-z", "--stdin", stdin_data=git.join_with_nul(missing))
 
 

@@ -1,30 +1,30 @@
 """Works out what a merge would do: the commits, the conflicts, what blocks it, and what is removed afterwards.
 
-Planning changes no file, index or ref. The plan is computed again just before the merge.
+Planning changes no file, index or ref, and runs no hook. The plan is brought up to date just before the merge.
 """
 
 from __future__ import annotations
 
 import os
-from contextlib import suppress
 from functools import partial
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.comm import registry
-from sot_tui.work import checkout, git, project, remove_worktree, worktrees
-from sot_tui.work.merge import dry_run, fast_forward
+from sot_tui.work import checkout, git, project, worktrees
+from sot_tui.work.merge import cleanup, dry_run, fast_forward, hooks, inspection, target as targets, uncommitted
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
 
     from sot_tui.agents.occupant import FolderOccupant
     from sot_tui.comm.home import CommHome
     from sot_tui.work.git import Repository
-    from sot_tui.work.worktrees import UncommittedCounts, Worktree
+    from sot_tui.work.worktrees import Worktree
 
-MERGE, SQUASH, PULL_REQUEST = "merge", "squash", "pr"
-METHODS = (MERGE, SQUASH, PULL_REQUEST)
+MERGE, SQUASH, REBASE, PULL_REQUEST = "merge", "squash", "rebase", "pr"
+METHODS = (MERGE, SQUASH, REBASE, PULL_REQUEST)
+_MAX_TARGETS = 200
+_FALSE_WORDS = frozenset({"false", "no", "off", "0"})
 
 
 class MergeOptions(NamedTuple):
@@ -34,47 +34,139 @@ class MergeOptions(NamedTuple):
     clean: bool = True
     check: bool = True
     message: str = ""
+    """The message of the merge or squash commit. Empty for the default."""
+    commit_message: str = ""
+    """If not empty, the agent's uncommitted files are committed first, with this message."""
+    hooks: bool = True
+    """False skips the hooks that git's `--no-verify` skips."""
+    merge_id: str = ""
+    """An id of the caller's choice, by which `records.find_landed_merge` finds this merge after a crash."""
 
 
 class MergePlan(NamedTuple):
     """Everything that is known about a merge before it runs. All of its strings are untrusted."""
 
     repo: Repository
+    common: str
+    """The git folder that all worktrees share."""
     source: Worktree
     target: str
     onto: str
     """The target branch's commit."""
+    checkout: str
+    """The user's checkout, whose git settings, hooks and ignored files the merge uses."""
+    config: Mapping[str, str]
     settings: project.ProjectSettings
+    hooks: tuple[hooks.Hook, ...]
     subjects: tuple[str, ...]
     """The subjects of the commits to merge, oldest first."""
-    was_squashed: bool
+    earlier_tips: tuple[str, ...]
+    """Commits of the branch whose changes the target already has from a squash or rebase."""
     behind: int
     result: dry_run.TrialMerge
+    changes: tuple[inspection.ChangedPath, ...]
+    """What the merge changes in the target. Empty if it conflicts."""
+    defects: inspection.ResultDefects
     shortstat: str
-    uncommitted: UncommittedCounts
-    """The source worktree's uncommitted changes."""
     target_folder: str
     """The folder in which the target branch is checked out, or ""."""
     target_blocker: str
     """Why the target cannot be merged into now and what to do about it, or ""."""
     interrupted: bool
-    rows: tuple[FolderOccupant, ...]
-    """The rows that will be ended when the worktree is removed."""
-    keep_reason: str
+    uncommitted_files: tuple[str, ...] = ()
+    uncommitted_fingerprint: str = ""
+    """Differs once any of `uncommitted_files` has been edited."""
+    working_agent: str = ""
+    """The name of an agent that is in the middle of a turn in the worktree, or ""."""
+    rows: tuple[FolderOccupant, ...] = ()
+    """The agents and shells that will be ended when the worktree is removed."""
+    keep_reason: str = "its removal was not planned"
     """Why the worktree would be kept after the merge, or ""."""
+    keep_reason_if_committed: str = "its removal was not planned"
 
     @property
     def default_method(self) -> str:
         """The default merge method, used unless the user chooses another."""
-        return (self.settings.method if self.subjects else "") or MERGE
+        return (self.settings.method if self.subjects or self.uncommitted_files else "") or MERGE
+
+    @property
+    def merge_options(self) -> str:
+        """The target's `branch.NAME.mergeOptions`."""
+        return self.config.get(f"branch.{self.target}.mergeoptions", "")
+
+    @property
+    def only_fast_forwards(self) -> bool:
+        """Whether git's settings are known to forbid a merge commit."""
+        return self.config.get("merge.ff") == "only" and "-ff" not in self.merge_options.replace("--ff-only", "")
+
+    @property
+    def uses_rerere(self) -> bool:
+        """Whether git reuses recorded conflict resolutions."""
+        setting = self.config.get("rerere.enabled")
+        return os.path.isdir(f"{self.common}/rr-cache") if setting is None else setting.lower() not in _FALSE_WORDS
+
+    def will_commit(self, options: MergeOptions) -> bool:
+        """Return whether the agent's uncommitted files are committed before the merge."""
+        return bool(options.commit_message and self.uncommitted_files)
+
+    def reason_to_keep(self, options: MergeOptions) -> str:
+        """Return why the worktree would be kept after a merge with these options, or ""."""
+        return self.keep_reason_if_committed if self.will_commit(options) else self.keep_reason
+
+    def makes_commit(self, options: MergeOptions) -> bool:
+        """Return whether git makes a squash or merge commit, as opposed to a fast-forward or a rebase."""
+        if options.method != MERGE:
+            return options.method == SQUASH
+        never_forwards = self.config.get("merge.ff", "").lower() in _FALSE_WORDS
+        by_option = any(word in self.merge_options for word in ("--no-ff", "--squash", "ours"))
+        return bool(self.behind or options.message or never_forwards or by_option)
+
+    def hooks_to_run(self, options: MergeOptions) -> list[str]:
+        """Return the names of the installed hooks that git will ask before it makes the result."""
+        if options.method == REBASE:
+            names = hooks.REBASE_HOOKS if self.behind else ()
+        elif options.method == SQUASH or (self.makes_commit(options) and not self.result.tree):
+            names = hooks.COMMIT_HOOKS
+        else:
+            names = hooks.MERGE_HOOKS if self.makes_commit(options) else ()
+        installed = {hook.name for hook in self.hooks}
+        return [name for name in names if name in installed and (options.hooks or name == "prepare-commit-msg")]
 
 
-def plan_merge(home: CommHome, folder: str, all_occupants: Sequence[FolderOccupant], into: str = "") -> MergePlan:
-    """Plan the merge of the branch that is checked out in `folder`. Raises SotError if there is nothing to merge."""
+def plan_merge(
+    home: CommHome, folder: str, all_occupants: Sequence[FolderOccupant], into: str = "", *, clean: bool = True
+) -> MergePlan:
+    """Plan the merge of the branch that is checked out in `folder`. Raises SotError if there is nothing to merge.
+
+    `clean=False` saves the time that it takes to find out whether the worktree could be removed.
+    """
     try:
-        return _build_plan(home, _find_source_checkout(folder, into), all_occupants)
+        plan = plan_commits(_find_source_checkout(folder, into), all_occupants)
+        present = targets.agents_and_shells_in(plan.source.path, all_occupants)
+        files = uncommitted.read_uncommitted_files(plan.source.path)
+        plan = plan._replace(
+            uncommitted_files=files.names,
+            uncommitted_fingerprint=files.fingerprint,
+            working_agent=next((occupant.name for occupant in present if occupant.in_turn), ""),
+            rows=tuple(occupant for occupant in present if occupant.row),
+        )
+        if not clean:
+            return plan
+        predict = partial(cleanup.predict_reason_to_keep, home, plan.repo, plan.source, plan.target, present)
+        reason = predict(committed=False)
+        return plan._replace(
+            keep_reason=reason, keep_reason_if_committed=predict(committed=True) if files.names else reason
+        )
     except OSError as error:
         raise RefusedError(describe_error(error)) from error
+
+
+def list_targets(plan: MergePlan) -> list[str]:
+    """List the local branches that could be merged into: the planned one, then the most recently changed."""
+    options = ("--sort=-committerdate", f"--count={_MAX_TARGETS}", "--format=%(refname:lstrip=2)")
+    names = git.output(plan.source.path, "for-each-ref", *options, "refs/heads").split("\n")
+    others = sorted(names, key=lambda name: name.startswith(worktrees.BRANCH_PREFIX))
+    return [name for name in dict.fromkeys((plan.target, *others)) if name != plan.source.branch]
 
 
 def _find_source_checkout(folder: str, into: str) -> checkout.Checkout:
@@ -95,138 +187,66 @@ def _find_source_checkout(folder: str, into: str) -> checkout.Checkout:
     return work_tree._replace(base=into or work_tree.base)
 
 
-def _build_plan(home: CommHome, work_tree: checkout.Checkout, all_occupants: Sequence[FolderOccupant]) -> MergePlan:
+def plan_commits(work_tree: checkout.Checkout, all_occupants: Sequence[FolderOccupant], onto: str = "") -> MergePlan:
+    """Plan the merge of a checkout's head into its base, without looking at the checkout's files.
+
+    `onto` assumes that the base is at that commit.
+    """
     top, tip, target = work_tree.top, work_tree.head, work_tree.base
-    onto = git.output_or_empty(top, "show-ref", "--verify", "--hash", f"refs/heads/{target}")
-    if not onto:
+    if not (current := read_branch_tip(top, target)):
         raise RefusedError(f"There is no branch {target}")
+    onto = onto or current
     if not (fork := git.output_or_empty(top, "merge-base", onto, tip)):
         hint = " in this shallow clone. Run git fetch --unshallow" if "shallow" in work_tree.notes else ""
         raise RefusedError(f"{work_tree.branch} and {target} have no commit in common{hint}")
-    repo = _find_repository(work_tree)
+    repo = find_repository(top)
     listed = next((tree for tree in repo.linked if os.path.realpath(tree.path) == top), worktrees.Worktree(top))
     source = listed._replace(branch=work_tree.branch, head=tip)
-    settings = project.read_settings(repo.main.path)
+    user_checkout = next(
+        tree.path
+        for tree in (*targets.find_checkouts_of_branch(repo, target), repo.main, source)
+        if not tree.bare and os.path.isdir(tree.path)
+    )
+    entries = project.read_git_config(user_checkout)
+    settings = project.parse_settings(entries) if user_checkout == repo.main.path else None
+    settings = settings or project.read_settings(repo.main.path)
     if settings.method not in {"", *METHODS}:
-        raise RefusedError(f"The git setting sot-tui.method must be merge, squash or pr, not {settings.method}")
+        raise RefusedError(f"The git setting sot-tui.method must be merge, squash, rebase or pr, not {settings.method}")
     earlier = dry_run.find_squashed_tips(partial(git.output, top), onto, tip)
     log = git.output(top, "rev-list", "--reverse", "--format=>%s", tip, "--not", onto, *earlier, "--")
     subjects = tuple(line[1:] for line in log.split("\n") if line.startswith(">"))
-    target_folder, target_blocker = _check_target_checkout(repo, target, tip, all_occupants)
-    result = dry_run.try_merge(target_folder or top, onto, tip, earlier) if subjects else dry_run.TrialMerge(onto)
+    result = dry_run.try_merge(user_checkout, onto, tip, list(earlier)) if subjects else dry_run.TrialMerge(onto)
+    changes = tuple(inspection.list_changed_paths(top, onto, result.tree)) if result.tree else ()
     size = git.output(
         top, "diff-tree", "-r", "-M", "--shortstat", *((onto, result.tree) if result.tree else (fork, tip))
     )
-    present = agents_and_shells_in(source.path, all_occupants)
-    rows = tuple(occupant for occupant in present if occupant.row)
-    busy = next((occupant for occupant in present if occupant.in_turn or (occupant.row and not occupant.at_rest)), None)
-    keep_reason = (
-        f"{busy.name} {'is still working' if busy.in_turn else 'may still be busy; end it first'}" if busy else ""
-    )
+    state = targets.inspect_target_checkout(repo, target, changes, all_occupants)
+    if (state.blocker or state.interrupted) and state.folder and _is_being_merged_into(state.folder, target, current):
+        state = targets.TargetCheckout(state.folder)  # it is inspected again once that merge has finished
+    config = dict(entries)
     return MergePlan(
-        repo, source, target, onto, settings, subjects, bool(earlier),
+        repo, work_tree.common, source, target, onto, user_checkout, config, settings,
+        hooks=hooks.find_hooks(user_checkout, work_tree.common, config, onto, changes),
+        subjects=subjects, earlier_tips=tuple(earlier),
         behind=int(git.output(top, "rev-list", "--count", f"{tip}..{onto}", "--")),
-        result=result, shortstat=size, uncommitted=_count_uncommitted_files(top), target_folder=target_folder,
-        target_blocker=target_blocker,
-        interrupted=bool(target_folder and fast_forward.find_interrupted_fast_forward(target_folder)), rows=rows,
-        keep_reason=keep_reason or reason_to_keep_worktree(home, repo, source, target, rows),
+        result=result, changes=changes, defects=inspection.find_defects(top, user_checkout, onto, result.tree, changes),
+        shortstat=size, target_folder=state.folder, target_blocker=state.blocker, interrupted=state.interrupted,
     )  # fmt: skip
 
 
-def _find_repository(work_tree: checkout.Checkout) -> Repository:
-    """Return a checkout's repository, correcting the main path: for a submodule, git lists its git folder instead."""
-    repo = git.find_repository(work_tree.top)
-    top = "" if repo.main.bare else git.output_or_empty(repo.main.path, "rev-parse", "--show-toplevel")
+def read_branch_tip(folder: str, branch: str) -> str:
+    """Return the commit of a local branch, or "" if there is no such branch."""
+    return git.output_or_empty(folder, "show-ref", "--verify", "--hash", f"refs/heads/{branch}")
+
+
+def _is_being_merged_into(folder: str, target: str, onto: str) -> bool:
+    return fast_forward.is_branch_moving(folder) or read_branch_tip(folder, target) != onto
+
+
+def find_repository(folder: str) -> Repository:
+    """Return a folder's repository, correcting the main path: for a submodule, git lists its git folder instead."""
+    repo = git.find_repository(folder)
+    if repo.main.bare or os.path.isdir(f"{repo.main.path}/.git"):
+        return repo
+    top = git.output_or_empty(repo.main.path, "rev-parse", "--show-toplevel")
     return repo._replace(main=repo.main._replace(path=top or repo.main.path))
-
-
-def reason_to_keep_worktree(
-    home: CommHome, repo: Repository, tree: Worktree, target: str, ending: Sequence[FolderOccupant] | None = None
-) -> str:
-    """Return why `worktree-clean` would keep a worktree, or "".
-
-    With `ending`, assume that the merge is done and that the agents and shells it lists have exited.
-    """
-    if all(tree.path != other.path for other in repo.linked):
-        return "it is the project's main folder"
-    sessions = registry.read(home)
-    state = remove_worktree.read_removal_state(
-        repo, tree, None if isinstance(sessions, registry.RegistryReadFailed) else sessions, home.clock.now(), target
-    )
-    if ending is not None:
-        handles = {item.handle for item in ending}
-        state = state._replace(unsaved=0, live=tuple(item for item in state.live if item not in handles))
-    cwd = "/"
-    with suppress(OSError):
-        cwd = os.getcwd()
-    reasons = [worktrees.find_removal_blocker(state, cwd, named=True, ignored=True)]
-    if state.blocking_ignored and state.origin:
-        reasons.append(
-            f"it has ignored files that exist only there: {worktrees.join_truncated(state.blocking_ignored)}"
-        )
-    if any(reasons):
-        return "; ".join(filter(None, reasons))
-    others = (state._replace(tree=other, base=git.recorded_base(other.path)) for other in repo.linked)
-    return worktrees.reason_to_keep_as_base(state, others) or remove_worktree.find_extra_removal_blocker(
-        tree.path, [item.row for item in ending or ()]
-    )
-
-
-def agents_and_shells_in(top: str, all_occupants: Sequence[FolderOccupant]) -> list[FolderOccupant]:
-    """Return the agents and shells that are working in a checkout, excluding those in a nested checkout."""
-
-    def checkout_root(folder: str) -> str:
-        folder = os.path.realpath(folder) if os.path.isabs(folder) and os.path.isdir(folder) else "/"
-        while folder != "/" and not os.path.lexists(f"{folder}/.git"):
-            folder = os.path.dirname(folder)
-        return folder
-
-    return [occupant for occupant in all_occupants if checkout_root(occupant.folder) == os.path.realpath(top)]
-
-
-def _count_uncommitted_files(top: str) -> UncommittedCounts:
-    return worktrees.count_uncommitted(
-        os.fsencode(git.output(top, "status", "--porcelain=v1", "-z", "--untracked-files=normal"))
-    )
-
-
-def _check_target_checkout(
-    repo: Repository, target: str, tip: str, all_occupants: Sequence[FolderOccupant]
-) -> tuple[str, str]:
-    """Return the folder in which the target branch is checked out, and any reason why it cannot be merged there."""
-    trees = [
-        item
-        for item in (repo.main, *repo.linked)
-        if not item.bare and (item.branch or _branch_before_detach(item)) == target
-    ]
-    if not trees:
-        return "", ""
-    top = trees[0].path
-    prefix = f"{target} is checked out in {top}"
-    if len(trees) > 1:
-        return "", f"{prefix} and in {trees[1].path}. Switch one of them to another branch"
-    if trees[0].missing or not os.path.isdir(top):
-        return "", f"{prefix}, which is gone. Bring it back, or run git worktree prune"
-    present, git_folder = agents_and_shells_in(top, all_occupants), git.git_folder(top)
-    if working := [item.name for item in present if item.in_turn]:
-        return top, f"{prefix}, where {working[0]} is working. Merge when its turn has ended"
-    prefix += f" (used by {present[0].name})" if present else ""
-    if operation := worktrees.operation_in_progress(os.listdir(git_folder)):
-        return top, f"{prefix}, where {operation} is under way. Finish or abort it first"
-    if os.path.lexists(f"{git_folder}/index.lock"):
-        return top, f"{prefix}, which git has locked. If no git is running there, delete {git_folder}/index.lock"
-    if fast_forward.find_interrupted_fast_forward(top):
-        return top, ""
-    if _count_uncommitted_files(top).changed:
-        return top, f"{prefix}, which has uncommitted changes. Commit or stash them first"
-    name = git.find_overwritten_path(top, tip)
-    return top, name and f"{prefix}, where the merge would overwrite {name}. Move it away first"
-
-
-def _branch_before_detach(tree: Worktree) -> str:
-    """Return the branch that a detached head returns to after its rebase or bisection, or ""."""
-    git_folder = git.git_folder(tree.path)
-    for name in ("rebase-merge/head-name", "rebase-apply/head-name", "BISECT_START"):
-        with suppress(FileNotFoundError), open(f"{git_folder}/{name}", "rb") as file:
-            return os.fsdecode(file.read()).strip().removeprefix("refs/heads/")
-    return ""

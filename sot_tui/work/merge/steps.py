@@ -1,193 +1,246 @@
-"""Executes a merge plan: the check command, then the merge or squash, then the clean-up.
+"""Executes a merge plan: builds and checks the result, moves the target to it, and cleans up.
 
-Only the commit that the user was shown is merged, and only what they were shown is removed. The result is complete
-before the target branch moves. Nothing is forced, reset or pushed.
+Only the commit that the user was shown is merged, and only what they were shown is removed. The target moves to exactly
+the commit that was checked, and only from the commit that this was built on. Nothing is forced, reset or pushed.
 """
 
 from __future__ import annotations
 
 import os
-from functools import partial
+from contextlib import suppress
 
+from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.work import git, project, remove_worktree
-from sot_tui.work.merge import dry_run, fast_forward, plan as plans, wording
-from sot_tui.work.merge.plan import MERGE, SQUASH
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.work import checkout, git, project, remove_worktree, worktrees
+from sot_tui.work.merge import (
+    build,
+    cleanup,
+    fast_forward,
+    locking,
+    plan as plans,
+    records,
+    target as targets,
+    uncommitted,
+    wording,
+)
+from sot_tui.work.merge.context import (
+    MergeContext,
+    MergeFailure,
+    MergeResult,
+    MergeStage,
+    MergeStoppedError,
+    OutputTail,
+)
+from sot_tui.work.merge.merge_log import log_merge_event
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from sot_tui.agents.occupant import FolderOccupant
-    from sot_tui.comm.home import CommHome
     from sot_tui.work.merge.plan import MergeOptions, MergePlan
 
-_TAIL_BYTES, _TAIL_LINES = 8000, 40
-_EXIT_POLLS, _EXIT_POLL_SECS = 50, 0.1
-"""How long to wait for an ended agent's processes to leave its folder."""
-
-
-class MergeContext(NamedTuple):
-    """The messaging folder and callbacks that the dashboard or the CLI supplies to a merge. Each may raise SotError."""
-
-    home: CommHome
-    list_occupants: Callable[[], Sequence[FolderOccupant]]
-    end_row: Callable[[str], None]
-    """Stops an agent's row and removes it, given its id."""
-    on_output: Callable[[bytes], None]
-    """Receives the check command's output, as in `project.run_shell_command`."""
-    before_merge: Callable[[], None] = lambda: None
-    """Called after the check. This is the last chance to cancel the merge, by raising."""
-
-
-class MergeResult(NamedTuple):
-    """The result of a merge, with a message for the user."""
-
-    ok: bool
-    message: str
-    fix_prompt: str = ""
-    """A prompt that asks the agent to fix the failure, or ""."""
+__all__ = ["MergeContext", "MergeResult", "OutputTail", "execute_plan", "rehearse_plan"]
 
 
 def execute_plan(context: MergeContext, shown: MergePlan, options: MergeOptions) -> MergeResult:
-    """Execute the merge plan that the user was shown, after checking that it is still accurate."""
+    """Execute the merge plan that the user was shown, on the target as it is now. Failures are returned, not raised."""
     try:
-        if failure := _refuse_if_merge_blocked(shown, options) or _run_check_command(context, shown, options):
-            return failure
-        context.before_merge()
-        plan = plans.plan_merge(context.home, shown.source.path, context.list_occupants(), shown.target)
-        if plan.interrupted and not plan.target_blocker:
-            fast_forward.undo_interrupted_fast_forward(plan.target_folder)
-            plan = plans.plan_merge(context.home, shown.source.path, context.list_occupants(), shown.target)
-        if plan.source != shown.source or len(plan.subjects) > len(shown.subjects):
-            return MergeResult(ok=False, message=f"{shown.source.branch} has changed since you looked. Look again")
-        if failure := _refuse_if_merge_blocked(plan, options):
-            return failure
-        summary = _merge_into_target(plan, options) if plan.subjects else wording.format_title(plan, options)
+        with locking.lock_repository(context, shown.common, shown.target_folder):
+            plan = _update_plan(context, shown, repair=True)
+            _raise_if_blocked(plan, options)
+            if plan.will_commit(options):
+                plan = _commit_uncommitted_files(context, plan, options)
+                _raise_if_blocked(plan, options)
+            if not plan.subjects:
+                result = MergeResult(ok=True, message=wording.format_title(plan, options))
+            else:
+                result = _land(context, plan, options, build.build_and_check(context, plan, options))
+            return _save_and_clean_up(context, plan, options, result)
     except (SotError, OSError) as error:
-        return MergeResult(ok=False, message=describe_error(error))
-    try:
-        if plan.was_squashed or (options.method == SQUASH and plan.subjects):
-            remove_worktree.save_commit_ref(
-                plan.source.path, remove_worktree.SQUASHED_REFS, plan.source.branch, plan.source.head
-            )
-        return MergeResult(
-            ok=True, message=f"{summary}. {_clean_up_worktree(context, shown, plan)}" if options.clean else summary
-        )
-    except (SotError, OSError) as error:
-        return MergeResult(ok=True, message=f"{summary}. Its folder stays: {describe_error(error)}")
+        result = _as_failure(error)
+        text = f"{shown.source.branch} was not merged into {shown.target}: {result.message}"
+        log_merge_event(context, shown.repo.project, text, good=False)
+        return result
 
 
-def _refuse_if_merge_blocked(plan: MergePlan, options: MergeOptions) -> MergeResult | None:
-    obstacle = wording.merge_blocked_reason(plan, options)
-    return (
-        MergeResult(ok=False, message=obstacle, fix_prompt=wording.prompt_to_unblock_merge(plan)) if obstacle else None
+def rehearse_plan(
+    context: MergeContext, shown: MergePlan, options: MergeOptions, onto: str = "", *, run_commands: bool = True
+) -> MergeResult:
+    """Do everything that `execute_plan` does before the target moves, and change no branch or file of the user's.
+
+    `onto` is the result of an earlier rehearsal to build on. Without `run_commands`, the project's set-up and check are
+    left out, and so are hooks that may depend on the set-up.
+    """
+    try:
+        with locking.lock_repository(context, shown.common, shown.target_folder):
+            plan = _update_plan(context, shown, repair=False)
+            if onto:
+                plan = _plan_with_tip(context, plan, plan.source.head, onto)
+            _raise_if_blocked(plan, options)
+            if plan.will_commit(options):
+                tip = uncommitted.preview_commit(plan.source, options.commit_message)
+                plan = _plan_with_new_tip(context, plan, tip, onto)
+                _raise_if_blocked(plan, options)
+            if not run_commands:
+                options = options._replace(check=False)
+                plan = plan._replace(hooks=()) if plan.settings.setup else plan
+            if not plan.subjects:
+                return MergeResult(ok=True, message="", commit=plan.onto)
+            built = build.build_and_check(context, plan, options)
+            _inspect_target(context, plan, built)
+    except (SotError, OSError) as error:
+        return _as_failure(error)
+    return MergeResult(ok=True, message="", commit=built.commit)
+
+
+def _as_failure(error: Exception) -> MergeResult:
+    if isinstance(error, MergeStoppedError):
+        return error.result
+    return MergeResult(ok=False, message=describe_error(error), failure=MergeFailure.ERROR)
+
+
+def _raise_if_blocked(plan: MergePlan, options: MergeOptions) -> None:
+    if obstacle := wording.find_obstacle(plan, options):
+        raise MergeStoppedError(obstacle.failure or MergeFailure.BLOCKED, obstacle.message, obstacle.fix_prompt)
+
+
+def _update_plan(context: MergeContext, shown: MergePlan, *, repair: bool) -> MergePlan:
+    """Plan again if the target has moved or was blocked. Refuse if that adds to what the user agreed to."""
+    _raise_if_source_changed(shown)
+    plan = shown
+    if (
+        plans.read_branch_tip(shown.source.path, shown.target) != shown.onto
+        or shown.target_blocker
+        or shown.interrupted
+        or dict(project.read_git_config(shown.checkout)) != shown.config
+    ):
+        plan = _plan_with_tip(context, shown, shown.source.head)
+    if repair and plan.interrupted and not plan.target_blocker:
+        fast_forward.undo_interrupted_fast_forward(plan.target_folder)
+        plan = _plan_with_tip(context, shown, shown.source.head)
+    if (plan.settings.setup, plan.settings.check) != (shown.settings.setup, shown.settings.check):
+        raise MergeStoppedError(MergeFailure.BRANCH_CHANGED, "The project's commands have changed. Look again")
+    if len(plan.subjects) > len(shown.subjects):
+        raise _source_changed_error(shown)
+    return plan
+
+
+def _plan_with_tip(context: MergeContext, shown: MergePlan, tip: str, onto: str = "") -> MergePlan:
+    work_tree = checkout.find_checkout(shown.source.path)._replace(head=tip, base=shown.target)
+    occupants = context.list_occupants()
+    present = targets.agents_and_shells_in(shown.source.path, occupants)
+    return plans.plan_commits(work_tree, occupants, onto)._replace(
+        uncommitted_files=shown.uncommitted_files,
+        uncommitted_fingerprint=shown.uncommitted_fingerprint,
+        working_agent=next((occupant.name for occupant in present if occupant.in_turn), ""),
+        rows=shown.rows,
+        keep_reason=shown.keep_reason,
+        keep_reason_if_committed=shown.keep_reason_if_committed,
     )
 
 
-class OutputTail:
-    """A bounded buffer for the end of a command's output."""
-
-    def __init__(self) -> None:
-        self._data = b""
-
-    def add(self, data: bytes) -> None:
-        self._data = (self._data + data)[-_TAIL_BYTES:]
-
-    def lines(self) -> list[str]:
-        """Return the last lines of output, without colour codes. They are untrusted."""
-        return project.output_lines(self._data)[-_TAIL_LINES:]
+def _plan_with_new_tip(context: MergeContext, plan: MergePlan, tip: str, onto: str = "") -> MergePlan:
+    """Plan again for the commit `tip`, which adds the uncommitted files to the branch."""
+    new_plan = _plan_with_tip(context, plan, tip, onto)
+    if new_plan.settings != plan.settings:
+        raise MergeStoppedError(MergeFailure.BRANCH_CHANGED, "The project's commands have changed. Look again")
+    return new_plan._replace(uncommitted_files=(), keep_reason=plan.keep_reason_if_committed)
 
 
-def _run_check_command(context: MergeContext, plan: MergePlan, options: MergeOptions) -> MergeResult | None:
-    tail = OutputTail()
-
-    def on_output(data: bytes) -> None:
-        tail.add(data)
-        context.on_output(data)
-
-    command = plan.settings.check if options.check and plan.subjects else ""
-    if code := command and project.run_shell_command(plan.source.path, command, on_output):
-        return MergeResult(
-            ok=False,
-            message=f"The check failed (exit {code})",
-            fix_prompt=wording.prompt_to_fix_check(plan, tail.lines()),
-        )
-    return None
+def _source_changed_error(plan: MergePlan) -> MergeStoppedError:
+    message = f"{plan.source.branch} has changed since you looked. Look again"
+    return MergeStoppedError(MergeFailure.BRANCH_CHANGED, message)
 
 
-def _merge_into_target(plan: MergePlan, options: MergeOptions) -> str:
-    branch = plan.source.branch
-    if options.method == SQUASH and not plan.shortstat:
-        return f"{plan.target} already has the changes of {branch}"
-    new = _create_merge_commit(plan, options)
-    if plan.target_folder:
-        fast_forward.advance_branch(plan.target_folder, plan.target, plan.onto, new, branch)
-    else:
-        git.output(plan.source.path, "update-ref", "-m", f"merge {branch}", f"refs/heads/{plan.target}", new, plan.onto)
-    return f"{'Squashed' if options.method == SQUASH else 'Merged'} {branch} into {plan.target}"
+def _raise_if_source_changed(plan: MergePlan) -> None:
+    head = git.output_or_empty(plan.source.path, "rev-parse", "HEAD", "--symbolic-full-name", "HEAD")
+    if head.split() != [plan.source.head, f"refs/heads/{plan.source.branch}"]:
+        raise _source_changed_error(plan)
 
 
-def _create_merge_commit(plan: MergePlan, options: MergeOptions) -> str:
-    """Return the commit to move the target to, creating it if needed. Honours `merge.ff` and `commit.gpgSign`."""
-    top, branch, tip = plan.target_folder or plan.source.path, plan.source.branch, plan.source.head
-    args = ["-p", plan.onto]
-    if options.method == MERGE:
-        if (
-            not plan.behind
-            and not options.message
-            and git.output_or_empty(top, "config", "--bool", "merge.ff") != "false"
-        ):
-            return tip
-        if git.output_or_empty(top, "config", "merge.ff") == "only":
-            raise RefusedError(f"The git setting merge.ff allows no merge commit. Squash, or have {branch} rebased")
-        args, message = [*args, "-p", tip], options.message or f"Merge branch '{branch}' into {plan.target}"
-    else:
-        message = f"{_commit_message(plan, options)}\n\n{dry_run.TRAILER}{tip}"
-    if not git.run(top, "var", "GIT_COMMITTER_IDENT").ok:
-        raise RefusedError("Git does not know who you are. Set user.name and user.email with git config")
-    args += ["-S"] if git.output_or_empty(top, "config", "--bool", "commit.gpgSign") == "true" else []
-    return git.output(top, "commit-tree", *args, plan.result.tree, stdin_data=os.fsencode(f"{message}\n"))
-
-
-def _commit_message(plan: MergePlan, options: MergeOptions) -> str:
-    """Return the user's commit message, or else the messages of all merged commits, oldest first."""
-    top, tip = plan.source.path, plan.source.head
-    commits = (tip, "--not", plan.onto, *dry_run.find_squashed_tips(partial(git.output, top), plan.onto, tip), "--")
-    messages = git.output_entries(
-        top, "log", "-z", "--no-show-signature", "--no-merges", "--reverse", "--format=%B", *commits
-    )
-    return options.message or "\n\n* ".join(map(str.strip, messages)) or plan.source.branch
-
-
-def _clean_up_worktree(context: MergeContext, shown: MergePlan, plan: MergePlan) -> str:
+def _commit_uncommitted_files(context: MergeContext, plan: MergePlan, options: MergeOptions) -> MergePlan:
     source = plan.source
-    if reason := plan.keep_reason or shown.keep_reason:
-        raise RefusedError(reason)
-    present, confirmed_rows = (
-        plans.agents_and_shells_in(source.path, context.list_occupants()),
-        {occupant.row for occupant in shown.rows},
+    context.begin_stage(MergeStage.COMMITTING)
+    if (
+        uncommitted.read_uncommitted_files(source.path).fingerprint != plan.uncommitted_fingerprint
+        or any(occupant.in_turn for occupant in targets.agents_and_shells_in(source.path, context.list_occupants()))
+        or worktrees.operation_in_progress(os.listdir(git.git_folder(source.path)))
+    ):
+        raise _source_changed_error(plan)
+    if failed := uncommitted.commit_all_files(
+        context, source, options.commit_message, plan.hooks, verify=options.hooks
+    ):
+        raise build.explain_refusal(plan, source.path, failed.outcome, failed.hook)
+    return _plan_with_new_tip(context, plan, git.output(source.path, "rev-parse", "HEAD"))
+
+
+def _inspect_target(context: MergeContext, plan: MergePlan, built: build.BuiltCommit) -> str:
+    """Raise unless the target can move to the built commit now. Return the folder that has it checked out, or ""."""
+    repo = plans.find_repository(plan.source.path)
+    state = targets.inspect_target_checkout(repo, plan.target, built.changes, context.list_occupants())
+    if state.blocker:
+        raise MergeStoppedError(MergeFailure.BLOCKED, state.blocker)
+    return state.folder
+
+
+def _land(context: MergeContext, plan: MergePlan, options: MergeOptions, built: build.BuiltCommit) -> MergeResult:
+    source, new = plan.source, built.commit
+    context.before_merge()
+    _raise_if_source_changed(plan)
+    if plans.read_branch_tip(plan.source.path, plan.target) != plan.onto:
+        message = f"{plan.target} has moved meanwhile, so the result is out of date. Merge again"
+        raise MergeStoppedError(MergeFailure.TARGET_MOVED, message)
+    if new == plan.onto:
+        return MergeResult(ok=True, message=f"{plan.target} already has the changes of {source.branch}")
+    folder = _inspect_target(context, plan, built)
+    context.begin_stage(MergeStage.LANDING)
+    records.add_record(context.home, plan.common, _build_record(context, plan, options, new))
+    if folder:
+        fast_forward.advance_branch(folder, plan.target, plan.onto, new, source.branch, built.changes)
+    else:
+        git.output(source.path, "update-ref", "-m", f"merge {source.branch}", git.as_ref(plan.target), new, plan.onto)
+    summary = (
+        wording.format_title(plan, options, done=True) + ", with recorded conflict resolutions" * built.used_rerere
     )
-    if busy := [
-        occupant.name
-        for occupant in present
-        if occupant.in_turn or (occupant.row and not (occupant.at_rest and occupant.row in confirmed_rows))
-    ]:
-        raise RefusedError(f"{busy[0]} has started working there")
-    for row in sorted(confirmed_rows):
-        try:
-            context.end_row(row)
-        except RefusedError:
-            if any(occupant.row == row for occupant in context.list_occupants()):  # a side shell ends with its agent
-                raise
-    for _ in range(_EXIT_POLLS if confirmed_rows else 0):
-        if not git.find_process_in_folder(source.path):
-            break
-        context.home.clock.sleep(_EXIT_POLL_SECS)
-    repo = git.find_repository(source.path)
-    if source not in repo.linked:
-        raise RefusedError(f"{source.branch} has changed since")
-    if reason := plans.reason_to_keep_worktree(context.home, repo, source, plan.target):
-        raise RefusedError(reason)
-    reason = remove_worktree.remove_worktree_and_branch(repo, source)
-    return f"Removed its worktree; the branch stays: {reason}" if reason else "Removed its worktree and branch"
+    skipped = "".join(f", skipping {step}" for step in wording.list_steps_skipped_on_request(plan, options))
+    log_merge_event(context, plan.repo.project, f"{summary} ({plan.onto[:12]}..{new[:12]}){skipped}", good=True)
+    if folder and options.method == plans.SQUASH:
+        _run_post_commit_hook(context, plan, folder)
+    return MergeResult(ok=True, message=summary, commit=new, previous_commit=plan.onto)
+
+
+def _build_record(context: MergeContext, plan: MergePlan, options: MergeOptions, new: str) -> records.MergeRecord:
+    source, origin, earlier_refs = plan.source, "", ""
+    with suppress(OSError), open(f"{git.git_folder(source.path)}/{worktrees.ORIGIN_FILE}", "rb") as file:
+        origin = os.fsdecode(file.read())
+    if new == source.head:
+        earlier_refs = " ".join(records.list_refs_containing(source.path, new))
+    return records.MergeRecord(
+        options.merge_id or os.urandom(8).hex(), format_timestamp(context.home.clock.now()), context.requester,
+        options.method, source.branch, source.head, source.path, plan.target, plan.onto, new, origin, earlier_refs,
+    )  # fmt: skip
+
+
+def _run_post_commit_hook(context: MergeContext, plan: MergePlan, folder: str) -> None:
+    """Announce a squash commit where git would have. As in git, the hook's failure changes nothing."""
+    for hook in plan.hooks:
+        if hook.name == "post-commit":
+            with suppress(RefusedError):
+                argv = ("/bin/sh", "-c", '"$0"', hook.path)
+                project.run_program(argv, folder, project.environment_without_repository(), context.on_output)
+
+
+def _save_and_clean_up(
+    context: MergeContext, plan: MergePlan, options: MergeOptions, result: MergeResult
+) -> MergeResult:
+    source = plan.source
+    try:
+        if not git.run(source.path, "merge-base", "--is-ancestor", source.head, result.commit or plan.onto).ok:
+            remove_worktree.save_commit_ref(source.path, remove_worktree.SQUASHED_REFS, source.branch, source.head)
+        if not options.clean:
+            return result
+        context.on_stage(MergeStage.CLEANUP)
+        if plan.keep_reason:
+            return result._replace(message=f"{result.message}. Its folder stays: {plan.keep_reason}")
+        removal = cleanup.remove_merged_worktree(context, source, plan.target, plan.rows)
+    except (SotError, OSError) as error:
+        removal = f"Its folder stays: {describe_error(error)}"
+    return result._replace(message=f"{result.message}. {removal}")

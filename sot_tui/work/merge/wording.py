@@ -1,68 +1,116 @@
-"""Describes a merge plan for the dialog and the shell, and writes the follow-up prompts for the agent. No I/O."""
+"""Describes a merge plan, and what blocks it, for the dialog and the shell. No I/O."""
 
 from __future__ import annotations
 
 import re
-import shlex
 
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.text import sanitize
-from sot_tui.work.merge.plan import PULL_REQUEST, SQUASH
+from sot_tui.work.merge import prompts
+from sot_tui.work.merge.context import MergeFailure, MergeResult
+from sot_tui.work.merge.plan import MERGE, PULL_REQUEST, REBASE, SQUASH, MergeOptions
 from sot_tui.work.remove_worktree import SQUASHED_REFS
 from sot_tui.work.worktrees import join_truncated
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.work.merge.plan import MergeOptions, MergePlan
+    from sot_tui.work.merge.inspection import ResultDefects
+    from sot_tui.work.merge.plan import MergePlan
 
-_MAX_PROMPT_FILES = 50
+_VERBS = {SQUASH: ("Squash", "Squashed", "into"), REBASE: ("Rebase", "Rebased", "onto")}
+_MERGE_VERB = ("Merge", "Merged", "into")
 
 
-def format_title(plan: MergePlan, options: MergeOptions) -> str:
-    """Return a merge plan's heading, such as `Merge wt/fix into main`."""
-    if not plan.subjects:
+def has_work(plan: MergePlan, options: MergeOptions) -> bool:
+    """Return whether there is anything to merge, counting the uncommitted files if they are to be committed."""
+    return bool(plan.subjects) or plan.will_commit(options)
+
+
+def format_title(plan: MergePlan, options: MergeOptions, *, done: bool = False) -> str:
+    """Return a plan's heading, such as `Merge wt/fix into main`, or with `done` the same in the past tense."""
+    if not has_work(plan, options):
         return f"{plan.source.branch} has no commits to merge into {plan.target}"
-    verb = "Squash" if options.method == SQUASH else "Merge"
-    return f"{verb} {plan.source.branch} into {plan.target}"
+    present, past, preposition = _VERBS.get(options.method, _MERGE_VERB)
+    return f"{past if done else present} {plan.source.branch} {preposition} {plan.target}"
+
+
+def find_obstacle(plan: MergePlan, options: MergeOptions) -> MergeResult | None:
+    """Return the failure that is certain before anything has run, or None if the merge can start."""
+
+    def failed(failure: MergeFailure, message: str, prompt: str = "") -> MergeResult:
+        return MergeResult(ok=False, message=message, fix_prompt=prompt, failure=failure)
+
+    if options.method == PULL_REQUEST:
+        return failed(MergeFailure.BLOCKED, "A pull request is not a local merge. Use sot-tui merge --pr")
+    commits_first = plan.will_commit(options)
+    if commits_first and plan.working_agent:
+        return failed(MergeFailure.BLOCKED, f"{plan.working_agent} is still working. Commit when its turn has ended")
+    if not has_work(plan, options):
+        message = f"There is nothing to merge until the work in {plan.source.branch} is committed"
+        return failed(MergeFailure.BLOCKED, message, prompts.ask_to_commit(plan)) if plan.uncommitted_files else None
+    if not commits_first:  # otherwise the new commit may be the fix
+        if not plan.result.tree and not _may_resolve_conflicts(plan, options):
+            prompt = prompts.ask_to_resolve_conflicts(plan, plan.result.conflicts, options.method)
+            return failed(MergeFailure.CONFLICT, describe_conflict(plan, ()), prompt)
+        if any(plan.defects):
+            prompt = prompts.ask_to_fix_defects(plan, plan.defects)
+            return failed(MergeFailure.UNFIT, describe_defects(plan, plan.defects), prompt)
+    if options.method == MERGE and plan.only_fast_forwards and (plan.behind or options.message):
+        return failed(MergeFailure.REJECTED, "The git setting merge.ff allows no merge commit. Squash or rebase")
+    return failed(MergeFailure.BLOCKED, plan.target_blocker) if plan.target_blocker else None
+
+
+def _may_resolve_conflicts(plan: MergePlan, options: MergeOptions) -> bool:
+    """Return whether real git may succeed where the plan's plain merge of the two trees conflicts."""
+    return options.method == REBASE or plan.uses_rerere or bool(plan.merge_options) or "pull.twohead" in plan.config
 
 
 def merge_blocked_reason(plan: MergePlan, options: MergeOptions) -> str:
     """Return why the merge cannot go ahead with these options and what to do about it, or "" if it can."""
-    if options.method == PULL_REQUEST:
-        return "A pull request is not a local merge. Use sot-tui merge --pr"
-    if not plan.subjects:
-        if _count_uncommitted_files(plan):
-            return f"There is nothing to merge until the work in {plan.source.branch} is committed"
-        return ""
+    return obstacle.message if (obstacle := find_obstacle(plan, options)) else ""
+
+
+def prompt_to_unblock_merge(plan: MergePlan, options: MergeOptions | None = None) -> str:
+    """Return a prompt that asks the agent to resolve conflicts or commit its work, or "" if neither would help."""
+    options = options or MergeOptions(MERGE)
+    if (obstacle := find_obstacle(plan, options)) and obstacle.fix_prompt:
+        return obstacle.fix_prompt
     if not plan.result.tree:
-        return f"{plan.source.branch} conflicts with {plan.target}"
-    if plan.target_blocker:
-        return plan.target_blocker
-    if options.check and plan.settings.check and plan.uncommitted.changed:
-        return "The check would test changes that are not committed. Commit or stash them first"
-    return ""
+        return prompts.ask_to_resolve_conflicts(plan, plan.result.conflicts, options.method)
+    return prompts.ask_to_commit(plan) if plan.uncommitted_files and not obstacle else ""
+
+
+def describe_conflict(plan: MergePlan, files: Sequence[str]) -> str:
+    return f"{plan.source.branch} conflicts with {plan.target}" + (f" in {join_truncated(files, 3)}" if files else "")
+
+
+def describe_defects(plan: MergePlan, defects: ResultDefects) -> str:
+    if defects.files_with_markers:
+        return f"{plan.source.branch} adds conflict markers to {join_truncated(defects.files_with_markers, 3)}"
+    return (
+        f"{plan.source.branch} points the submodule {join_truncated(defects.unreachable_submodules, 3)} at a commit "
+        f"that is neither pushed nor in {plan.checkout}. Push it, or fetch it there"
+    )
 
 
 def will_remove_worktree(plan: MergePlan, options: MergeOptions) -> bool:
     """Return whether the worktree will be removed after the merge."""
-    return options.clean and not plan.keep_reason
+    return options.clean and not plan.reason_to_keep(options)
 
 
 def describe_plan(plan: MergePlan, options: MergeOptions) -> list[tuple[str, str]]:
-    """Return everything that the merge will do, as (label, text) pairs."""
-    source, details = plan.source, _describe_merge(plan, options) if plan.subjects else []
-    if count := _count_uncommitted_files(plan):
-        details.append(("Left out", f"{_pluralize(count, 'file')} not committed"))
+    """Return everything that the merge will do, and what it skips, as (label, text) pairs."""
+    source, details = plan.source, _describe_merge(plan, options) if has_work(plan, options) else []
+    if plan.uncommitted_files and not plan.will_commit(options):
+        count = _pluralize(len(plan.uncommitted_files), "file")
+        details.append(("Left out", f"{count} not committed: {join_truncated(plan.uncommitted_files, 3)}"))
     branch_and_folder = f"Branch {source.branch} and {source.path}"
     if will_remove_worktree(plan, options):
         details += [("Ends", ", ".join(occupant.name for occupant in plan.rows)), ("Removes", branch_and_folder)]
     else:
-        details += [
-            ("Keeps", branch_and_folder),
-            ("Reason", plan.keep_reason if options.clean else ""),
-        ]
-    if plan.was_squashed or (options.method == SQUASH and plan.subjects):
+        details += [("Keeps", branch_and_folder), ("Reason", plan.reason_to_keep(options) if options.clean else "")]
+    rewrites = options.method == SQUASH or (options.method == REBASE and plan.behind)
+    if plan.earlier_tips or (rewrites and has_work(plan, options)):
         details.append(("Saves", f"Its commits, under {SQUASHED_REFS}/{source.branch}"))
     return [(label, text) for label, text in details if text]
 
@@ -70,39 +118,47 @@ def describe_plan(plan: MergePlan, options: MergeOptions) -> list[tuple[str, str
 def _describe_merge(plan: MergePlan, options: MergeOptions) -> list[tuple[str, str]]:
     counts = {word: int(count) for count, word in re.findall(r"(\d+) (file|ins|del)", plan.shortstat)}
     size = f"{_pluralize(counts.get('file', 0), 'file')}, +{counts.get('ins', 0)} -{counts.get('del', 0)}"
-    check = plan.settings.check if options.check else ""
-    behind_note = f" (runs without {_pluralize(plan.behind, 'newer commit')} of {plan.target})" if plan.behind else ""
-    details = [
-        ("Check", check and check + behind_note),  # first, so that it is always visible
-        ("Adds", f"{_pluralize(len(plan.subjects), 'commit')}, {size}"),
+    check, hooks = plan.settings.check if options.check else "", plan.hooks_to_run(options)
+    conflicts = "None" if plan.result.tree else join_truncated(plan.result.conflicts) or "In renamed folders"
+    if not plan.result.tree and _may_resolve_conflicts(plan, options):
+        conflicts += ", unless git resolves them"
+    files = f"{_pluralize(len(plan.uncommitted_files), 'file')} first: {join_truncated(plan.uncommitted_files)}"
+    return [
+        ("Set-up", plan.settings.setup if check or hooks else ""),  # the commands come first, to be always visible
+        ("Check", check),
+        ("Commits", files if plan.will_commit(options) else ""),
+        ("Adds", f"{_pluralize(len(plan.subjects), 'commit')}, {size}" if plan.subjects else ""),
         ("", join_truncated([subject.removesuffix(".") for subject in plan.subjects], 3, "; ")),
-        ("Conflicts", "None" if plan.result.tree else join_truncated(plan.result.conflicts) or "In renamed folders"),
+        ("Conflicts", conflicts if plan.subjects else ""),
+        ("Hooks", ", ".join(hooks)),
+        ("Skips", "; ".join(_list_skipped_steps(plan, options))),
+        ("Updates", plan.target_folder + ", after undoing an interrupted merge" * plan.interrupted),
     ]
-    return [*details, ("Updates", plan.target_folder + ", after undoing an interrupted merge" * plan.interrupted)]
 
 
-def prompt_to_unblock_merge(plan: MergePlan) -> str:
-    """Return a prompt that asks the agent to resolve conflicts or commit its work, or "" if neither would help."""
-    if not plan.result.tree:
-        files = join_truncated([f"- {sanitize(name)}" for name in plan.result.conflicts], _MAX_PROMPT_FILES, "\n")
-        return (
-            f"Your branch {plan.source.branch} conflicts with {plan.target}:\n{files}\n\n"
-            f"Please run `git merge {shlex.quote(plan.target)}` in your folder, resolve the conflicts so that both "
-            f"changes keep working, and commit. Do not change {plan.target} itself."
-        )
-    if _count_uncommitted_files(plan) and not (plan.subjects and plan.target_blocker):
-        return f"Please commit your work on {plan.source.branch}, so that it can be merged into {plan.target}."
-    return ""
+def list_steps_skipped_on_request(plan: MergePlan, options: MergeOptions) -> list[str]:
+    """Name the check and the hooks that the options turn off."""
+    would_run = plan.hooks_to_run(options._replace(hooks=True))
+    unverified = [name for name in would_run if name not in plan.hooks_to_run(options)]
+    return ["the check"] * bool(plan.settings.check and not options.check) + [_name_hooks(unverified)] * bool(
+        unverified
+    )
 
 
-def prompt_to_fix_check(plan: MergePlan, output: Sequence[str]) -> str:
-    """Return a prompt that asks the agent to fix the failing check command."""
-    request = f"The check `{plan.settings.check}` fails on {plan.source.branch}. Please fix that and commit."
-    return "\n> ".join((f"{request} Its output ends with:\n", *map(sanitize, output))) if output else request
+def _list_skipped_steps(plan: MergePlan, options: MergeOptions) -> list[str]:
+    installed, skipped = [hook.name for hook in plan.hooks], list_steps_skipped_on_request(plan, options)
+    if not plan.makes_commit(options) and {"pre-commit", "pre-merge-commit", "commit-msg"}.intersection(installed):
+        skipped.append(f"commit hooks, as git does in a {'rebase' if options.method == REBASE else 'fast-forward'}")
+    if options.method == REBASE and plan.behind and "post-rewrite" in installed:
+        skipped.append(_name_hooks(["post-rewrite"]))
+    after = ("post-merge", "post-commit") if options.method == SQUASH else ("post-merge",)
+    if not plan.target_folder and (unannounced := [name for name in after if name in installed]):
+        skipped.append(f"{_name_hooks(unannounced)}, as {plan.target} is not checked out")
+    return skipped
 
 
-def _count_uncommitted_files(plan: MergePlan) -> int:
-    return plan.uncommitted.changed + plan.uncommitted.untracked
+def _name_hooks(names: Sequence[str]) -> str:
+    return f"the {', '.join(names)} hook{'s' * (len(names) > 1)}"
 
 
 def _pluralize(count: int, noun: str) -> str:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.base import paths
+from sot_tui.base import log_file, paths
 from sot_tui.base.errors import UnreadableError
 from sot_tui.comm.home import CommHome
 from sot_tui.engine import event_log
@@ -169,10 +169,10 @@ def test_file_when_lines_are_added_then_each_has_time_kind_and_text_and_acts_on_
 def test_file_when_it_reaches_its_bound_then_is_put_aside_once(home: CommHome) -> None:
     event_log.append_to_event_log(home, os.environ, [line("first")])
     half = line("x" * 1990)
-    many = [half] * (event_log.FILE_BYTES // 2100)
+    many = [half] * (log_file.FILE_BYTES // 2100)
     for _ in range(3):
         event_log.append_to_event_log(home, os.environ, many)
-        assert os.path.getsize(paths.events_log(os.environ)) <= event_log.FILE_BYTES
+        assert os.path.getsize(paths.events_log(os.environ)) <= log_file.FILE_BYTES
     assert sorted(os.listdir(paths.tui_state_folder(os.environ))) == ["events.log", "events.log.1"]
     assert "first" not in read() + read(".1")
     assert os.stat(paths.events_log(os.environ) + ".1").st_mode & 0o777 == 0o600
@@ -188,8 +188,8 @@ def test_file_when_a_step_fails_then_is_told(home: CommHome, step: str) -> None:
             raise OSError(28, f"No space left on device {len(words)}")
 
     if step == "rename":
-        event_log.append_to_event_log(home, os.environ, [line("x" * 1990)] * (event_log.FILE_BYTES // 2100))
+        event_log.append_to_event_log(home, os.environ, [line("x" * 1990)] * (log_file.FILE_BYTES // 2100))
     with pytest.raises(UnreadableError, match="could not be written: No space left on device"):
         event_log.append_to_event_log(
-            home._replace(disk=Failing()), os.environ, [line("x" * 1990)] * (event_log.FILE_BYTES // 2100)
+            home._replace(disk=Failing()), os.environ, [line("x" * 1990)] * (log_file.FILE_BYTES // 2100)
         )

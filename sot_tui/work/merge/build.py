@@ -1,0 +1,223 @@
+"""Builds a merge, squash or rebase in the scratch worktree with ordinary git, and runs the set-up and check on it."""
+
+from __future__ import annotations
+
+from contextlib import contextmanager
+
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.work import git
+from sot_tui.work.merge import hooks, inspection, locking, messages, prompts, wording
+from sot_tui.work.merge.context import MergeFailure, MergeStage, MergeStoppedError, run_cancellable
+from sot_tui.work.merge.plan import REBASE, SQUASH
+from sot_tui.work.merge.scratch import ScratchWorktree
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from sot_tui.work.merge.context import CommandExit, MergeContext
+    from sot_tui.work.merge.plan import MergeOptions, MergePlan
+
+
+class BuiltCommit(NamedTuple):
+    """The checked commit that the target can be moved to."""
+
+    commit: str
+    """The target's own commit if the branch changes nothing."""
+    changes: Sequence[inspection.ChangedPath]
+    used_rerere: bool = False
+
+
+def build_and_check(context: MergeContext, plan: MergePlan, options: MergeOptions) -> BuiltCommit:
+    """Build and check the result, and copy it into the repository. No branch of the user's moves.
+
+    Raises MergeStoppedError if it must not land. The caller holds the repository's merge lock.
+    """
+    return _ResultBuilder(context, plan, options).build_and_check()
+
+
+def check_commit(context: MergeContext, plan: MergePlan, commit: str) -> None:
+    """Run the project's set-up and check on one commit in the scratch worktree. Raises MergeStoppedError on failure."""
+    if plan.settings.check:
+        with locking.lock_repository(context, plan.common):
+            on_branch = plan._replace(target=plan.source.branch, onto=commit, source=plan.source._replace(head=commit))
+            scratch = ScratchWorktree(context, on_branch)
+            scratch.prepare()
+            _run_setup(context, on_branch, scratch)
+            _run_check(context, on_branch, scratch)
+
+
+def explain_refusal(plan: MergePlan, folder: str, outcome: CommandExit, hook: str | None) -> MergeStoppedError:
+    """Return the error for a commit that git would not make in `folder`. `hook` names the hook that refused it."""
+    if hook:
+        prompt = prompts.ask_to_satisfy_hook(plan, hook, outcome.output)
+        return MergeStoppedError(MergeFailure.REJECTED, f"The {hook} hook refused the commit", prompt, outcome.output)
+    if not git.run(folder, "var", "GIT_COMMITTER_IDENT").ok:
+        message = "Git does not know who you are. Set user.name and user.email with git config"
+    else:
+        errors = [line for line in outcome.output if line.startswith(("fatal:", "error:"))] or outcome.output[-1:]
+        message = f"Git refused: {errors[0].split(': ', 1)[-1] if errors else f'exit {outcome.code}'}"
+    return MergeStoppedError(MergeFailure.REJECTED, message, output=outcome.output)
+
+
+class _ResultBuilder:
+    def __init__(self, context: MergeContext, plan: MergePlan, options: MergeOptions) -> None:
+        self._context, self._plan, self._options = context, plan, options
+        self._scratch = ScratchWorktree(context, plan)
+        self._runs_hooks = bool(plan.hooks_to_run(options))
+        self._no_verify = () if options.hooks else ("--no-verify",)
+        self._used_rerere = False
+
+    def build_and_check(self) -> BuiltCommit:
+        context, plan, scratch = self._context, self._plan, self._scratch
+        context.begin_stage(MergeStage.BUILDING)
+        scratch.prepare()
+        set_up_tree = self._set_up_for_hooks() if self._runs_hooks else ""
+        if any(change.mode == change.old_mode == inspection.SUBMODULE_MODE for change in plan.changes):
+            scratch.check_out_submodules()  # git looks into a submodule to merge two of its commits
+        {SQUASH: self._squash, REBASE: self._rebase}.get(self._options.method, self._merge)()
+        commit, tree = scratch.git_output("rev-parse", "HEAD", "HEAD^{tree}").split()
+        if commit == plan.onto:
+            return BuiltCommit(commit, ())
+        if commit != plan.source.head:
+            scratch.copy_objects_to_repository(commit)
+        changes = plan.changes if tree == plan.result.tree else self._inspect_unexpected_result(commit)
+        if self._options.check and plan.settings.check:
+            if self._runs_hooks:  # they may have edited files without committing them
+                scratch.restore_files(keep_untracked=set_up_tree == tree)
+            if set_up_tree != tree:
+                _run_setup(context, plan, scratch)
+            _run_check(context, plan, scratch)
+        return BuiltCommit(commit, changes, self._used_rerere)
+
+    def _set_up_for_hooks(self) -> str:
+        """Install the tools that hooks need, using the files of the expected result. Return that tree, if known."""
+        plan, scratch = self._plan, self._scratch
+        if not plan.settings.setup:
+            scratch.add_local_files()
+            return ""
+        scratch.change_files("read-tree", "--reset", "-u", plan.result.tree or plan.onto)
+        _run_setup(self._context, plan, scratch)
+        scratch.change_files("reset", "--quiet", "--hard")
+        self._context.begin_stage(MergeStage.BUILDING)
+        return plan.result.tree
+
+    def _merge(self) -> None:
+        message = self._options.message
+        args = ("--no-ff", "--file", self._scratch.write_message_file(message)) if message else ()
+        with self._earlier_tips_merged():
+            self._run_merge(*args)
+            # A recorded resolution, or `--no-commit` in the branch's mergeOptions, leaves the commit to the user.
+            if self._scratch.git_output("rev-parse", "HEAD") == self._plan.onto:
+                self._commit("--no-edit", *["--cleanup=strip"] * self._used_rerere)
+
+    def _squash(self) -> None:
+        plan, scratch = self._plan, self._scratch
+        with self._earlier_tips_merged():
+            self._run_merge("--squash", "--ff")  # `merge.ff` is about merge commits, yet git would refuse over it
+        if scratch.git_output("diff-index", "--cached", "--name-only", "--ignore-submodules=none", "HEAD", "--"):
+            message = messages.add_squash_trailer(plan, self._options.message or messages.default_squash_message(plan))
+            self._commit("--file", scratch.write_message_file(message))
+
+    def _rebase(self) -> None:
+        plan = self._plan
+        with self._earlier_tips_merged():
+            outcome = self._run_git("rebase", "--quiet", *self._no_verify, plan.target, plan.source.branch)
+            stops = set()
+            while outcome.code:
+                stop = git.output_or_empty(self._scratch.path, "rev-parse", "HEAD", "REBASE_HEAD")
+                if stop in stops:
+                    raise self._explain_refusal(outcome)
+                stops.add(stop)
+                self._accept_recorded_resolutions(outcome)
+                outcome = self._run_git("rebase", "--continue")
+        self._scratch.change_files("switch", "--quiet", plan.target)
+        self._run_merge("--ff-only", "--no-squash")
+
+    def _run_merge(self, *args: str) -> None:
+        common = ("--quiet", "--no-stat", "--no-edit", *self._no_verify)
+        if (outcome := self._run_git("merge", *common, *args, self._plan.source.branch)).code:
+            self._accept_recorded_resolutions(outcome)
+
+    def _commit(self, *args: str) -> None:
+        if (outcome := self._run_git("commit", "--quiet", *self._no_verify, *args)).code:
+            raise self._explain_refusal(outcome)
+
+    def _run_git(self, *args: str) -> CommandExit:
+        return self._scratch.run_git_with_hooks(*args, show_output=self._runs_hooks)
+
+    @contextmanager
+    def _earlier_tips_merged(self) -> Iterator[None]:
+        """Let git see earlier squashes as merges, so that a branch does not conflict with its own squash."""
+        plan, scratch = self._plan, self._scratch
+        if plan.earlier_tips:
+            parents = scratch.git_output("rev-parse", f"{plan.onto}^@").split()
+            scratch.git_output("replace", "--force", "--graft", plan.onto, *parents, *plan.earlier_tips)
+        yield
+        if plan.earlier_tips:
+            scratch.git_output("replace", "--delete", plan.onto)
+
+    def _accept_recorded_resolutions(self, outcome: CommandExit) -> None:
+        """After git has stopped, stage the conflicts that rerere resolved. Raise unless that leaves nothing to do."""
+        plan, scratch = self._plan, self._scratch
+        stages = filter(None, scratch.git_output("ls-files", "--unmerged", "-z").split("\0"))
+        unmerged = tuple(dict.fromkeys(entry.partition("\t")[2] for entry in stages))
+        if hooks.read_failed_hook(scratch.hooks_folder):
+            raise self._explain_refusal(outcome)
+        had_conflicts = unmerged or scratch.git_output("ls-files", "--resolve-undo")  # rerere may have staged them
+        if plan.uses_rerere and had_conflicts and not scratch.git_output("rerere", "remaining"):
+            scratch.change_files("add", "--update")
+            self._used_rerere = True
+        elif unmerged or any(line.startswith("CONFLICT") for line in outcome.output):
+            raise MergeStoppedError(
+                MergeFailure.CONFLICT,
+                wording.describe_conflict(plan, unmerged),
+                prompts.ask_to_resolve_conflicts(plan, unmerged, self._options.method),
+            )
+        else:
+            raise self._explain_refusal(outcome)
+
+    def _explain_refusal(self, outcome: CommandExit) -> MergeStoppedError:
+        scratch = self._scratch
+        return explain_refusal(self._plan, scratch.path, outcome, hooks.read_failed_hook(scratch.hooks_folder))
+
+    def _inspect_unexpected_result(self, commit: str) -> list[inspection.ChangedPath]:
+        """Inspect a result that differs from the plan's forecast, because of a hook, a merge option or a rebase."""
+        plan, top = self._plan, self._plan.source.path
+        changes = inspection.list_changed_paths(top, plan.onto, commit)
+        defects = inspection.find_defects(top, plan.checkout, plan.onto, commit, changes)
+        if any(defects):
+            raise MergeStoppedError(
+                MergeFailure.UNFIT, wording.describe_defects(plan, defects), prompts.ask_to_fix_defects(plan, defects)
+            )
+        if (
+            self._options.method == REBASE
+            and plan.result.tree
+            and git.output(top, "rev-list", "--merges", "-n1", f"{plan.onto}..{plan.source.head}", "--")
+        ):
+            message = f"A rebase would drop changes made in the merge commits of {plan.source.branch}. Merge or squash"
+            raise MergeStoppedError(MergeFailure.BLOCKED, message)
+        return changes
+
+
+def _run_setup(context: MergeContext, plan: MergePlan, scratch: ScratchWorktree) -> None:
+    scratch.add_local_files()
+    if not plan.settings.setup:
+        return
+    context.begin_stage(MergeStage.SETUP)
+    argv = ("/bin/sh", "-c", plan.settings.setup)
+    code, output = run_cancellable(context, argv, scratch.path, scratch.environ)
+    if code and plan.settings.generated and not scratch.is_new:  # it may work only in a new worktree
+        scratch.delete_untracked_files(keep_generated=False)
+        scratch.add_local_files()
+        code, output = run_cancellable(context, argv, scratch.path, scratch.environ)
+    if code:
+        prompt = prompts.ask_to_fix_command(plan, f"The set-up `{plan.settings.setup}`", output)
+        raise MergeStoppedError(MergeFailure.SETUP, f"The set-up failed (exit {code})", prompt, output)
+
+
+def _run_check(context: MergeContext, plan: MergePlan, scratch: ScratchWorktree) -> None:
+    context.begin_stage(MergeStage.CHECK)
+    code, output = run_cancellable(context, ("/bin/sh", "-c", plan.settings.check), scratch.path, scratch.environ)
+    if code:
+        prompt = prompts.ask_to_fix_command(plan, f"The check `{plan.settings.check}`", output)
+        raise MergeStoppedError(MergeFailure.CHECK, f"The check failed (exit {code})", prompt, output)

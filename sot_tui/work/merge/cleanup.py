@@ -1,0 +1,112 @@
+"""Decides whether a merged worktree can be removed, and ends its agents and removes it."""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+
+from sot_tui.base.errors import RefusedError
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.comm import registry
+from sot_tui.work import git, remove_worktree, worktrees
+from sot_tui.work.merge.target import agents_and_shells_in
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from sot_tui.agents.occupant import FolderOccupant
+    from sot_tui.comm.home import CommHome
+    from sot_tui.work.git import Repository
+    from sot_tui.work.merge.context import MergeContext
+    from sot_tui.work.worktrees import Worktree
+
+_EXIT_POLLS, _EXIT_POLL_SECS = 50, 0.1
+"""How long to wait for an ended agent's processes to leave its folder."""
+
+
+def predict_reason_to_keep(
+    home: CommHome, repo: Repository, tree: Worktree, target: str, present: Sequence[FolderOccupant], *, committed: bool
+) -> str:
+    """Return why a worktree would stay after its merge, or "". `committed` assumes that all its files are committed."""
+    for occupant in present:
+        if occupant.in_turn or (occupant.row and not occupant.at_rest):
+            return f"{occupant.name} {'is still working' if occupant.in_turn else 'may still be busy; end it first'}"
+    ending = [occupant for occupant in present if occupant.row]
+    return reason_to_keep_worktree(home, repo, tree, target, ending, committed=committed)
+
+
+def reason_to_keep_worktree(
+    home: CommHome,
+    repo: Repository,
+    tree: Worktree,
+    target: str,
+    ending: Sequence[FolderOccupant] | None = None,
+    *,
+    committed: bool = False,
+) -> str:
+    """Return why `worktree-clean` would keep a worktree, or "".
+
+    With `ending`, assume that the merge is done and that the agents and shells it lists have exited.
+    """
+    if all(tree.path != other.path for other in repo.linked):
+        return "it is the project's main folder"
+    sessions = registry.read(home)
+    state = remove_worktree.read_removal_state(
+        repo, tree, None if isinstance(sessions, registry.RegistryReadFailed) else sessions, home.clock.now(), target
+    )
+    if ending is not None:
+        handles = {item.handle for item in ending}
+        state = state._replace(unsaved=0, live=tuple(item for item in state.live if item not in handles))
+    if committed and state.changes:
+        state = state._replace(changes=state.changes._replace(changed=0, untracked=0))
+    cwd = "/"
+    with suppress(OSError):
+        cwd = os.getcwd()
+    reasons = [worktrees.find_removal_blocker(state, cwd, named=True, ignored=True)]
+    if state.blocking_ignored and state.origin:
+        reasons.append(
+            f"it has ignored files that exist only there: {worktrees.join_truncated(state.blocking_ignored)}"
+        )
+    if any(reasons):
+        return "; ".join(filter(None, reasons))
+    others = (state._replace(tree=other, base=git.recorded_base(other.path)) for other in repo.linked)
+    return worktrees.reason_to_keep_as_base(state, others) or remove_worktree.find_extra_removal_blocker(
+        tree.path, [item.row for item in ending or ()]
+    )
+
+
+def remove_merged_worktree(
+    context: MergeContext, source: Worktree, target: str, confirmed: Sequence[FolderOccupant]
+) -> str:
+    """End the agents and shells that the user `confirmed`, and remove their worktree and its branch.
+
+    Returns a message for the user. Raises RefusedError with the reason if the worktree stays.
+    """
+    confirmed_rows = {occupant.row for occupant in confirmed}
+    if busy := [
+        occupant.name
+        for occupant in agents_and_shells_in(source.path, context.list_occupants())
+        if occupant.in_turn or (occupant.row and not (occupant.at_rest and occupant.row in confirmed_rows))
+    ]:
+        raise RefusedError(f"{busy[0]} has started working there")
+    if confirmed and (  # the check may have taken minutes, and no agent should end for a worktree that stays
+        reason := reason_to_keep_worktree(context.home, git.find_repository(source.path), source, target, confirmed)
+    ):
+        raise RefusedError(reason)
+    for row in sorted(confirmed_rows):
+        try:
+            context.end_row(row)
+        except RefusedError:
+            if any(occupant.row == row for occupant in context.list_occupants()):  # a side shell ends with its agent
+                raise
+    for _ in range(_EXIT_POLLS if confirmed_rows else 0):
+        if not git.find_process_in_folder(source.path):
+            break
+        context.home.clock.sleep(_EXIT_POLL_SECS)
+    repo = git.find_repository(source.path)
+    if source not in repo.linked:
+        raise RefusedError(f"{source.branch} has changed since")
+    if reason := reason_to_keep_worktree(context.home, repo, source, target):
+        raise RefusedError(reason)
+    reason = remove_worktree.remove_worktree_and_branch(repo, source)
+    return f"Removed its worktree; the branch stays: {reason}" if reason else "Removed its worktree and branch"

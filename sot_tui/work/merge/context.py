@@ -1,0 +1,137 @@
+"""The callbacks that a merge gets from its caller, and the results that it returns."""
+
+from __future__ import annotations
+
+from enum import Enum
+
+from sot_tui.base.errors import RefusedError
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.work import project
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from sot_tui.agents.occupant import FolderOccupant
+    from sot_tui.comm.home import CommHome
+
+_TAIL_BYTES, _TAIL_LINES = 8000, 40
+
+
+class MergeStage(Enum):
+    """What a running merge is doing. The value is shown to the user."""
+
+    WAITING = "waiting for another merge"
+    COMMITTING = "committing"
+    BUILDING = "merging"
+    SETUP = "setting up"
+    CHECK = "checking"
+    LANDING = "landing"
+    CLEANUP = "cleaning up"
+
+
+class MergeFailure(Enum):
+    """Why a merge did not happen."""
+
+    CONFLICT = "conflict"
+    UNFIT = "unfit"
+    """The result has conflict markers, or a submodule commit that nobody else can get."""
+    REJECTED = "rejected"
+    """Git refused to make the commit, for example because of a hook or a missing signature."""
+    SETUP = "set-up"
+    CHECK = "check"
+    BRANCH_CHANGED = "branch changed"
+    """The branch, its uncommitted files or the project's commands are no longer those in the plan."""
+    TARGET_MOVED = "target moved"
+    """The target got other commits during the check. Executing the same plan again is safe."""
+    BLOCKED = "blocked"
+    CANCELLED = "cancelled"
+    ERROR = "error"
+
+
+class MergeResult(NamedTuple):
+    """The result of a merge, with a message for the user."""
+
+    ok: bool
+    message: str
+    fix_prompt: str = ""
+    """A prompt that asks the agent to fix the failure. Empty if the agent cannot help."""
+    failure: MergeFailure | None = None
+    output: tuple[str, ...] = ()
+    """The last lines that the failed command or hook printed. They are untrusted."""
+    commit: str = ""
+    """The target's new commit, if it moved."""
+    previous_commit: str = ""
+
+
+class MergeStoppedError(RefusedError):
+    """Ends a merge before its target moves."""
+
+    def __init__(self, failure: MergeFailure, message: str, fix_prompt: str = "", output: Sequence[str] = ()) -> None:
+        super().__init__(message)
+        self.result = MergeResult(
+            ok=False, message=message, fix_prompt=fix_prompt, failure=failure, output=tuple(output)
+        )
+
+
+class MergeContext(NamedTuple):
+    """The messaging folder and callbacks that the engine or the CLI supplies to a merge. Each may raise SotError."""
+
+    home: CommHome
+    list_occupants: Callable[[], Sequence[FolderOccupant]]
+    end_row: Callable[[str], None]
+    """Stops an agent's terminal and removes it, given its id."""
+    on_output: Callable[[bytes], None]
+    """Receives the output of hooks, the set-up and the check, as in `project.run_shell_command`."""
+    before_merge: Callable[[], None] = lambda: None
+    """Called after the check. This is the last chance to cancel the merge, by raising."""
+    requester: str = "the user"
+    """Who asked for the merge, as it is written in the event log."""
+    on_stage: Callable[[MergeStage], None] = lambda _: None
+    is_cancelled: Callable[[], bool] = lambda: False
+    """Polled ten times a second until the target starts to move."""
+    log: Callable[[str, bool], None] | None = None
+    """Receives the log line and whether it reports a success. By default it is appended to the event log file."""
+
+    def raise_if_cancelled(self) -> None:
+        if self.is_cancelled():
+            raise MergeStoppedError(MergeFailure.CANCELLED, "Cancelled. Nothing was merged")
+
+    def begin_stage(self, stage: MergeStage) -> None:
+        """Report the next stage, unless the merge has been cancelled."""
+        self.raise_if_cancelled()
+        self.on_stage(stage)
+
+
+class OutputTail:
+    """A bounded buffer for the end of a command's output."""
+
+    def __init__(self) -> None:
+        self._data = b""
+
+    def add(self, data: bytes) -> None:
+        self._data = (self._data + data)[-_TAIL_BYTES:]
+
+    def lines(self) -> list[str]:
+        """Return the last lines of output, without colour codes. They are untrusted."""
+        return project.output_lines(self._data)[-_TAIL_LINES:]
+
+
+class CommandExit(NamedTuple):
+    """A finished command's exit code and last lines of output."""
+
+    code: int
+    output: list[str]
+
+
+def run_cancellable(
+    context: MergeContext, argv: Sequence[str], folder: str, environ: dict[str, str], *, show_output: bool = True
+) -> CommandExit:
+    """Run a program until it ends or the merge is cancelled. Processes that it leaves running are stopped."""
+    tail = OutputTail()
+
+    def on_output(data: bytes) -> None:
+        context.raise_if_cancelled()
+        tail.add(data)
+        context.on_output(data if show_output else b"")
+
+    return CommandExit(project.run_program(argv, folder, environ, on_output, stop_children=True), tail.lines())

@@ -1,0 +1,79 @@
+"""Finds the repository's git hooks, and makes those that can refuse a commit run in the scratch worktree.
+
+Hooks that announce a commit, such as `post-commit`, may push or deploy it. They never run on an unchecked result, only
+in the user's checkout once the target has moved.
+"""
+
+from __future__ import annotations
+
+import os
+import shlex
+
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.work import git
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from sot_tui.work.merge.inspection import ChangedPath
+
+COMMIT_HOOKS = ("pre-commit", "prepare-commit-msg", "commit-msg")
+MERGE_HOOKS = ("pre-merge-commit", "prepare-commit-msg", "commit-msg")
+REBASE_HOOKS = ("pre-rebase", "prepare-commit-msg")
+_SCRATCH_HOOKS = frozenset((*COMMIT_HOOKS, *MERGE_HOOKS, *REBASE_HOOKS))
+_ALL_HOOKS = (*sorted(_SCRATCH_HOOKS), "post-commit", "post-merge", "post-rewrite")
+_FAILED_FILE = "failed"
+_WRAPPER = """\
+#!/bin/sh
+[ -x {hook} ] || exit 0
+{hook} "$@" || {{ code=$?; echo {name} >{failed}; exit $code; }}
+"""
+
+
+class Hook(NamedTuple):
+    """An executable git hook."""
+
+    name: str
+    path: str
+    """Relative to the top of the work tree if the hook is tracked, so that the merged version runs, as in git."""
+
+
+def find_hooks(
+    checkout: str, common: str, config: Mapping[str, str], onto: str, changes: Sequence[ChangedPath]
+) -> tuple[Hook, ...]:
+    """Return the hooks that git would find if it applied `changes` to the commit `onto` in `checkout`."""
+    folder = os.path.expanduser(config.get("core.hookspath", f"{common}/hooks"))
+    modes: dict[str, str] = {}
+    if not os.path.isabs(folder) and not os.path.normpath(folder).startswith(".."):
+        folder = os.path.normpath(folder)
+        listing = git.output_entries(checkout, "--literal-pathspecs", "ls-tree", "-z", onto, "--", f"{folder}/")
+        modes = {entry.partition("\t")[2]: entry.split()[0] for entry in listing}
+        modes |= {change.name: change.mode for change in changes if change.mode in {"100755", "120000"}}
+    hooks = []
+    for name in _ALL_HOOKS:
+        path = os.path.normpath(f"{folder}/{name}")
+        if modes.get(path) in {"100755", "120000"}:
+            hooks.append(Hook(name, f"./{path}"))
+        elif os.access(absolute := os.path.join(checkout, path), os.X_OK):  # such as husky's ignored `.husky/_`
+            hooks.append(Hook(name, absolute))
+    return tuple(hooks)
+
+
+def write_hook_wrappers(folder: str, hooks: Sequence[Hook], *, announce: bool = False) -> None:
+    """Create a folder for `core.hooksPath` that calls the hooks that precede a commit, or with `announce` all."""
+    os.mkdir(folder)
+    for hook in hooks:
+        if announce or hook.name in _SCRATCH_HOOKS:
+            failed = shlex.quote(f"{folder}/{_FAILED_FILE}")
+            with open(f"{folder}/{hook.name}", "wb") as file:
+                file.write(os.fsencode(_WRAPPER.format(hook=shlex.quote(hook.path), name=hook.name, failed=failed)))
+            os.chmod(f"{folder}/{hook.name}", 0o700)
+
+
+def read_failed_hook(folder: str) -> str | None:
+    """Return the name of the hook that failed last among the wrappers in `folder`, if any did."""
+    try:
+        with open(f"{folder}/{_FAILED_FILE}", encoding="ascii") as file:
+            return file.read().strip()
+    except FileNotFoundError:
+        return None

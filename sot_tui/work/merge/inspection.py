@@ -1,0 +1,102 @@
+"""Finds what must not reach the target although git would merge it: conflict markers and local submodule commits."""
+
+from __future__ import annotations
+
+import os
+import re
+
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.work import git
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+ABSENT_MODE, SUBMODULE_MODE = "000000", "160000"
+_MARKER_SIZE = 7
+_ANY_MARKER = "^(<{7,}|>{7,})([[:space:]]|$)"
+"""`=======` is left out, because it also underlines headings."""
+
+
+class ChangedPath(NamedTuple):
+    """One path that differs between two trees."""
+
+    name: str
+    old_mode: str
+    mode: str
+    old_id: str
+    id: str
+
+
+class ResultDefects(NamedTuple):
+    """The paths that make a merge result unfit to land."""
+
+    files_with_markers: tuple[str, ...] = ()
+    unreachable_submodules: tuple[str, ...] = ()
+
+
+def list_changed_paths(folder: str, old: str, new: str, *options: str) -> list[ChangedPath]:
+    """List the differences between two trees or commits. A rename, if `options` detect it, has its new name."""
+    fields = iter(git.output_entries(folder, "diff-tree", "-r", "-z", "--ignore-submodules=none", *options, old, new))
+    changes = []
+    for header in fields:
+        *modes_and_ids, status = header.removeprefix(":").split()
+        if status.startswith("R"):
+            next(fields)
+        changes.append(ChangedPath(next(fields), *modes_and_ids))
+    return changes
+
+
+def find_defects(source: str, checkout: str, onto: str, result: str, changes: Sequence[ChangedPath]) -> ResultDefects:
+    """Inspect what `result` adds to `onto`. `source` is the agent's worktree, and `checkout` the user's."""
+    return ResultDefects(
+        _find_conflict_markers(source, onto, result) if changes else (),
+        tuple(
+            change.name
+            for change in changes
+            if change.mode == SUBMODULE_MODE and not _is_submodule_commit_reachable(source, checkout, result, change)
+        ),
+    )
+
+
+def _find_conflict_markers(folder: str, onto: str, result: str) -> tuple[str, ...]:
+    def has_new_markers(change: ChangedPath) -> bool:
+        size = git.output_entries(folder, "check-attr", "-z", "conflict-marker-size", "--", change.name)[-1]
+        length = int(size) if size.isdigit() and len(size) < 5 else _MARKER_SIZE
+        marker = re.compile(rf"(?m)^(?:<{{{length}}}|>{{{length}}})(?=\s|$)")
+        old, new = (
+            "" if mode in {ABSENT_MODE, SUBMODULE_MODE} else git.output(folder, "cat-file", "blob", blob)
+            for mode, blob in ((change.old_mode, change.old_id), (change.mode, change.id))
+        )
+        return "\0" not in new and len(marker.findall(new)) > len(marker.findall(old))
+
+    candidates = list_changed_paths(folder, onto, result, "-M", "--pickaxe-regex", f"-S{_ANY_MARKER}")
+    return tuple(change.name for change in candidates if has_new_markers(change))
+
+
+def read_submodule_names(folder: str, tree: str) -> dict[str, str]:
+    """Return the name of each submodule in a tree's `.gitmodules`, by its path."""
+    listing = git.output_or_empty(folder, "config", "-z", f"--blob={tree}:.gitmodules", "--list")
+    entries = re.findall(r"(?:^|\0)submodule\.([^\n\0]+)\.path\n([^\0]+)", listing)
+    return {path: name for name, path in entries if ".." not in name.split("/")}
+
+
+def find_submodule_clone(checkout: str, path: str, name: str) -> str:
+    """Return the git folder of a checkout's clone of a submodule, or "" if it has none."""
+    if os.path.lexists(f"{checkout}/{path}/.git"):
+        return git.git_folder(f"{checkout}/{path}")
+    stored = f"{git.git_folder(checkout)}/modules/{name}"
+    return stored if os.path.isfile(f"{stored}/HEAD") else ""
+
+
+def _is_submodule_commit_reachable(source: str, checkout: str, result: str, change: ChangedPath) -> bool:
+    """Return whether the commit survives the agent's worktree: it was pushed, or the user's own clone has it."""
+    name = read_submodule_names(source, result).get(change.name)
+    if name is None:  # a nested repository was added by mistake, and nobody can clone it
+        return False
+    for folder, refs in ((checkout, "--all"), (source, "--remotes")):
+        if clone := find_submodule_clone(folder, change.name, name):
+            places = (f"--git-dir={clone}", f"--work-tree={clone}")  # its own work tree may be gone
+            outside = git.run(folder, *places, "rev-list", "-n1", change.id, "--not", refs, "--")
+            if outside.ok and not outside.out:
+                return True
+    return False

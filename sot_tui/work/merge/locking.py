@@ -1,0 +1,61 @@
+"""The lock that lets one merge or undo run at a time in a repository."""
+
+from __future__ import annotations
+
+import fcntl
+import os
+from contextlib import contextmanager
+
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.work.merge import fast_forward
+from sot_tui.work.merge.context import MergeStage
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+    from sot_tui.work.merge.context import MergeContext
+
+_POLL_SECS = 0.1
+
+
+def merge_data_folder(common: str) -> str:
+    """Return the folder for the lock, the list of merges and the scratch repository, given the shared git folder."""
+    return f"{common}/sot-tui"
+
+
+@contextmanager
+def lock_repository(context: MergeContext, common: str, target_folder: str = "") -> Iterator[None]:
+    """Wait for other merges in the repository, and keep new ones out. The lock ends with the process.
+
+    A git that outlived a killed merge may still be updating `target_folder`, so that is waited for too.
+    """
+    os.makedirs(merge_data_folder(common), exist_ok=True)
+    lock = os.open(f"{merge_data_folder(common)}/merge-lock", os.O_RDWR | os.O_CREAT, 0o666)
+    try:
+        _wait_until(context, lambda: _try_lock(lock))
+        if target_folder:
+            wait_for_moving_branch(context, target_folder)
+        yield
+    finally:
+        os.close(lock)
+
+
+def wait_for_moving_branch(context: MergeContext, folder: str) -> None:
+    """Wait until no merge is updating the branch that is checked out in `folder`."""
+    _wait_until(context, lambda: not fast_forward.is_branch_moving(folder))
+
+
+def _try_lock(descriptor: int) -> bool:
+    try:
+        fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        return False
+    return True
+
+
+def _wait_until(context: MergeContext, is_ready: Callable[[], bool]) -> None:
+    if not is_ready():
+        context.begin_stage(MergeStage.WAITING)
+        while not is_ready():
+            context.raise_if_cancelled()
+            context.home.clock.sleep(_POLL_SECS)

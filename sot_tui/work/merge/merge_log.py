@@ -1,0 +1,25 @@
+"""Writes each merge and undo to the event log, with who asked for it. It needs no daemon."""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+
+from sot_tui.base import log_file, paths
+from sot_tui.base.clock import format_timestamp
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.text import sanitize
+
+if TYPE_CHECKING:
+    from sot_tui.work.merge.context import MergeContext
+
+
+def log_merge_event(context: MergeContext, project: str, text: str, *, good: bool) -> None:
+    """Log what happened in a project. A log that cannot be written does not change the merge's result."""
+    line = f"asked by {context.requester}, in {project}: {text}"
+    if context.log:
+        context.log(line, good)
+        return
+    data = f"{format_timestamp(context.home.clock.now())} merge {sanitize(line)}\n".encode("utf-8", "replace")
+    with suppress(OSError):
+        log_file.append_with_rotation(context.home.disk, paths.events_log(os.environ), data)

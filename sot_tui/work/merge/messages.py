@@ -1,0 +1,53 @@
+"""The default commit messages for a squash and for an agent's uncommitted files."""
+
+from __future__ import annotations
+
+import os
+
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.text import sanitize
+from sot_tui.work import git, worktrees
+from sot_tui.work.merge.dry_run import TRAILER
+
+if TYPE_CHECKING:
+    from sot_tui.work.merge.plan import MergePlan
+
+
+def suggest_commit_message(plan: MergePlan) -> str:
+    """Return a message for committing the files that the agent left uncommitted, such as `Update a.py, b.py`."""
+    names = [sanitize(os.path.basename(name.rstrip("/"))) for name in plan.uncommitted_files]
+    return f"Update {worktrees.join_truncated(names, 3)}"
+
+
+def default_squash_message(plan: MergePlan) -> str:
+    """Join the messages of the branch's commits, oldest first, with all their trailers in one block at the end."""
+    commits = (plan.source.head, "--not", plan.onto, *plan.earlier_tips, "--")
+    options = ("-z", "--no-show-signature", "--no-merges", "--reverse", "--format=%B%x00%(trailers)")
+    fields = git.output(plan.source.path, "log", *options, *commits).split("\0")
+    bodies: list[str] = []
+    trailers: dict[str, None] = {}
+    for message, block in zip(fields[::2], fields[1::2], strict=False):
+        before, found, after = message.rpartition(block) if block else (message, "", "")
+        bodies.append((before + after if found or not block else message).strip())
+        for trailer in _split_trailers(block):
+            trailers[trailer] = None
+    text = "\n\n* ".join(filter(None, bodies)) or plan.source.branch
+    return "\n\n".join(filter(None, (text, "\n".join(line for line in trailers if not line.startswith(TRAILER)))))
+
+
+def add_squash_trailer(plan: MergePlan, message: str) -> str:
+    """Name the squashed commit in a last trailer, without separating it from the trailers that the message has."""
+    parse = ("interpret-trailers", "--parse", "--no-divider")
+    has_trailers = git.output(plan.source.path, *parse, stdin_data=os.fsencode(f"{message}\n"))
+    separator = "\n" if has_trailers else "\n\n"
+    return f"{message.rstrip()}{separator}{TRAILER}{plan.source.head}"
+
+
+def _split_trailers(block: str) -> list[str]:
+    trailers: list[str] = []
+    for line in filter(None, block.split("\n")):
+        if line[0] in " \t" and trailers:
+            trailers[-1] += f"\n{line}"
+        else:
+            trailers.append(line)
+    return trailers

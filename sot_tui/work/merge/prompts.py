@@ -1,0 +1,79 @@
+"""The prompts that ask an agent to fix what stopped its merge. No I/O."""
+
+from __future__ import annotations
+
+import shlex
+
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.text import sanitize
+from sot_tui.work.merge.plan import REBASE
+from sot_tui.work.worktrees import join_truncated
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from sot_tui.work.merge.inspection import ResultDefects
+    from sot_tui.work.merge.plan import MergePlan
+
+_MAX_LISTED_FILES = 50
+
+
+def ask_to_resolve_conflicts(plan: MergePlan, files: Sequence[str], method: str) -> str:
+    command, finish = ("rebase", "finish the rebase") if method == REBASE else ("merge", "commit")
+    return (
+        f"Your branch {plan.source.branch} conflicts with {plan.target}:\n{_format_list(files)}\n\n"
+        f"Please run `git {command} {shlex.quote(plan.target)}` in your folder, resolve the conflicts so that both "
+        f"changes keep working, and {finish}. Do not change {plan.target} itself."
+    )
+
+
+def ask_to_commit(plan: MergePlan) -> str:
+    return f"Please commit your work on {plan.source.branch}, so that it can be merged into {plan.target}."
+
+
+def ask_to_fix_defects(plan: MergePlan, defects: ResultDefects) -> str:
+    """Ask the agent to remove conflict markers, or to publish the submodule commits that its branch points at."""
+    if defects.files_with_markers:
+        return (
+            f"Your branch {plan.source.branch} adds conflict markers to:\n{_format_list(defects.files_with_markers)}"
+            "\n\nPlease finish resolving those conflicts so that both changes keep working, and commit."
+        )
+    return (
+        f"Your branch {plan.source.branch} points at submodule commits that nobody else can fetch:\n"
+        f"{_format_list(defects.unreachable_submodules)}\n\n"
+        "Please point each at a commit that its remote has, or tell me what has to be pushed there first. "
+        "If one is a nested repository that was added by mistake, remove it from the branch."
+    )
+
+
+def ask_to_fix_command(plan: MergePlan, command: str, output: Sequence[str]) -> str:
+    """Ask the agent to fix a command that failed on the merged result. `command` starts the sentence."""
+    branch, target = plan.source.branch, plan.target
+    if target == branch or not plan.behind:
+        request = f"{command} fails on a clean checkout of {branch}. Please fix that and commit."
+    else:
+        request = (
+            f"{command} fails on {branch} merged with {target}, which has newer commits. Please run "
+            f"`git merge {shlex.quote(target)}` in your folder, fix the failure and commit. "
+            f"Do not change {target} itself."
+        )
+    if plan.uncommitted_files:
+        names = join_truncated([sanitize(name) for name in plan.uncommitted_files])
+        request += f" It ran without your uncommitted changes to {names}."
+    return _append_output(request, output)
+
+
+def ask_to_satisfy_hook(plan: MergePlan, hook: str, output: Sequence[str]) -> str:
+    return _append_output(
+        f"The repository's {hook} hook refuses your work on {plan.source.branch}, so it cannot be merged into "
+        f"{plan.target}. Please fix what it reports and commit, without changing or skipping the hook.",
+        output,
+    )
+
+
+def _append_output(request: str, output: Sequence[str]) -> str:
+    return "\n> ".join((f"{request} Its output ends with:\n", *map(sanitize, output))) if output else request
+
+
+def _format_list(names: Sequence[str]) -> str:
+    return join_truncated([f"- {sanitize(name)}" for name in names], _MAX_LISTED_FILES, "\n")

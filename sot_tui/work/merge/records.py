@@ -1,0 +1,90 @@
+"""The list of a repository's latest merges, for undoing one and for telling after a crash whether it landed.
+
+A merge is recorded before its target moves, so a record alone proves nothing: the target's history decides.
+"""
+
+from __future__ import annotations
+
+import os
+
+from sot_tui.base.json_file import JsonFile, expect_type
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.work import git
+from sot_tui.work.merge import locking
+from sot_tui.work.merge.context import MergeContext
+
+if TYPE_CHECKING:
+    from typing import Any
+
+    from sot_tui.comm.home import CommHome
+
+MAX_RECORDS = 100
+
+
+class MergeRecord(NamedTuple):
+    """One attempt to move a target branch from `old` to `new`."""
+
+    id: str
+    at: str
+    requester: str
+    method: str
+    branch: str
+    tip: str
+    folder: str
+    target: str
+    old: str
+    new: str
+    origin: str = ""
+    """The worktree's origin file, with which an undo recreates it. Empty if sot-tui did not create the worktree."""
+    earlier_refs: str = ""
+    """The refs that contained `new` before the merge, separated by spaces. Only a fast-forward has any."""
+
+
+def find_common_folder(folder: str) -> str:
+    """Return the git folder that all worktrees of a repository share. Raises RefusedError if there is none."""
+    return os.path.realpath(os.path.join(folder, git.output(folder, "rev-parse", "--git-common-dir")))
+
+
+def read_records(home: CommHome, common: str) -> list[MergeRecord]:
+    """Return the recorded merges, oldest first. Raises UnreadableError."""
+    return _records_file(home, common).load(_parse_records, [])
+
+
+def add_record(home: CommHome, common: str, record: MergeRecord) -> None:
+    """Record a merge. A damaged list is replaced, since it must not stop all merging. Raises UnreadableError."""
+    file = _records_file(home, common)
+    merges = [*file.read_or(_parse_records, []), record][-MAX_RECORDS:]
+    file.save({"merges": [merge._asdict() for merge in merges]})
+
+
+def has_landed(folder: str, record: MergeRecord) -> bool:
+    """Return whether the target branch contains the merge's result now."""
+    return git.run(folder, "merge-base", "--is-ancestor", record.new, git.as_ref(record.target)).ok
+
+
+def list_refs_containing(folder: str, commit: str) -> list[str]:
+    """List the branches, remote-tracking branches and tags that have a commit in their history."""
+    kinds = ("refs/heads", "refs/remotes", "refs/tags")
+    return git.output(folder, "for-each-ref", "--format=%(refname)", f"--contains={commit}", *kinds).split()
+
+
+def find_landed_merge(home: CommHome, folder: str, merge_id: str) -> MergeRecord | None:
+    """Return the merge with this id if its target has it. Waits if a killed merge's git is still moving the target.
+
+    `folder` is any checkout of the repository. Raises SotError if the answer is not known.
+    """
+    common = find_common_folder(folder)
+    attempts = [record for record in read_records(home, common) if record.id == merge_id]
+    repo = git.find_repository(folder)
+    for tree in (repo.main, *repo.linked):
+        if any(record.target == tree.branch for record in attempts) and not tree.bare and not tree.missing:
+            locking.wait_for_moving_branch(MergeContext(home, tuple, lambda _: None, lambda _: None), tree.path)
+    return next((record for record in reversed(attempts) if has_landed(folder, record)), None)
+
+
+def _records_file(home: CommHome, common: str) -> JsonFile:
+    return JsonFile(home.disk, f"{locking.merge_data_folder(common)}/merges.json")
+
+
+def _parse_records(fields: dict[str, Any]) -> list[MergeRecord]:
+    return [MergeRecord(*(expect_type(str, merge[name]) for name in MergeRecord._fields)) for merge in fields["merges"]]

@@ -1,0 +1,307 @@
+"""The scratch worktree, in which a merge is built and checked (decision 0070).
+
+It belongs to a small repository of its own that borrows the user's objects and settings and has a copy of the refs. So
+the target branch can be checked out in it under its real name, `git worktree list` does not show it, and git commands
+in a hook or check cannot move the user's branches. Use it only while holding the repository's merge lock.
+"""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+
+from sot_tui.agents import catalog
+from sot_tui.base import paths
+from sot_tui.base.errors import RefusedError
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.work import git, ignored_files, project_environment
+from sot_tui.work.merge import hooks, inspection, locking
+from sot_tui.work.merge.context import run_cancellable
+
+if TYPE_CHECKING:
+    from sot_tui.work.merge.context import CommandExit, MergeContext
+    from sot_tui.work.merge.plan import MergePlan
+
+_KEPT_GIT_FILES = frozenset({"index", "objects", "modules"})
+_SHARED_GIT_FOLDERS = ("info", "rr-cache", "lfs")
+_COPIED_REFS = ("refs/heads", "refs/tags", "refs/remotes", "refs/notes", "refs/replace")
+_OWNER_FILE = "repository"
+"""A link beside each scratch worktree to the git folder that it serves."""
+_CONFIG = """\
+[core]
+repositoryformatversion = {version}
+{extensions}
+[include]
+{includes}
+[core]
+bare = false
+worktree = {tree}
+fsmonitor =
+sparseCheckout = false
+splitIndex = false
+ignoreStat = false
+[index]
+sparse = false
+[submodule]
+recurse = false
+[gc]
+auto = 0
+[maintenance]
+auto = false
+"""
+_SESSION_PREFIXES = ("SOT_SESSION", "SOT_WORKSPACE", "SOT_COMM_SELF_FILE", "SOT_COMM_NAME", "GIT_REFLOG_ACTION")
+
+
+class ScratchWorktree:
+    """A reusable checkout for one repository's merges. Nothing in it is the user's, so anything may be deleted."""
+
+    def __init__(self, context: MergeContext, plan: MergePlan) -> None:
+        import hashlib  # noqa: PLC0415  (slow to import)
+
+        self._context, self._plan = context, plan
+        self._git_folder = f"{locking.merge_data_folder(plan.common)}/scratch.git"
+        self.hooks_folder = f"{self._git_folder}/merge-hooks"
+        # Outside the project, or tools would find the main checkout's node_modules and settings in a parent folder.
+        digest = hashlib.sha256(os.fsencode(plan.common)).hexdigest()[:16]
+        self._parent = os.path.realpath(f"{paths.tui_state_folder(os.environ)}/scratch/{digest}")
+        self.path = f"{self._parent}/work/{os.path.basename(plan.repo.project) or 'project'}"
+        self.environ = _build_clean_environment(self.path, (plan.source.path, plan.checkout))
+        self.is_new = not os.path.isdir(self.path)
+        """Whether nothing is left in it from earlier merges."""
+
+    def prepare(self) -> None:
+        """Check out the target branch as it is in the plan, creating or repairing the scratch worktree if needed."""
+        try:
+            self._write_repository()
+            self.restore_files()
+        except (RefusedError, OSError):
+            self._context.raise_if_cancelled()
+            self.recreate()
+        for name in set(os.listdir(f"{self._git_folder}/objects")) - {"info"}:  # of results that did not land
+            _delete_path(f"{self._git_folder}/objects/{name}")
+
+    def recreate(self) -> None:
+        """Delete the scratch worktree and check out the target branch from nothing."""
+        _delete_path(self._parent)
+        _delete_path(self._git_folder)
+        self.is_new = True
+        self._write_repository()
+        self.restore_files()
+
+    def restore_files(self, *, keep_untracked: bool = False) -> None:
+        """Make the files match HEAD. Only the folders that `sot-tui.made` names are kept, as a cache."""
+        if os.path.lexists(f"{self.path}/.gitmodules") and not keep_untracked:
+            self._empty_submodule_folders()
+        if not git.run(self.path, *self._places(), "diff-index", "--quiet", "HEAD", "--").ok:
+            self.change_files("reset", "--quiet", "--hard")
+        if not keep_untracked:
+            self.delete_untracked_files(keep_generated=True)
+
+    def delete_untracked_files(self, *, keep_generated: bool) -> None:
+        """Delete untracked and ignored files, optionally except the folders that `sot-tui.made` names."""
+        folders = [name.rstrip("/") for name in self._plan.settings.generated if keep_generated]
+        patterns = (name[1:] if name.startswith("./") else name for name in folders)
+        self.change_files("clean", "-ffdxq", *(f"--exclude={pattern}/" for pattern in patterns))
+
+    def change_files(self, *args: str) -> None:
+        """Run a git command that rewrites the scratch worktree, without hooks. Raises RefusedError if it fails."""
+        argv = ["git", *self._places(), "-c", f"core.hooksPath={self._git_folder}/no-hooks", *args]
+        code, output = run_cancellable(self._context, argv, self.path, self.environ, show_output=False)
+        if code:
+            raise RefusedError(f"The scratch worktree {self.path} could not be prepared: {' '.join(output[-2:])}")
+
+    def run_git_with_hooks(self, *args: str, show_output: bool) -> CommandExit:
+        """Run git as the user would, with the hooks that can refuse a commit."""
+        argv = ["git", "-c", f"core.hooksPath={self.hooks_folder}", *args]
+        environ = self.environ | {"GIT_EDITOR": ":", "GIT_TERMINAL_PROMPT": "0"}
+        return run_cancellable(self._context, argv, self.path, environ, show_output=show_output)
+
+    def git_output(self, *args: str) -> str:
+        """Run a git command that only reads or sets refs, and return its output. Raises RefusedError if it fails."""
+        return git.output(self.path, *self._places(), "-c", f"core.hooksPath={self._git_folder}/no-hooks", *args)
+
+    def write_message_file(self, message: str) -> str:
+        """Store a commit message outside the work tree, and return the file's path."""
+        _write_file(path := f"{self._git_folder}/sot-tui-message", f"{message}\n")
+        return path
+
+    def add_local_files(self) -> None:
+        """Add what commands need besides the tracked files: the `.worktreeinclude` files and the submodules."""
+        if errors := ignored_files.copy_included_files(self._plan.checkout, self.path):
+            raise RefusedError(f"The scratch worktree could not be prepared: {errors[0]}")
+        self.check_out_submodules()
+
+    def check_out_submodules(self) -> None:
+        """Check out the submodules that the user or the agent has, from their clones and without the network."""
+        if not os.path.lexists(f"{self.path}/.gitmodules"):
+            return
+        tree = self.git_output("write-tree")
+        for path, name in inspection.read_submodule_names(self.path, tree).items():
+            commit = self._list_submodule_commits().get(path)
+            for checkout in (self._plan.checkout, self._plan.source.path) if commit else ():
+                clone = inspection.find_submodule_clone(checkout, path, name)
+                places = (f"--git-dir={clone}", f"--work-tree={clone}")
+                if clone and git.run(checkout, *places, "cat-file", "-e", str(commit)).ok:
+                    _delete_path(f"{self.path}/{path}")
+                    _delete_path(f"{self._git_folder}/modules/{name}")
+                    settings = ("protocol.file.allow=always", f"submodule.{name}.url={clone}")
+                    options = [word for setting in settings for word in ("-c", setting)]
+                    update = ("submodule", "--quiet", "update", "--init", "--checkout", "--no-recommend-shallow")
+                    self.change_files(*options, *update, "--", f":(literal){path}")
+                    self.change_files("submodule", "--quiet", "sync", "--", f":(literal){path}")
+                    break
+
+    def copy_objects_to_repository(self, commit: str) -> None:
+        """Give the user's repository the objects that were created here for `commit`."""
+        wanted = f"{commit}\n^{self._plan.onto}\n^{self._plan.source.head}\n".encode()
+        args = (*self._places(), "pack-objects", "--revs", "--local", "--stdout", "--quiet")
+        pack = git.run(self.path, *args, stdin_data=wanted, timeout=git.WRITE_TIMEOUT_S)
+        if not pack.ok:
+            raise RefusedError(pack.error)
+        git.output(self._plan.source.path, "unpack-objects", "-q", stdin_data=pack.out)
+
+    def _places(self) -> tuple[str, str]:
+        """Name both folders, so that git can never fall back to a repository of the user's."""
+        return f"--git-dir={self._git_folder}", f"--work-tree={self.path}"
+
+    def _list_submodule_commits(self) -> dict[str, str]:
+        entries = self.git_output("ls-files", "--stage", "-z").split("\0")
+        return {
+            entry.partition("\t")[2]: entry.split()[1]
+            for entry in entries
+            if entry.startswith(inspection.SUBMODULE_MODE)
+        }
+
+    def _empty_submodule_folders(self) -> None:
+        for path in self._list_submodule_commits():
+            if os.path.realpath(folder := f"{self.path}/{path}") == folder and os.path.isdir(folder):
+                _delete_path(folder)
+                os.mkdir(folder)
+
+    def _write_repository(self) -> None:
+        """Write the scratch git folder anew, which also ends any merge or rebase that was left unfinished in it."""
+        plan, folder = self._plan, self._git_folder
+        if os.path.realpath(self.path) != self.path:
+            raise RefusedError(f"{self.path} is a symbolic link")
+        if not os.path.isdir(self.path):
+            _delete_orphaned_scratch_worktrees(os.path.dirname(self._parent))
+            _delete_path(self._parent)
+            paths.make_folder(self._context.home.disk, self.path)
+            os.symlink(plan.common, f"{self._parent}/{_OWNER_FILE}")
+        os.makedirs(f"{folder}/objects/info", exist_ok=True)
+        for name in set(os.listdir(folder)) - _KEPT_GIT_FILES:
+            _delete_path(f"{folder}/{name}")
+        os.makedirs(f"{folder}/refs/heads")
+        _write_file(f"{folder}/objects/info/alternates", "../../../objects\n")
+        _write_file(f"{folder}/HEAD", f"ref: refs/heads/{plan.target}\n")
+        _write_file(f"{folder}/packed-refs", self._format_refs())
+        if plan.uses_rerere:
+            os.makedirs(f"{plan.common}/rr-cache", exist_ok=True)
+        for name in _SHARED_GIT_FOLDERS:
+            if os.path.isdir(f"{plan.common}/{name}"):
+                os.symlink(f"../../{name}", f"{folder}/{name}")
+        with suppress(FileNotFoundError), open(f"{plan.common}/shallow", encoding="ascii") as shallow:
+            _write_file(f"{folder}/shallow", shallow.read())
+        hooks.write_hook_wrappers(self.hooks_folder, plan.hooks)
+        _delete_path(f"{self.path}/.git")
+        _write_file(f"{self.path}/.git", f"gitdir: {folder}\n")
+        self._write_config([])
+        if missing := self._list_missing_config_files():
+            self._write_config(missing)
+
+    def _format_refs(self) -> str:
+        plan = self._plan
+        listing = git.output(plan.source.path, "for-each-ref", "--format=%(objectname) %(refname)", *_COPIED_REFS)
+        refs = {line.partition(" ")[2]: line.partition(" ")[0] for line in listing.split("\n") if line}
+        for branch, commit in ((plan.target, plan.onto), (plan.source.branch, plan.source.head)):
+            refs.pop(f"refs/tags/{branch}", None)  # git would merge the tag in place of the branch
+            refs[f"refs/heads/{branch}"] = commit
+        return "".join(f"{commit} {name}\n" for name, commit in refs.items())
+
+    def _write_config(self, extra_files: list[str]) -> None:
+        plan = self._plan
+        late = [path for path in extra_files if path.endswith("/config.worktree")]
+        files = (*(path for path in extra_files if path not in late), f"{plan.common}/config", *late)
+        extensions = "".join(
+            f"[extensions]\n{key} = {_quote_config_value(value)}\n"
+            for key in ("objectformat", "partialclone")
+            if (value := plan.config.get(f"extensions.{key}"))
+        )
+        includes = "\n".join(f"path = {_quote_config_value(path)}" for path in files)
+        _write_file(
+            f"{self._git_folder}/config",
+            _CONFIG.format(
+                version=int(bool(extensions)),
+                extensions=extensions,
+                includes=includes,
+                tree=_quote_config_value(self.path),
+            ),
+        )
+
+    def _list_missing_config_files(self) -> list[str]:
+        """List the config files that apply to the user's checkout but not here, because they depend on its path."""
+        plan = self._plan
+        if not any(key.startswith(("includeif.gitdir", "extensions.worktreeconfig")) for key in plan.config):
+            return []
+        if not plan.target_folder and any(key.startswith("includeif.onbranch") for key in plan.config):
+            return []  # the checkout has the settings of another branch
+        here = _list_config_files(self.path)
+        return [path for path in _list_config_files(plan.checkout) if path not in here]
+
+
+def _list_config_files(folder: str) -> list[str]:
+    origins = git.output_entries(folder, "config", "-z", "--list", "--show-origin", "--name-only")[::2]
+    files = (origin.removeprefix("file:") for origin in dict.fromkeys(origins) if origin.startswith("file:"))
+    return [os.path.realpath(os.path.join(folder, path)) for path in files]
+
+
+def _build_clean_environment(scratch: str, checkouts: tuple[str, ...]) -> dict[str, str]:
+    """Return this process's environment without what ties it to an agent or to another checkout of the project.
+
+    An active virtualenv or a PYTHONPATH would otherwise make the check test that checkout's code.
+    """
+    agent_variables = {
+        name for agent in catalog.BUILT_IN.values() for name in (*agent.marks, *agent.telltales, agent.session_variable)
+    }
+    environ = {
+        name: value
+        for name, value in project_environment.strip_other_project_variables(
+            {**os.environ, "PWD": scratch}, scratch
+        ).items()
+        if name not in agent_variables and not name.startswith(_SESSION_PREFIXES)
+    }
+    projects = [top for top in checkouts if not f"{paths.home_folder(environ)}/".startswith(f"{top}/")]
+
+    def move_into_scratch(entry: str) -> str:
+        return next((scratch + entry.removeprefix(top) for top in projects if f"{entry}/".startswith(f"{top}/")), entry)
+
+    search_paths = {name: value for name, value in environ.items() if name.endswith("PATH")}
+    return environ | {name: ":".join(map(move_into_scratch, value.split(":"))) for name, value in search_paths.items()}
+
+
+def _delete_orphaned_scratch_worktrees(root: str) -> None:
+    """Delete the scratch worktrees of repositories that have been deleted or moved."""
+    with suppress(OSError):
+        for name in os.listdir(root):
+            if os.path.islink(link := f"{root}/{name}/{_OWNER_FILE}") and not os.path.exists(link):
+                _delete_path(f"{root}/{name}")
+
+
+def _delete_path(path: str) -> None:
+    """Delete a file or a folder, even a read-only one. Links are never followed."""
+    if os.path.isdir(path) and not os.path.islink(path):
+        os.chmod(path, 0o700)
+        for name in os.listdir(path):
+            _delete_path(f"{path}/{name}")
+        os.rmdir(path)
+    elif os.path.lexists(path):
+        os.unlink(path)
+
+
+def _write_file(path: str, text: str) -> None:
+    with open(path, "wb") as file:
+        file.write(os.fsencode(text))
+
+
+def _quote_config_value(value: str) -> str:
+    return '"' + value.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n") + '"'

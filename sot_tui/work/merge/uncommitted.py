@@ -1,0 +1,90 @@
+"""Lists and commits the files that an agent left uncommitted. A commit that fails leaves its index as it was."""
+
+from __future__ import annotations
+
+import os
+from contextlib import contextmanager, suppress
+
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.work import git, remove_worktree
+from sot_tui.work.merge import hooks
+from sot_tui.work.merge.context import run_cancellable
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from sot_tui.work.merge.context import CommandExit, MergeContext
+    from sot_tui.work.worktrees import Worktree
+
+
+class UncommittedFiles(NamedTuple):
+    """A worktree's changed and untracked files."""
+
+    names: tuple[str, ...]
+    fingerprint: str
+    """Differs once any of them has been edited."""
+    partly_staged: bool
+    """Whether the index holds a version of some file that is neither in the last commit nor on disk."""
+
+
+class FailedCommit(NamedTuple):
+    """How `git commit` ended, and the hook that refused the commit, if one did."""
+
+    outcome: CommandExit
+    hook: str | None
+
+
+def read_uncommitted_files(top: str) -> UncommittedFiles:
+    import hashlib  # noqa: PLC0415  (slow to import)
+
+    options = ("--porcelain=v1", "-z", "--no-renames", "--untracked-files=all", "--ignore-submodules=dirty")
+    entries, digest = git.output_entries(top, "status", *options), hashlib.sha256()
+    for entry in entries:
+        digest.update(os.fsencode(f"{entry[3:]}\0"))
+        with suppress(OSError):
+            status = os.lstat(f"{top}/{entry[3:]}")
+            digest.update(f"{status.st_size} {status.st_mtime_ns} {status.st_mode}\0".encode())
+    partly_staged = any(entry[0] not in " ?" and entry[1] != " " for entry in entries)
+    return UncommittedFiles(tuple(dict.fromkeys(entry[3:] for entry in entries)), digest.hexdigest(), partly_staged)
+
+
+def commit_all_files(
+    context: MergeContext, tree: Worktree, message: str, installed_hooks: Sequence[hooks.Hook], *, verify: bool
+) -> FailedCommit | None:
+    """Run `git add --all` and `git commit` in a worktree, with the user's hooks even if the worktree lacks them."""
+    if read_uncommitted_files(tree.path).partly_staged:
+        staged = git.output(tree.path, "write-tree")
+        saved = git.output(tree.path, "commit-tree", "-p", tree.head, "-m", "Staged changes", staged)
+        remove_worktree.save_commit_ref(tree.path, remove_worktree.REFLOG_REFS, tree.branch, saved)
+    with _index_with_all_files(tree.path) as index:
+        wrappers = f"{os.path.dirname(index)}/hooks"
+        hooks.write_hook_wrappers(wrappers, installed_hooks, announce=True)
+        argv = ["git", "-c", f"core.hooksPath={wrappers}", "commit", "--quiet", f"--message={message}"]
+        environ = {name: value for name, value in os.environ.items() if name not in git.REPOSITORY_VARIABLES}
+        environ["GIT_INDEX_FILE"] = index
+        try:
+            outcome = run_cancellable(context, [*argv, *["--no-verify"] * (not verify)], tree.path, environ)
+        finally:
+            if git.output(tree.path, "rev-parse", "HEAD") != tree.head:
+                git.output(tree.path, "reset", "--quiet")  # the real index follows the new commit
+        return FailedCommit(outcome, hooks.read_failed_hook(wrappers)) if outcome.code else None
+
+
+def preview_commit(tree: Worktree, message: str) -> str:
+    """Return a commit with all of a worktree's files, without putting it on the branch or running hooks."""
+    with _index_with_all_files(tree.path) as index:
+        files = git.output(tree.path, "write-tree", extra_env={"GIT_INDEX_FILE": index})
+    sign = ["-S"] * (git.output_or_empty(tree.path, "config", "--bool", "commit.gpgSign") == "true")
+    return git.output(tree.path, "commit-tree", *sign, "-p", tree.head, files, stdin_data=os.fsencode(f"{message}\n"))
+
+
+@contextmanager
+def _index_with_all_files(top: str) -> Iterator[str]:
+    import shutil  # noqa: PLC0415  (slow to import)
+    from tempfile import TemporaryDirectory  # noqa: PLC0415  (slow to import)
+
+    git_folder = git.output(top, "rev-parse", "--absolute-git-dir")
+    with TemporaryDirectory(prefix="sot-tui-commit-", dir=git_folder) as folder:
+        shutil.copy2(f"{git_folder}/index", index := f"{folder}/index")
+        git.output(top, "add", "--all", extra_env={"GIT_INDEX_FILE": index})
+        yield index
