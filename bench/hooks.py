@@ -15,11 +15,11 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-_SESSION = "bench"
-_HOOKS: tuple[tuple[str, dict[str, object]], ...] = (
+SESSION = "bench"
+HOOKS: tuple[tuple[str, dict[str, object]], ...] = (
     ("prompt", {"prompt": "numbers please"}),
     ("heartbeat", {"tool_name": "Bash", "tool_input": {"command": "ls"}, "tool_response": "x" * 10_000}),
-    ("after-tool", {"session_id": _SESSION, "tool_name": "Bash", "tool_input": {"command": "ls"}}),
+    ("after-tool", {"session_id": SESSION, "tool_name": "Bash", "tool_input": {"command": "ls"}}),
     ("blocked", {"tool_use_id": "t", "tool_input": {"questions": [{"question": "which?"}]}}),
     ("subagent", {"tool_name": "Bash", "agent_id": "a", "tool_input": {"command": "comm-poll.sh"}}),
     ("stop", {"stop_hook_active": False, "last_assistant_message": "SITREP: done"}),
@@ -28,23 +28,23 @@ _HOOKS: tuple[tuple[str, dict[str, object]], ...] = (
 
 def figures(folder: Path) -> Iterator[Figure]:
     """Yield one figure for each hook that a turn runs, in a comm home with two sessions of this box."""
-    environ = {**prepare(folder), "CLAUDE_CODE_SESSION_ID": _SESSION}
+    environ = {**prepare(folder), "CLAUDE_CODE_SESSION_ID": SESSION}
     here = folder / "project"
     run(environ, here, "join")
     transcript = folder / "transcript.jsonl"
-    _write(transcript)
-    bare = partial(_run, [sys.executable, "-I", "-c", "pass"], environ, here, b"")
-    tick = folder / "comm" / "state" / f"hb-{_SESSION}.tick"
-    for event, fields in _HOOKS:
+    write_transcript(transcript)
+    bare = partial(run_with_input, [sys.executable, "-I", "-c", "pass"], environ, here, b"")
+    tick = folder / "comm" / "state" / f"hb-{SESSION}.tick"
+    for event, fields in HOOKS:
         given = json.dumps({**fields, "transcript_path": str(transcript)}).encode()
-        ours = partial(_run, [COMMAND, "hook", event], environ, here, given)
+        ours = partial(run_with_input, [COMMAND, "hook", event], environ, here, given)
         before = partial(tick.unlink, missing_ok=True) if event == "heartbeat" else None
         yield Figure(f"hook {event}, start to exit", ours, bare, 1, "<= 3", before, rounds=15, peer=BARE_PYTHON)
         if event == "heartbeat":
             yield Figure("hook heartbeat within ten seconds", ours, bare, 1, "<= 3", rounds=15, peer=BARE_PYTHON)
 
 
-def _write(transcript: Path) -> None:
+def write_transcript(transcript: Path) -> None:
     """Write the transcript of a turn with a hundred tools."""
     user = {"type": "user", "message": {"role": "user", "content": "go"}}
     result = {"type": "user", "message": {"role": "user", "content": [{"type": "tool_result", "content": "x" * 5000}]}}
@@ -52,5 +52,5 @@ def _write(transcript: Path) -> None:
     transcript.write_text("".join(json.dumps(line) + "\n" for line in (user, *[text, result] * 100)))
 
 
-def _run(command: list[str], environ: dict[str, str], cwd: Path, given: bytes) -> None:
+def run_with_input(command: list[str], environ: dict[str, str], cwd: Path, given: bytes) -> None:
     subprocess.run(command, env=environ, cwd=cwd, input=given, stdout=subprocess.DEVNULL, check=True)

@@ -70,6 +70,11 @@ def wakes_file(environ: Mapping[str, str]) -> str:
     return f"{tui_state_folder(environ)}/wakes.json"
 
 
+def daemon_owner_lock(environ: Mapping[str, str]) -> str:
+    """Return the file whose POSIX lock proves the engine's pid. Open it only through `posix_lock`."""
+    return f"{state_root(environ)}/daemon-owner.lock"
+
+
 def daemon_lock(environ: Mapping[str, str]) -> str:
     """Return the path of the lock file that is held while an engine runs on this machine."""
     return f"{state_root(environ)}/daemon.lock"

@@ -334,7 +334,16 @@ def may_have_detached_from_agent(pid: int) -> bool:
         return True
     if any(read_session_id(member) == member and controlling_terminal(member) for member in lineage):
         return False
-    return not _is_older_than_all_capsules(top)
+    return not (_is_engine(top) or _is_older_than_all_capsules(top))
+
+
+def _is_engine(pid: int) -> bool:
+    from sot_tui.base import paths, posix_lock  # noqa: PLC0415  (Linux never needs this)
+
+    try:
+        return posix_lock.find_holder(paths.daemon_owner_lock(os.environ)) == pid
+    except OSError:
+        return False
 
 
 def _is_older_than_all_capsules(pid: int) -> bool:

@@ -21,6 +21,7 @@ from sot_tui.setup.checks import (
     hook_checks,
     machine_checks,
     notifier_checks,
+    platform_checks,
     terminal_checks,
 )
 from sot_tui.setup.checks.finding import CheckContext, DoctorFinding, FindingLevel
@@ -49,6 +50,7 @@ CHECKS = (
     machine_checks.check_host_and_operator,
     daemon_checks.check_daemon,
     machine_checks.check_installation,
+    platform_checks.check_process_inspection,
     machine_checks.check_settings,
     home_checks.check_state_root,
     daemon_checks.check_service,

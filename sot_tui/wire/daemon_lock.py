@@ -88,7 +88,7 @@ def try_acquire(
         home.disk.truncate(descriptor, 0)
         home.disk.write(descriptor, os.fsencode(record))
     try:
-        return HeldDaemonLock(descriptor, posix_lock.acquire_new(_proof_path(environ)))
+        return HeldDaemonLock(descriptor, posix_lock.acquire_new(paths.daemon_owner_lock(environ)))
     except OSError:  # others then verify this engine as they do one of an earlier release
         return HeldDaemonLock(descriptor)
 
@@ -147,7 +147,7 @@ def is_held_by(home: CommHome, environ: Mapping[str, str], pid: int) -> bool:
     """Return whether the kernel confirms that process `pid` holds the daemon lock. False if it cannot be checked."""
     is_recorded = read_last_lock_holder(home, environ).pid == str(pid)
     with suppress(OSError):
-        if is_recorded and posix_lock.find_holder(_proof_path(environ)) == pid:
+        if is_recorded and posix_lock.find_holder(paths.daemon_owner_lock(environ)) == pid:
             return True
     # Engines up to release 6117d3b6 hold no POSIX lock.
     with suppress(OSError):
@@ -156,10 +156,6 @@ def is_held_by(home: CommHome, environ: Mapping[str, str], pid: int) -> bool:
         has_lock_file = is_recorded and processes.has_file_open(pid, paths.daemon_lock(environ)) is True
         return has_lock_file and is_held(home, environ)
     return False
-
-
-def _proof_path(environ: Mapping[str, str]) -> str:
-    return f"{paths.state_root(environ)}/daemon-owner.lock"
 
 
 def _read_lock_holder_record(home: CommHome, descriptor: int) -> DaemonLockHolder:

@@ -11,10 +11,12 @@ import shutil
 import subprocess
 import sys
 import time
+from importlib.metadata import version
 
 from sot_tui.agents import catalog
 from tests.e2e.terminal import Terminal
 from tests.live.received import prompts_received
+from tests.macos.installation import add_simulation
 from tests.people.clones import clone, commit
 
 _DEVELOPER_ENVIRONMENT = dict(os.environ)
@@ -33,12 +35,15 @@ def pip_install(environment, wheel):
     subprocess.run([*pip, "install", "--quiet", wheel], env=_DEVELOPER_ENVIRONMENT, check=True)
 
 
-def install_wheel(folder):
+def install_wheel(folder, *, as_macos=False):
     """Build the wheel and install it as pipx would. Return a folder that holds only its commands."""
     source, environment, commands = clone(folder / "source"), folder / "environment", folder / "bin"
     commit(source)
     subprocess.run([sys.executable, "-m", "venv", "--without-pip", environment], check=True)
     pip_install(environment, build_wheel(source))
+    if as_macos:
+        pip_install(environment, f"psutil=={version('psutil')}")  # pip sees Linux, where it is no dependency
+        add_simulation(environment, framework=True)
     shutil.rmtree(source)
     commands.mkdir()
     for name in ("sot-tui", "sotd"):

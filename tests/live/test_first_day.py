@@ -5,6 +5,8 @@ To extend it, give `NewUser` a method for the new action and add a step to the s
 
 from __future__ import annotations
 
+import sys
+
 import pytest
 
 from tests.live.first_day import AttachedShell, NewUser, Shell, install_wheel
@@ -15,9 +17,9 @@ TRUST = {"claude": "2", "codex": "1"}
 TASK = "please make one"
 
 
-@pytest.fixture(scope="module")
-def commands(tmp_path_factory):
-    return install_wheel(tmp_path_factory.mktemp("installed"))
+@pytest.fixture(scope="module", params=["native", *(["simulated-macos"] if sys.platform == "linux" else [])])
+def commands(request, tmp_path_factory):
+    return install_wheel(tmp_path_factory.mktemp("installed"), as_macos=request.param != "native")
 
 
 @pytest.fixture

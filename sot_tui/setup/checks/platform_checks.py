@@ -1,0 +1,32 @@
+"""`doctor`'s check that processes can be inspected, and its notes on the safety checks that are weaker on macOS."""
+
+from __future__ import annotations
+
+import sys
+from importlib.util import find_spec
+
+from sot_tui.base import processes
+from sot_tui.setup.checks.finding import CheckContext, DoctorFinding, FindingLevel, quote_for_shell
+
+_MACOS_LIMITS = {
+    "detached jobs": "on macOS an agent's background job is refused, unless it clears its environment and opens a "
+    "terminal of its own, as with a new tmux server (docs/guide/security.md)",
+    "web accounts": "on macOS only its single-use link keeps other accounts out of `sot-tui web`",
+}
+
+
+def check_process_inspection(subject: CheckContext) -> list[DoctorFinding]:
+    """Report whether other processes can be read. If they cannot, the safety checks refuse."""
+    source, pid = "/proc" if processes.has_procfs() else "psutil", subject.home.procs.pid()
+    effect = "so the checks that guard answers and worktrees refuse"
+    if not processes.has_procfs() and find_spec("psutil") is None:
+        install = f"{quote_for_shell(sys.executable)} -m pip install psutil"
+        return [DoctorFinding(FindingLevel.FAULT, "processes", f"psutil is not installed, {effect}", install)]
+    if processes.all_pids() is processes.UNKNOWN or processes.has_hidden_ancestor(pid):
+        fact = f"{source} does not show what started this command, as in a sandbox, {effect} here"
+        return [DoctorFinding(FindingLevel.WARN, "processes", fact, "sot-tui doctor --self-test")]
+    limits = {} if processes.has_procfs() else _MACOS_LIMITS
+    return [
+        DoctorFinding(FindingLevel.OK, "processes", f"other processes are read through {source}", quiet=True),
+        *(DoctorFinding(FindingLevel.OK, what, limit) for what, limit in limits.items()),
+    ]
