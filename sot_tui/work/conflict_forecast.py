@@ -17,6 +17,7 @@ from sot_tui.work.timed_process import GitReader
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable
+    from tempfile import TemporaryDirectory
 
     from sot_tui.work.changes import GitSnapshot
 
@@ -133,14 +134,19 @@ class _TrialMerger:
     def __init__(self, known_results: dict[object, _TrialResult]) -> None:
         self._known_results = known_results
         self.used_results: dict[object, _TrialResult] = {}
-        self._store = ""
+        self._scratch: TemporaryDirectory[str] | None = None
         self._trees: dict[str, str] = {}
 
     def close(self) -> None:
-        import shutil  # noqa: PLC0415  (slow to import)
+        if self._scratch:
+            self._scratch.cleanup()
 
-        if self._store:
-            shutil.rmtree(self._store, ignore_errors=True)
+    def _ensure_object_folder(self) -> str:
+        import tempfile  # noqa: PLC0415  (slow to import)
+
+        if self._scratch is None:
+            self._scratch = tempfile.TemporaryDirectory(prefix="sot-conflicts-", ignore_cleanup_errors=True)
+        return self._scratch.name
 
     def merge_with_base(self, snapshot: GitSnapshot, paths: _ChangedPaths) -> _TrialResult:
         def merge(reader: GitReader) -> tuple[str, ...]:
@@ -167,13 +173,10 @@ class _TrialMerger:
     def _run_once(
         self, key: object, snapshot: GitSnapshot, merge: Callable[[GitReader], tuple[str, ...]]
     ) -> _TrialResult:
-        import tempfile  # noqa: PLC0415  (slow to import)
-
         try:
             if key not in self._known_results:
-                self._store = self._store or tempfile.mkdtemp(prefix="sot-conflicts-")
                 reader = GitReader(snapshot.work_tree.top, changes.TIMEOUT_S)
-                changes.use_object_store(reader, snapshot.work_tree, self._store)
+                changes.use_object_store(reader, snapshot.work_tree, self._ensure_object_folder())
                 self._known_results[key] = _TrialResult(merge(reader))
         except (UnreadableError, OSError) as error:  # not remembered, so that the next forecast tries again
             return _TrialResult(error=describe_error(error))
@@ -184,7 +187,11 @@ class _TrialMerger:
         """Return the tree of a checkout's working files. A snapshot does not keep the objects of uncommitted work."""
         top = snapshot.work_tree.top
         if top not in self._trees:
-            stored = snapshot if snapshot.clean else changes.read_changes(top, store=self._store, last=snapshot)
+            stored = (
+                snapshot
+                if snapshot.clean
+                else changes.read_changes(top, store=self._ensure_object_folder(), last=snapshot)
+            )
             if not stored.tree:
                 raise UnreadableError(stored.notes[-1])
             self._trees[top] = stored.tree

@@ -7,11 +7,13 @@ from __future__ import annotations
 
 import asyncio
 import os
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
 from sot_tui.base.errors import RefusedError, UnreadableError, describe_error
 from sot_tui.engine.client import UNSENT_PROMPT, DiffResult, EventTopic, FileLines, SavedDraft, StoredReview
+from sot_tui.engine.core import SHUTDOWN_SECS
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.fleet_events import LogEvent
 from sot_tui.engine.service_supervisor import wait_for_event
@@ -51,9 +53,11 @@ class ReviewService:
         """Keeps a comment from being saved while its review is turned into a draft and deleted."""
 
     async def close(self) -> None:
-        """Remove the temporary git objects of read-only reviews."""
-        for reader in self._readers.values():
-            await self._core.run_in_thread("desk", reader.close)
+        """Let a write in progress finish, and remove the temporary git objects of read-only reviews."""
+        with suppress(TimeoutError):
+            async with asyncio.timeout(SHUTDOWN_SECS):
+                for reader in self._readers.values():
+                    await self._store_thread.run(reader.close)
         self._store_thread.close()
 
     @property

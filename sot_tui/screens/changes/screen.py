@@ -15,13 +15,13 @@ from textual.content import Content
 from textual.widgets import TextArea
 
 from sot_tui.base.errors import UnreadableError
-from sot_tui.base.git_status import sum_changes
 from sot_tui.engine.client import LoadReview
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import MEDIUM_FROM, OPENING, WIDE_FROM, BaseScreen
-from sot_tui.screens.changes import editor_command
+from sot_tui.screens.changes import editor_command, header
+from sot_tui.screens.changes.comment_editor import CommentEditor
 from sot_tui.screens.changes.comments import ReviewComments
 from sot_tui.screens.changes.diff_view import HEADER_ROW, DiffView
 from sot_tui.screens.changes.file_list import ChangedFileList
@@ -35,7 +35,7 @@ from sot_tui.screens.prompts.field import SubmitField
 from sot_tui.screens.prompts.recipients import recipient_for_agent
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.status_lines import KeyLine, LockBanner, MessageLine
-from sot_tui.work import diff, summary
+from sot_tui.work import diff
 from sot_tui.work.review.comments import format_comments, new_comment
 from sot_tui.work.review.values import DiffRange, FileDiff, ReviewComment
 
@@ -46,20 +46,10 @@ if TYPE_CHECKING:
     from sot_tui.screens.window_state import WindowState
 
 _NEEDS_DIFF = frozenset(
-    {
-        "comment",
-        "range",
-        "fold",
-        "open_outside",
-        "next_change",
-        "previous_change",
-        "viewed",
-        "search",
-        "next_match",
-        "previous_match",
-    }
-)
-_MAX_EDITOR_ROWS, _FIRST_PAINT_WAIT_SECS = 8, 0.15
+    {"comment", "range", "fold", "viewed", "open_outside", "search", "next_change", "previous_change", "next_match",
+     "previous_match"}
+)  # fmt: skip
+_FIRST_PAINT_WAIT_SECS = 0.15
 
 
 class ChangesScreen(BaseScreen[None]):
@@ -74,15 +64,15 @@ class ChangesScreen(BaseScreen[None]):
         self._key, self._agent_name, self._folder = key, name, folder
         self._loader = DiffLoader(window_state.client, folder)
         self.comments, self.files = ReviewComments(window_state, folder), ChangedFileList()
-        self.diff = DiffView(self._loader.load_file_lines, self._wrap_comment)
+        self.diff = DiffView(self._loader.load_file_lines, lambda key, width: self._editor.wrap_comment(key, width))
+        self._editor: CommentEditor = CommentEditor(self.comments, self.diff, self._show_comments)
         self.search = DiffSearchLine(self.diff, self._go_to_row)
-        self._field = SubmitField(KeyContext.COMMENT, id="comment")
         self._shown = placeholder_diff("Reading the changes …")
-        self._editing_id, self._loading_lock = "", asyncio.Lock()
+        self._loading_lock = asyncio.Lock()
         self._folded_by_user: dict[tuple[str, str], bool] = {}
         """Whether the user has folded or unfolded a file, by its path and fingerprint."""
-        self._has_review = False
         self._failed_at_version = ""
+        """The version whose automatic reload failed. It is not tried again unasked."""
         self._was_shown = False
         self._last_delivery_state: object = None
         self._layout_width = self._reload_count = 0
@@ -93,7 +83,7 @@ class ChangesScreen(BaseScreen[None]):
         above = (show.Buttons(id="changes-views"), show.SafeText(id="changes-facts"), show.SafeText(id="changes-note"))
         yield Container(
             Vertical(show.SafeText(id="changes-name"), self.files, id="changes-side"),
-            Vertical(*above, Container(self.diff, self._field, id="changes-code"), self.search),
+            Vertical(*above, Container(self.diff, self._editor.field, id="changes-code"), self.search),
             id="changes",
         )
         yield MessageLine(self.window_state)
@@ -113,18 +103,16 @@ class ChangesScreen(BaseScreen[None]):
             return placeholder_diff(f"The changes could not be read: {error.message}. Press R to try again")
 
     async def _load_review(self) -> None:
-        """Load the stored comments and marks, unless that has succeeded before."""
-        if self._has_review:
-            return
+        """Load the stored comments and marks, keeping any that were made meanwhile."""
         review = await self.window_state.client.run_command(LoadReview(self._folder))
         self.comments.by_id = {comment.id: comment for comment in review.comments} | self.comments.by_id
         self.comments.viewed |= set(review.viewed)
-        self._loader.seen, self._has_review = review.seen, bool(review.comments or review.seen.tree or not review.fault)
+        self._loader.seen = review.seen
         self.window_state.show_error(review.fault and f"Comments could not be read: {review.fault}")
 
     async def on_mount(self) -> None:
         """Start loading, and wait briefly for the result to avoid painting an empty screen first."""
-        self.watch(self.diff, "scroll_y", self._position_comment_editor, init=False)
+        self.watch(self.diff, "scroll_y", self._editor.place_over_comment, init=False)
         self.time_passed()
         self._show_initial_diff()
         await asyncio.wait([self._initial_load], timeout=_FIRST_PAINT_WAIT_SECS)
@@ -153,7 +141,7 @@ class ChangesScreen(BaseScreen[None]):
             if loaded.rows is self._shown.rows:
                 self._shown = loaded
                 self._mark_seen(by_user=by_user)
-            elif not (self._editing_id or self.diff.range_from):
+            elif not (self._editor.editing_id or self.diff.range_from):
                 self._show_review_diff(loaded, by_user=by_user)
         self.fleet_changed()
 
@@ -205,7 +193,7 @@ class ChangesScreen(BaseScreen[None]):
             self._last_delivery_state = now
             self._update_delivery_status(line.agent.handle)
         status = fleet.git.get(self._folder)
-        busy = self._editing_id or self.diff.range_from or self._loading_lock.locked()
+        busy = self._editor.editing_id or self.diff.range_from or self._loading_lock.locked()
         if status and status.at >= self._shown.status.at and not busy:
             if status.version == self._shown.status.version:
                 self._shown = self._shown._replace(status=status)
@@ -234,45 +222,14 @@ class ChangesScreen(BaseScreen[None]):
         """Update the headers above the file list and the diff."""
         if not self.diff.is_attached:
             return
-        status, files, now, width = self._shown.status, self.diff.files, self.window_state.now(), self.app.size.width
-        plus, minus = summary.format_line_counts(*sum_changes(files)[1:])
-        size = Content.assemble((f" {plus}", "$state-done"), (f" {minus:>3}", "$state-error"))
-        name = show.fit_to_width(show.sanitize(self._agent_name), (self._sidebar_width or width + 1) - 3 - len(size))
-        self.set_text("changes-name", Content.styled(name, "b") + size)
-        base = status.base if status.ahead is not None else ""
-        names = ["Since I last looked", f"All since {base}" if base else "All", "Not committed"]
-        if len("   ".join(names)) > width - self._sidebar_width - 2:
-            names[1] = "All"
-        tabs = (
-            show.safe_content(name, "b u" if at == self._loader.range.value else "$faint")
-            for at, name in enumerate(names)
-        )
-        self.get_cached_child("changes-views", show.Buttons).set_buttons(
-            [(tab, f"view('{at}')") for at, tab in enumerate(tabs, 1)], 3
-        )
-        viewed = sum(entry.fingerprint in self.comments.viewed for entry in self._shown.diff.files)
-        about = (
-            status.branch,
-            f"{viewed} of {len(files)} viewed" * bool(viewed),
-            *status.notes,
-            *summary.describe_branch_status(status),
-            f"updated {summary.format_age(status.at, now)}",
-        )
-        is_loaded = bool(self._shown.version.tree)
-        self.set_text("changes-facts", show.safe_content(" · ".join(filter(None, about)) * is_loaded, "$faint"))
-        note = self._describe_empty_diff(base) if is_loaded and not files else self._shown.diff.note
-        conflicts = " · ".join(map(summary.describe_conflict, status.conflicts))
-        notes = list(filter(None, (conflicts and f"This work {conflicts}", note)))
+        shown, now, width, sidebar = self._shown, self.window_state.now(), self.app.size.width, self._sidebar_width
+        self.set_text("changes-name", header.format_title(self._agent_name, shown, (sidebar or width + 1) - 3))
+        tabs = header.format_tabs(shown.status, self._loader.range, width - sidebar - 2)
+        self.get_cached_child("changes-views", show.Buttons).set_buttons(tabs, 3)
+        self.set_text("changes-facts", header.format_branch_line(shown, self.comments.viewed, now))
+        notes = header.list_notes(shown, self._loader.range, self._loader.seen.at, now)
         self.get_cached_child("changes-note", show.SafeText).display = bool(notes)
         self.set_text("changes-note", Content("\n").join(map(show.safe_content, notes)))
-
-    def _describe_empty_diff(self, base: str) -> str:
-        if self._shown.diff.is_since_seen:
-            totals, age = self._shown.status.totals, summary.format_age(self._loader.seen.at, self.window_state.now())
-            hint = ". Press tab to see all changes" * bool(totals and totals.files)
-            return f"Nothing has changed since you last looked, {age}{hint}"
-        is_since_base = base and self._loader.range is not DiffRange.UNCOMMITTED
-        return f"Nothing has changed since {base}" if is_since_base else "Everything is committed"
 
     def on_screen_resume(self, event: ScreenResume) -> None:
         """Skip Textual's redundant style refresh when the screen first opens."""
@@ -302,27 +259,9 @@ class ChangesScreen(BaseScreen[None]):
     def _show_comments(self) -> None:
         if self.diff.is_attached:
             self.diff.place_comments(list(self.comments.by_id.values()))
-            self.files.populate(self._shown.diff.files, self.comments, self._editing_id)
-            self._position_comment_editor()
+            self.files.populate(self._shown.diff.files, self.comments, self._editor.editing_id)
+            self._editor.place_over_comment()
             self.update_key_line()
-
-    def _wrap_comment(self, key: str, width: int) -> list[str]:
-        """Return the wrapped rows of a comment. While it is being edited, return blank rows for the input to cover."""
-        comment = self.comments.by_id.get(key, ReviewComment())
-        rows = [
-            row for line in comment.text.split("\n") for row in show.wrap_text(show.sanitize_long_line(line), width - 2)
-        ]
-        if key == self._editing_id:
-            return [f"Your comment on {comment.line_range}", *[""] * min(len(rows), _MAX_EDITOR_ROWS)]
-        return [
-            *show.wrap_text(f"Your comment on {comment.line_range} · {self.comments.status_label(comment)}", width),
-            *rows,
-        ]
-
-    def _position_comment_editor(self) -> None:
-        if rows := self.diff.comment_row_indices(self._editing_id)[1:]:
-            self._field.styles.offset = (self.diff.gutter_width, rows[0] - self.diff.scroll_offset.y)
-            self._field.styles.width, self._field.styles.height = self.diff.code_width, len(rows)
 
     # -- navigation ----------------------------------------------------------------------------------------------------
 
@@ -466,7 +405,7 @@ class ChangesScreen(BaseScreen[None]):
         """Return the key bindings of the search line or the comment editor, while the user types in it."""
         if self.focused is self.search.field:
             return KeyContext.HITS
-        return KeyContext.COMMENT if self._editing_id else None
+        return KeyContext.COMMENT if self._editor.editing_id else None
 
     @work(group="outside", exit_on_error=False)
     async def action_open_outside(self) -> None:
@@ -506,23 +445,11 @@ class ChangesScreen(BaseScreen[None]):
         if comment.path not in view.rows:
             self.window_state.show_error("That file is not in this view. Press tab for another")
             return
-        self.comments.by_id[comment.id], self._editing_id, view.range_from = comment, comment.id, None
-        self._field.load_text(show.sanitize_for_editing(comment.text))
-        self._field.move_cursor(self._field.document.end)
-        self._field.display = True
-        self.set_focus(self._field, scroll_visible=False)
-        self._handle_comment_edit()
+        self._editor.open(comment)
 
     @on(TextArea.Changed)
     def _handle_comment_edit(self) -> None:
-        if self._editing_id:
-            self.comments.save_comment(self.comments.by_id[self._editing_id]._replace(text=self._field.text))
-            if len(self.diff.comment_row_indices(self._editing_id)) != len(
-                self._wrap_comment(self._editing_id, self.diff.code_width)
-            ):
-                self._show_comments()
-            self.diff.move_cursor(self.diff.comment_row_indices(self._editing_id)[-1])
-            self._position_comment_editor()
+        self._editor.save_typed_text()
 
     @on(SubmitField.Acted)
     async def _handle_editor_action(self, event: SubmitField.Acted) -> None:
@@ -543,20 +470,14 @@ class ChangesScreen(BaseScreen[None]):
             else:
                 self.search.go_to_next_match(1 if name == "further_down" else -1)
         elif name == "new_line":
-            self._field.insert("\n")
+            self._editor.field.insert("\n")
         else:
             self._finish_comment(name)
 
     def _finish_comment(self, action: str) -> None:
         """Close the comment editor, if it is open. After the action `back`, a new comment stays a draft."""
-        if self._editing_id:
-            comment, self._editing_id = self.comments.by_id[self._editing_id], ""
-            comment = comment._replace(text=self._field.text, draft=comment.draft and action == "back")
-            (self.comments.save_comment if comment.text.strip() else self.comments.delete_comment)(comment)
-            if self.focused is self._field:
-                self.action_to_diff()
-            self._field.display = False
-            self._show_comments()
+        if self._editor.editing_id:
+            self._editor.close(is_finished=action != "back")
             self.fleet_changed()
 
     @work(group="delete", exit_on_error=False)

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 _PANEL_FILES = 4
 _NAMES_BRANCH_FROM, _MAX_BRANCH_CELLS = 70, 20
 """The list width from which a conflict warning names the other branch, and the most cells that the name takes."""
+_COUNTS_OTHERS_FROM = 100
 
 
 def find_agent_folder(fleet: Fleet, line: AgentListEntry | None) -> str:
@@ -57,7 +58,8 @@ def format_conflict_warning(fleet: Fleet, line: AgentListEntry, list_width: int)
     if not conflicts or list_width < _NAMES_BRANCH_FROM:
         return [LineSpan(" conflicts", "removed")] * bool(conflicts)
     branch = show.fit_to_width(show.sanitize(conflicts[0].branch), _MAX_BRANCH_CELLS).rstrip()
-    return [LineSpan(f" conflicts with {branch}" + f" and {len(conflicts) - 1} more" * (len(conflicts) > 1), "removed")]
+    others = f" and {len(conflicts) - 1} more" if len(conflicts) > 1 and list_width >= _COUNTS_OTHERS_FROM else ""
+    return [LineSpan(f"  conflicts with {branch}{others}", "removed")]
 
 
 def format_list_suffix(fleet: Fleet, line: AgentListEntry) -> list[LineSpan]:

@@ -1,0 +1,71 @@
+"""The text field in which a review comment is written. It lies over blank rows that the diff keeps free for it."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sot_tui.screens import show
+from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.prompts.field import SubmitField
+from sot_tui.work.review.values import ReviewComment
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sot_tui.screens.changes.comments import ReviewComments
+    from sot_tui.screens.changes.diff_view import DiffView
+
+_MAX_EDITOR_ROWS = 8
+
+
+class CommentEditor:
+    """Edits one review comment at a time inside the diff, and saves it after every change."""
+
+    def __init__(self, comments: ReviewComments, view: DiffView, redraw_comments: Callable[[], None]) -> None:
+        self._comments, self._view, self._redraw_comments = comments, view, redraw_comments
+        self.field = SubmitField(KeyContext.COMMENT, id="comment")
+        self.editing_id = ""
+        """The id of the open comment; empty while the editor is closed."""
+
+    def open(self, comment: ReviewComment) -> None:
+        self._comments.by_id[comment.id], self.editing_id, self._view.range_from = comment, comment.id, None
+        self.field.load_text(show.sanitize_for_editing(comment.text))
+        self.field.move_cursor(self.field.document.end)
+        self.field.display = True
+        self.field.screen.set_focus(self.field, scroll_visible=False)
+        self.save_typed_text()
+
+    def save_typed_text(self) -> None:
+        """Save the open comment, and make the field as high as its text."""
+        if key := self.editing_id:
+            self._comments.save_comment(self._comments.by_id[key]._replace(text=self.field.text))
+            if len(self._view.comment_row_indices(key)) != len(self.wrap_comment(key, self._view.code_width)):
+                self._redraw_comments()
+            self._view.move_cursor(self._view.comment_row_indices(key)[-1])
+            self.place_over_comment()
+
+    def close(self, *, is_finished: bool) -> None:
+        """Save the open comment, or delete it if it is empty. Unless `is_finished`, a new comment stays a draft."""
+        comment, self.editing_id = self._comments.by_id[self.editing_id], ""
+        comment = comment._replace(text=self.field.text, draft=comment.draft and not is_finished)
+        (self._comments.save_comment if comment.text.strip() else self._comments.delete_comment)(comment)
+        if self.field.screen.focused is self.field:
+            self.field.screen.set_focus(self._view)
+        self.field.display = False
+        self._redraw_comments()
+
+    def place_over_comment(self) -> None:
+        """Move and resize the field so that it covers the open comment's rows."""
+        if rows := self._view.comment_row_indices(self.editing_id)[1:]:
+            self.field.styles.offset = (self._view.gutter_width, rows[0] - self._view.scroll_offset.y)
+            self.field.styles.width, self.field.styles.height = self._view.code_width, len(rows)
+
+    def wrap_comment(self, key: str, width: int) -> list[str]:
+        """Return the wrapped rows of a comment. While it is being edited, return blank rows for the field to cover."""
+        comment = self._comments.by_id.get(key, ReviewComment())
+        lines = map(show.sanitize_long_line, comment.text.split("\n"))
+        rows = [row for line in lines for row in show.wrap_text(line, width - 2)]
+        if key == self.editing_id:
+            return [f"Your comment on {comment.line_range}", *[""] * min(len(rows), _MAX_EDITOR_ROWS)]
+        heading = f"Your comment on {comment.line_range} · {self._comments.status_label(comment)}"
+        return [*show.wrap_text(heading, width), *rows]

@@ -1,0 +1,69 @@
+"""Formats the lines above the file list and the diff of the changes screen. No I/O."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from textual.content import Content
+
+from sot_tui.base.git_status import sum_changes
+from sot_tui.screens import show
+from sot_tui.work import summary
+from sot_tui.work.review.values import DiffRange
+
+if TYPE_CHECKING:
+    from collections.abc import Collection
+
+    from sot_tui.base.git_status import GitStatus
+    from sot_tui.screens.changes.loading import LoadedDiff
+
+
+def format_title(agent_name: str, loaded: LoadedDiff, cells: int) -> Content:
+    """Return the agent's name with the numbers of lines added and removed in this diff."""
+    totals = sum_changes(tuple(entry.file for entry in loaded.diff.files))
+    plus, minus = summary.format_line_counts(totals.added, totals.removed)
+    size = Content.assemble((f" {plus}", "$state-done"), (f" {minus:>3}", "$state-error"))
+    return Content.styled(show.fit_to_width(show.sanitize(agent_name), cells - len(size)), "b") + size
+
+
+def _compared_branch(status: GitStatus) -> str:
+    return status.base if status.ahead is not None else ""
+
+
+def format_tabs(status: GitStatus, selected: DiffRange, cells: int) -> list[tuple[Content, str]]:
+    """Return the label and the click action of each of the three diff tabs."""
+    base = _compared_branch(status)
+    names = ["Since I last looked", f"All since {base}" if base else "All", "Not committed"]
+    if len("   ".join(names)) > cells:
+        names[1] = "All"
+    return [
+        (show.safe_content(name, "b u" if at == selected.value else "$faint"), f"view('{at + 1}')")
+        for at, name in enumerate(names)
+    ]
+
+
+def format_branch_line(loaded: LoadedDiff, viewed_marks: Collection[str], now: float) -> Content:
+    """Return the branch, the number of viewed files, the distance from the base, and the age of the diff."""
+    status, files = loaded.status, loaded.diff.files
+    viewed = sum(entry.fingerprint in viewed_marks for entry in files)
+    parts = (
+        status.branch,
+        f"{viewed} of {len(files)} viewed" * bool(viewed),
+        *status.notes,
+        *summary.describe_branch_status(status),
+        f"updated {summary.format_age(status.at, now)}",
+    )
+    return show.safe_content(" · ".join(filter(None, parts)) if loaded.version.tree else "", "$faint")
+
+
+def list_notes(loaded: LoadedDiff, selected: DiffRange, seen_at: float, now: float) -> list[str]:
+    """Return the sentences above the diff: predicted conflicts, and what the diff leaves out or why it is empty."""
+    status, note = loaded.status, loaded.diff.note
+    if loaded.version.tree and not loaded.diff.files:
+        base = _compared_branch(status) if selected is not DiffRange.UNCOMMITTED else ""
+        note = f"Nothing has changed since {base}" if base else "Everything is committed"
+        if loaded.diff.is_since_seen:
+            note = f"Nothing has changed since you last looked, {summary.format_age(seen_at, now)}"
+            note += ". Press tab to see all changes" * bool(status.totals and status.totals.files)
+    conflicts = " · ".join(map(summary.describe_conflict, status.conflicts))
+    return list(filter(None, (conflicts and f"This work {conflicts}", note)))
