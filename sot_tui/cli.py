@@ -87,6 +87,8 @@ NEVER_UPGRADE |= {"completion", "man", "doctor", "info", "service", "screen"}
 
 READ_ONLY = "--readonly"
 """The option that opens a read-only dashboard."""
+ON_MACHINE = "--on"
+"""The option that runs the dashboard or a subcommand against one other machine."""
 INTERRUPTED = 130
 """The conventional shell exit code after Ctrl-C."""
 PIPE_CLOSED = 141
@@ -106,7 +108,7 @@ def main(argv: list[str] | None = None) -> int:
     if argv is not None:
         return _run_reporting_errors(argv)
     args = [*_subcommand_from_program_name(sys.argv[0]), *sys.argv[1:]]
-    if not args or args == [READ_ONLY]:
+    if _split_machine_option(args)[1] in ([], [READ_ONLY]):
         return _run_reporting_errors(args)  # the dashboard is long-running, and stops its own threads
     gc.disable()
     code = _run_reporting_errors(args)
@@ -140,7 +142,36 @@ def _run_reporting_errors(argv: list[str]) -> int:
         return _report_exception(error)
 
 
+def _split_machine_option(args: list[str]) -> tuple[str | None, list[str]]:
+    """Return the value of a leading `--on`, or None without one, and the other arguments."""
+    before, rest = (args[:1], args[1:]) if args[:1] == [READ_ONLY] else ([], args)
+    option, equals, value = (rest[0] if rest else "").partition("=")
+    if option != ON_MACHINE:
+        return None, args
+    return (value, before + rest[1:]) if equals else ("".join(rest[1:2]), before + rest[2:])
+
+
+def _run_on_machine(host: str, args: list[str]) -> int:
+    """Open the dashboard for one other machine, or run a subcommand against it."""
+    from sot_tui.verbs.machines import on_machine
+
+    machine = on_machine.resolve_machine(host)
+    if args in ([], [READ_ONLY]):
+        return _open_dashboard(readonly=bool(args), on=host)
+    if args[0] not in on_machine.RUN_HERE:
+        return on_machine.run_there(machine, args)
+    from sot_tui.verbs.shared.console import print_help_if_requested
+
+    module = __import__(subcommand_module_name(args[0]), fromlist=["main"])
+    return 0 if print_help_if_requested(args[1:2], module.USAGE) else int(module.main(args[1:], machine))
+
+
 def _dispatch_command(args: list[str]) -> int:
+    host, args = _split_machine_option(args)
+    return _dispatch_local_command(args) if host is None else _run_on_machine(host, args)
+
+
+def _dispatch_local_command(args: list[str]) -> int:
     if not args or args == [READ_ONLY]:
         return _open_dashboard(readonly=bool(args))
     from sot_tui.verbs.shared.console import print_help_if_requested, print_stderr, write_stdout
@@ -213,7 +244,7 @@ def subcommand_module_name(verb: str) -> str:
     return EXTERNAL_MODULES.get(verb, f"sot_tui.verbs.{verb.replace('worktree-', 'worktree.').replace('-', '_')}")
 
 
-def _open_dashboard(*, readonly: bool) -> int:
+def _open_dashboard(*, readonly: bool, on: str = "") -> int:
     if not (os.isatty(0) and os.isatty(1)) and not os.environ.get("TEXTUAL_DRIVER"):
         from sot_tui.verbs.shared.console import print_stderr
 
@@ -236,7 +267,7 @@ def _open_dashboard(*, readonly: bool) -> int:
         lean_imports.import_dashboard_libraries()
         from sot_tui.screens.app import main as open_dashboard
 
-        return open_dashboard(readonly=readonly)
+        return open_dashboard(readonly=readonly, on=on) if on else open_dashboard(readonly=readonly)
     except SotError:
         raise
     except Exception as error:  # noqa: BLE001  (any crash, from the first import on)

@@ -98,6 +98,7 @@ Run one of the protocol's scripts, with the same output and exit code.
 Usage: sotd comm VERB [ARGS...]
 
 VERB is the script's name without comm- and .sh: sotd comm poll does what comm-poll.sh does.
+Any other VERB is passed on to another sotd on PATH, such as the protocol's reference, if there is one.
 """,
 }
 
@@ -187,6 +188,10 @@ def _run_comm_subcommand(args: list[str]) -> int:
     from sot_tui.setup.scripts import SCRIPTS  # noqa: PLC0415
 
     verbs = {script.removeprefix("comm-").removesuffix(".sh"): verb for script, verb in SCRIPTS.items()}
+    if args and args[0] not in verbs:
+        from sot_tui.setup import other_sotd  # noqa: PLC0415  (as above)
+
+        other_sotd.pass_on_if_possible(os.environ, ["comm", *args])
     if not args or args[0] not in verbs:
         message = f"comm has no command {args[0]!r}" if args else "comm needs a command"
         raise UsageError(f"{message}; use one of {', '.join(verbs)}")

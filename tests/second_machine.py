@@ -42,6 +42,7 @@ class OtherMachine:
 
     def __init__(self, folder, name):
         self.folder, self.name, self.project = folder, name, folder / "home/api"
+        self.home, self.commands, self.daemon = folder / "home", Path(BIN), True
         self.machine = stored.RemoteMachine(name, name)
         for below in ("home/api", "config", "state", "run"):
             (folder / below).mkdir(mode=0o700, parents=True)
@@ -101,6 +102,13 @@ class OtherMachine:
         assert made["good"], made
         until(lambda: "lines" in self.ask("pty.screen", workspace_id=made["row"]))
         return made["row"]
+
+    def write(self, name, fields):
+        """Write a JSON file under its home folder."""
+        path = self.home / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(json.dumps(fields))
+        return path
 
     def needs(self):
         return json.loads(self.run("needs", "--json"))["needs"]

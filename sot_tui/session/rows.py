@@ -90,6 +90,25 @@ def query_daemon_host(daemon: DaemonTarget) -> str | RowRequestFailure:
     return host if isinstance(host, str) and host else RowRequestFailure("the daemon does not say which box it runs on")
 
 
+class RemoteProject(NamedTuple):
+    """What the daemon on another machine says about a folder there. All of it is untrusted."""
+
+    root: str
+    repo: str
+    subfolder: str
+    """The folder's real path; empty if it is the project's root."""
+    comm_home: str
+
+
+def describe_project(daemon: DaemonTarget, folder: str) -> RemoteProject | RowRequestFailure | None:
+    """Ask a daemon which project a folder belongs to. Return None if it does not know that request."""
+    response = _send_daemon_request(daemon, "tui.project", {"folder": folder})
+    if isinstance(response, RowRequestFailure):
+        return None if "unknown op" in response.reason else response
+    project = RemoteProject(*(get_str(response, key).replace("\0", "") for key in RemoteProject._fields))
+    return project if project.root.startswith("/") and project.repo else None
+
+
 def supports_agent_arguments(daemon: DaemonTarget) -> bool:
     """Return whether the daemon passes extra arguments to an agent. An older one would silently ignore them."""
     response = _send_daemon_request(daemon, "version.query", {})

@@ -22,6 +22,7 @@ from sot_tui.comm.registry_lock import RegistryTimeout
 from sot_tui.session import first_task, identity, rows, self_files, start_defaults, user_check
 from sot_tui.session.handle_owners import HandleOwners, has_mail
 from sot_tui.session.rows import DaemonTarget, ListedRow, RowRequestFailure
+from sot_tui.wire import links, topology
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -79,9 +80,10 @@ def spawn(
     Raises UsageError if a timeout environment variable is invalid.
     """
     timeout = read_env_seconds(environ, START_TIMEOUT_VARIABLE, DEFAULT_START_SECS)
-    project = _validate_spawn_project(home, context, request)
-    if isinstance(project, RowCommandFailure):
-        return project
+    located = _locate_project(home, environ, context, request)
+    if isinstance(located, RowCommandFailure):
+        return located
+    project, request = located.project, request._replace(folder=located.subfolder)
     snapshot = registry.read(home)
     if isinstance(snapshot, registry.RegistryReadFailed):
         return RowCommandFailure("FAILED: the registry could not be read; nothing was spawned")
@@ -111,7 +113,7 @@ def spawn(
             break
     if isinstance(row_id, RowRequestFailure):
         return _spawn_failure(row_id, daemon.notes)
-    notes = (*daemon.notes, *preregister_row(home, plan, row_id, request.agent))
+    notes = (*daemon.notes, *(preregister_row(home, plan, row_id, request.agent) if located.shares_registry else ()))
     if context.name:
         registry.update_last_seen(home, context.name)
     return _wait_and_deliver_task(
@@ -287,19 +289,56 @@ def subfolder_or_empty(project: Project, folder: str) -> str:
     return "" if real == project.folder else real
 
 
-def _validate_spawn_project(
-    home: CommHome, context: SessionIdentity, request: SpawnRequest
-) -> Project | RowCommandFailure:
-    """Validate a spawn request locally, before contacting the daemon, and return its project."""
+class _LocatedProject(NamedTuple):
+    """The project that a new agent will work in, as the machine that runs the agent sees it."""
+
+    project: Project
+    subfolder: str
+    """The real path of the agent's working folder; empty if it is the project's root."""
+    shares_registry: bool = True
+    """Whether the agent will join this machine's registry."""
+
+
+def _locate_project(
+    home: CommHome, environ: Mapping[str, str], context: SessionIdentity, request: SpawnRequest
+) -> _LocatedProject | RowCommandFailure:
+    """Validate a spawn request and find its project, before anything is changed."""
     refused = _row_permission_error("comm-spawn.sh", context)
     if refused:
         return RowCommandFailure(refused)
-    folder = os.path.realpath(request.folder)
+    daemon = rows.find_daemon(home, environ, context, request.endpoint)
+    if isinstance(daemon, DaemonTarget) and daemon.endpoint.startswith("ssh:"):
+        located = _locate_remote_project(daemon, environ, context, request.folder)
+    else:
+        located = _locate_local_project(home, request.folder)
+    if isinstance(located, RowCommandFailure):
+        return located
+    error = row_label_error(request.label, located.project.repo)
+    return RowCommandFailure(f"comm-spawn.sh: {error}; say the task with --task") if error else located
+
+
+def _locate_local_project(home: CommHome, typed: str) -> _LocatedProject | RowCommandFailure:
+    folder = os.path.realpath(typed)
     if not os.path.isdir(folder):
-        return RowCommandFailure(f"comm-spawn.sh: {request.folder} is not a folder; nothing was spawned")
+        return RowCommandFailure(f"comm-spawn.sh: {typed} is not a folder; nothing was spawned")
     project = identity.find_project(home, {}, folder)
-    error = row_label_error(request.label, project.repo)
-    return RowCommandFailure(f"comm-spawn.sh: {error}; say the task with --task") if error else project
+    return _LocatedProject(project, subfolder_or_empty(project, typed))
+
+
+def _locate_remote_project(
+    daemon: DaemonTarget, environ: Mapping[str, str], context: SessionIdentity, typed: str
+) -> _LocatedProject | RowCommandFailure:
+    """Let the daemon on another machine judge a folder. This machine's disk says nothing about it."""
+    folder = typed if typed.startswith("~") else os.path.abspath(typed)
+    described = rows.describe_project(daemon, folder)
+    if isinstance(described, RowRequestFailure):
+        return _spawn_failure(described._replace(outcome_unknown=False))
+    if described is None:  # a daemon that cannot be asked still judges the folder when it creates the row
+        described = rows.RemoteProject(folder, os.path.basename(folder), "", daemon.home.path)
+    is_linked = links.hub_link_endpoint(topology.read(environ, daemon.home.disk), context.host.lower()) is not None
+    shares_registry = not is_linked and described.comm_home == daemon.home.path and os.path.isdir(described.root)
+    project = identity.Project(described.root, described.root, described.repo)
+    return _LocatedProject(project, described.subfolder, shares_registry)
 
 
 def _choose_row_handle_and_label(
@@ -318,7 +357,7 @@ def _choose_row_handle_and_label(
     existing_rows = rows.list_rows(daemon)
     if isinstance(existing_rows, RowRequestFailure):
         return _spawn_failure(existing_rows._replace(outcome_unknown=False))
-    existing = next((row for row in existing_rows if os.path.realpath(row.root) == project.folder), None)
+    existing = next((row for row in existing_rows if project.folder in {row.root, os.path.realpath(row.root)}), None)
     if existing and existing.phase not in rows.ENDED_PHASES:
         return RowCommandFailure(_format_duplicate_row_error(project, existing))
     if existing:
@@ -340,7 +379,7 @@ def _choose_row_handle_and_label(
         host,
         request.label or project.repo,
         handle,
-        subfolder_or_empty(project, request.folder),
+        request.folder,
         bool(existing),
     )
 

@@ -14,13 +14,17 @@ from sot_tui.base.errors import ExitCode, RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize
 from sot_tui.comm import questions, registry
-from sot_tui.comm.home import CommHome, current_home
+from sot_tui.comm.home import current_home
 from sot_tui.session import identity, operators, replying
+from sot_tui.verbs.machines import remote_agents
 from sot_tui.verbs.shared.console import print_result, report_usage_error
 from sot_tui.wire.local_engine import NO_ENGINE, LocalEngineClient
 
 if TYPE_CHECKING:
     from typing import Any
+
+    from sot_tui.wire.machines.daemon_session import RemoteDaemonSession
+    from sot_tui.wire.machines.stored import RemoteMachine
 
 USAGE = """\
 Examples:
@@ -29,6 +33,7 @@ Examples:
   sot-tui answer 3fa9c210 1,3                       choose several, if the question allows it
   sot-tui answer 3fa9c210 the one from Monday       answer a question in your own words
   sot-tui answer 3fa9c210 --text 'use make test'    send exactly these words; this denies a permission, with a reason
+  sot-tui answer 3fa9c210@atlas 1                   answer an agent on the machine atlas
 
 Usage: sot-tui answer ID NUMBER[,NUMBER...]
        sot-tui answer ID WORDS...
@@ -40,7 +45,7 @@ The exit code is 1 if the answer was not used, for example because the ID is unk
 """
 
 
-def main(argv: list[str]) -> int:
+def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     """Submit the answer. Exit codes: 0, 1 (answer not used), 2 (usage)."""
     args = options.parse_args(argv, USAGE)
     text, words = args.values.get("--text", ""), " ".join(args.positionals[1:])
@@ -49,6 +54,10 @@ def main(argv: list[str]) -> int:
             USAGE, f"sot-tui answer: {args.error or 'give an id, and either a number, words or --text'}"
         )
     home, request_id = current_home(), args.positionals[0].strip().lower()
+    request_id, machine = remote_agents.split_machine(home, request_id, on)
+    if machine:
+        with remote_agents.open_session(home, machine) as session:
+            return _answer_as_user(session, request_id, words, text)
     caller = identity.resolve_identity(home, os.environ, identity.working_folder())
     is_session = not identity.send_refusal_reason(caller) and not operators.is_operator_handle(home, caller.name)
     if is_session and (question := questions.read_questions(home, caller.name).get(request_id)):
@@ -57,7 +66,7 @@ def main(argv: list[str]) -> int:
         registry.update_last_seen(home, caller.name)
         return ExitCode.OK
     try:
-        return _answer_as_user(home, request_id, words, text)
+        return _answer_as_user(LocalEngineClient(home, os.environ), request_id, words, text)
     except RefusedError as refused:
         if is_session and refused.message.startswith((NO_ENGINE, "only a person")):
             no_question = f"@{caller.name} was asked no question with the id {request_id[:40]}"
@@ -65,8 +74,7 @@ def main(argv: list[str]) -> int:
         raise
 
 
-def _answer_as_user(home: CommHome, need_id: str, words: str, text: str) -> int:
-    engine = LocalEngineClient(home, os.environ)
+def _answer_as_user(engine: LocalEngineClient | RemoteDaemonSession, need_id: str, words: str, text: str) -> int:
     by_number = re.fullmatch(r" *(0|[1-9][0-9]{0,3})( *, *[0-9]{1,4})* *", words)
     numbers = [int(word) for word in words.split(",")] if by_number else []
     if numbers == [NO_NUMBER] and any(_is_free_text_question(need, need_id) for need in engine.fetch_needs()["needs"]):

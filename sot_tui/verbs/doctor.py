@@ -22,6 +22,7 @@ from sot_tui.setup.checks import (
     machine_checks,
     notifier_checks,
     platform_checks,
+    remote_checks,
     terminal_checks,
 )
 from sot_tui.setup.checks.finding import CheckContext, DoctorFinding, FindingLevel
@@ -51,6 +52,8 @@ CHECKS = (
     daemon_checks.check_daemon,
     machine_checks.check_installation,
     platform_checks.check_process_inspection,
+    remote_checks.check_other_sotd,
+    remote_checks.check_machines,
     machine_checks.check_settings,
     home_checks.check_state_root,
     daemon_checks.check_service,

@@ -16,7 +16,9 @@ from sot_tui.comm.registry import Registry, RegistryReadFailed
 from sot_tui.fleet import labels, scan, state as rules
 from sot_tui.fleet.evidence import REGISTRY
 from sot_tui.fleet.values import State
-from sot_tui.session import identity
+from sot_tui.session import identity, user_check
+from sot_tui.verbs.machines import listings
+from sot_tui.verbs.machines.survey import MachineSurvey
 from sot_tui.verbs.shared import fleet_snapshot
 from sot_tui.verbs.shared.console import print_json, print_stderr, report_failure, report_usage_error, write_stdout
 
@@ -25,22 +27,30 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.fleet.values import Agent, Fleet
+    from sot_tui.wire.machines.stored import RemoteMachine
 
 USAGE = """\
 Examples:
   sot-tui list           list the agents and what they are doing
   sot-tui list --json    everything the dashboard shows, as JSON (docs/reference/json.md)
 
-Usage: sot-tui list [--json]
+Usage: sot-tui list [--json] [--local]
+
+The agents on your other machines are included; --local leaves them out.
 """
 
 
-def main(argv: list[str]) -> int:
+def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     """Print the agents. Exits with 1 if the registry cannot be read."""
     args = options.parse_args(argv, USAGE)
     if args.options_only_error:
         return report_usage_error(USAGE, f"comm-list.sh: {args.options_only_error}")
     home = current_home()
+    # Agents list the addresses that they can send to, and must not wait for ssh.
+    is_agent = not args.has("--json") and any(map(os.environ.get, user_check.AGENT_VARIABLES))
+    remote = MachineSurvey(home, listings.fetch_agents, on, local_only=args.has("--local") or (is_agent and not on))
+    if on or (remote.machines and not os.path.lexists(home.path)):
+        return _print_remote_agents_only(home, remote, as_json=args.has("--json"))
     # Anyone may list agents. Without an identity, only the "<- me" mark is missing.
     caller = identity.resolve_identity(home, os.environ, identity.working_folder())
     snapshot = (
@@ -49,12 +59,23 @@ def main(argv: list[str]) -> int:
     if isinstance(snapshot, RegistryReadFailed):
         return report_failure("FAILED: the registry could not be read; nothing was listed")
     if args.has("--json"):
-        return _print_fleet_json(home, caller.name)
+        return _print_fleet_json(home, caller.name, remote)
     write_stdout(_format_agent_list(home, snapshot, caller.name))
+    write_stdout(listings.format_remote_agents(remote.collect()))
+    remote.print_notes()
     return ExitCode.OK
 
 
-def _print_fleet_json(home: CommHome, me: str) -> ExitCode:
+def _print_remote_agents_only(home: CommHome, remote: MachineSurvey, *, as_json: bool) -> ExitCode:
+    if as_json:
+        print_json({"me": None, **listings.combine_agents(listings.build_empty_listing(home), remote.collect())})
+    else:
+        write_stdout(listings.format_remote_agents(remote.collect()))
+    remote.print_notes()
+    return ExitCode.OK
+
+
+def _print_fleet_json(home: CommHome, me: str, remote: MachineSurvey) -> ExitCode:
     """Print all agents as JSON, in the dashboard's order."""
     from sot_tui.fleet import as_json  # noqa: PLC0415  (the text listing does not need it)
     from sot_tui.verbs.worktree.changes import add_git_status  # noqa: PLC0415  (as above)
@@ -64,7 +85,8 @@ def _print_fleet_json(home: CommHome, me: str) -> ExitCode:
         return ExitCode.FAILED
     document = as_json.serialize_fleet(fleet, home.clock.now(), fleet_snapshot.read_user_marks(home))
     add_git_status(home, document["agents"] + document["sessions"])
-    print_json({"me": me or None, **document})
+    print_json({"me": me or None, **listings.combine_agents(document, remote.collect())})
+    remote.print_notes()
     return ExitCode.OK
 
 

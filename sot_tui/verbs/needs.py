@@ -10,6 +10,8 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize
 from sot_tui.comm.home import current_home
 from sot_tui.fleet import needs
+from sot_tui.verbs.machines import listings
+from sot_tui.verbs.machines.survey import MachineSurvey
 from sot_tui.verbs.shared import fleet_snapshot
 from sot_tui.verbs.shared.console import print_json, print_stderr, report_failure, report_usage_error, write_stdout
 from sot_tui.wire.local_engine import NO_ENGINE, LocalEngineClient
@@ -18,33 +20,41 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from typing import Any
 
+    from sot_tui.wire.machines.stored import RemoteMachine
+
 USAGE = """\
 Examples:
   sot-tui needs           list what is waiting for you, answerable requests first
   sot-tui needs --json    the same as JSON (docs/reference/json.md)
 
-Usage: sot-tui needs [--json]
+Usage: sot-tui needs [--json] [--local]
 
 Answer a request with sot-tui answer ID NUMBER. If it cannot be answered from here, the list says where to go.
+Requests from your other machines are included, with IDs such as 3fa9c210@atlas; --local leaves them out.
 """
 
 
-def main(argv: list[str]) -> int:
+def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     """Print the requests. Exit codes: 0, 1 (could not be read), 2 (usage)."""
     args = options.parse_args(argv, USAGE)
     if args.options_only_error:
         return report_usage_error(USAGE, f"sot-tui needs: {args.options_only_error}")
     home = current_home()
+    remote = MachineSurvey(home, lambda session: session.fetch_needs(), on, local_only=args.has("--local"))
     engine = LocalEngineClient(home, os.environ)
-    if engine.endpoint:
+    if on or not (engine.endpoint or os.path.lexists(home.path)):
+        if not remote.machines:
+            return report_failure(f"sot-tui needs: {NO_ENGINE}")
+        listing: dict[str, Any] = {"away": None, "needs": []}
+    elif engine.endpoint:
         listing = engine.fetch_needs()
-    elif not os.path.lexists(home.path):
-        return report_failure(f"sot-tui needs: {NO_ENGINE}")
     else:
         fleet = fleet_snapshot.read_fleet(home)
         if fleet is None:
             return ExitCode.FAILED
         listing = {"away": None, "needs": needs.list_items_needing_user(fleet, {}, home.clock.now())}
+    cannot_answer = not engine.endpoint and any(need["where"] for need in listing["needs"])
+    listing = listings.combine_needs(listing, remote.collect())
     if args.has("--json"):
         print_json(listing)
     else:
@@ -52,14 +62,18 @@ def main(argv: list[str]) -> int:
             "".join(f"{sanitize(line, len(line))}\n" for line in _format_pending_request(need))
             for need in listing["needs"]
         )
-        write_stdout("\n".join(blocks) or "nobody needs you\n")
-    if not engine.endpoint and any(need["where"] for need in listing["needs"]):
+        unreached = ", ".join(reply.machine.name for reply in remote.collect() if reply.error)
+        nothing = f"nothing is known about {unreached}; nobody else needs you" if unreached else "nobody needs you"
+        write_stdout("\n".join(blocks) or f"{nothing}\n")
+    remote.print_notes()
+    if cannot_answer:
         print_stderr(f"note: nothing can be answered, as {NO_ENGINE}")
     return ExitCode.OK
 
 
 def _format_pending_request(need: dict[str, Any]) -> Iterator[str]:
     sender = f"@{need['handle']}" if need["handle"] else need["name"]
+    sender += f"@{need['machine']}" if need["handle"] and need.get("machine") else ""
     sender += f" ({need['agent']} in {need['folder']})" if need["agent"] and need["folder"] else ""
     yield f"{need['id']}  {sender}{f', sub-agent {name}' if (name := need['subagent']) else ''}: {need['kind']}"
     yield from (f"  > {line}".expandtabs(4) for line in need["text"].split("\n"))

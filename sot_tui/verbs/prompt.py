@@ -3,15 +3,22 @@
 from __future__ import annotations
 
 import os
+from contextlib import ExitStack
 
 from sot_tui.base import options, text_encoding
 from sot_tui.base.errors import ExitCode, RefusedError
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize
 from sot_tui.comm.home import current_home
 from sot_tui.fleet import overview
+from sot_tui.verbs.machines import remote_agents
 from sot_tui.verbs.shared import agent_lookup, fleet_snapshot
 from sot_tui.verbs.shared.console import print_json, print_result, report_failure, report_usage_error
 from sot_tui.wire.local_engine import NO_ENGINE, LocalEngineClient
+
+if TYPE_CHECKING:
+    from sot_tui.wire.machines.daemon_session import RemoteDaemonSession
+    from sot_tui.wire.machines.stored import RemoteMachine
 
 USAGE = """\
 Examples:
@@ -19,6 +26,7 @@ Examples:
   sot-tui prompt @shop /compact                           slash commands work too
   sot-tui prompt @shop --file plan.md                     read the prompt from a file; - is standard input
   sot-tui prompt @shop --resume                           let a paused queue go on
+  sot-tui prompt @shop@atlas 'run the tests'              prompt an agent on the machine atlas
 
 Usage: sot-tui prompt @AGENT [--json] TEXT...
        sot-tui prompt @AGENT [--json] --file PATH
@@ -31,7 +39,7 @@ The exit code is 0 if the prompt was delivered or queued, and 1 if it was neithe
 _MAX_FILE_BYTES = 1 << 20
 
 
-def main(argv: list[str]) -> int:
+def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     """Send or queue the prompt. Exit codes: 0, 1 (refused), 2 (usage)."""
     args = options.parse_args(argv, USAGE, text_after=1)
     text, path, resumes = " ".join(args.positionals[1:]), args.values.get("--file", ""), args.has("--resume")
@@ -39,27 +47,37 @@ def main(argv: list[str]) -> int:
         return report_usage_error(
             USAGE, f"sot-tui prompt: {args.error or 'give an agent, and either a text or --file'}"
         )
-    home = current_home()
-    engine = LocalEngineClient(home, os.environ)
-    if not engine.endpoint:
-        return report_failure(f"sot-tui prompt: {NO_ENGINE}")
-    fleet = fleet_snapshot.read_fleet(home)
-    if fleet is None:
-        return ExitCode.FAILED
     try:
-        to = overview.identity(fleet, agent_lookup.resolve_agent(home, fleet, args.positionals[0]))
-        if resumes:
-            outcome = engine.run_command("pause_queue", to=to, paused=False)
-        else:
-            text = _read_prompt_file(path) if path else text
-            outcome = engine.run_command("send_prompt", to=to, text=text.encode("utf-8", "replace").decode())
+        with ExitStack() as connections:
+            engine, to = _find_recipient(args.positionals[0], on, connections)
+            if resumes:
+                outcome = engine.run_command("pause_queue", to=to, paused=False)
+            else:
+                text = _read_prompt_file(path) if path else text
+                outcome = engine.run_command("send_prompt", to=to, text=text.encode("utf-8", "replace").decode())
     except RefusedError as refused:
         return report_failure(f"sot-tui prompt: {sanitize(refused.message)}")
     if args.has("--json") and not resumes:
-        print_json({"id": outcome["id"], "delivered": outcome["delivered"], "text": outcome["sentence"]})
+        print_json({"id": outcome.get("id"), "delivered": outcome.get("delivered"), "text": outcome["sentence"]})
     else:
         print_result(sanitize(outcome["sentence"]))
     return ExitCode.OK
+
+
+def _find_recipient(
+    name: str, on: RemoteMachine | None, connections: ExitStack
+) -> tuple[LocalEngineClient | RemoteDaemonSession, str]:
+    """Return the client for the named agent's machine, and the key by which that machine knows the agent."""
+    home = current_home()
+    if remote := remote_agents.find_remote_agent(home, name, on):
+        return connections.enter_context(remote.session), remote.key
+    engine = LocalEngineClient(home, os.environ)
+    if not engine.endpoint:
+        raise RefusedError(NO_ENGINE)
+    fleet = fleet_snapshot.read_fleet(home)
+    if fleet is None:
+        raise RefusedError("nothing was sent")
+    return engine, overview.identity(fleet, agent_lookup.resolve_agent(home, fleet, name))
 
 
 def _read_prompt_file(path: str) -> str:

@@ -7,10 +7,15 @@ import os
 from sot_tui.agents import catalog
 from sot_tui.base import options, user_input
 from sot_tui.base.errors import ExitCode
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names
 from sot_tui.comm.home import current_home
 from sot_tui.session import spawning
+from sot_tui.verbs.machines import remote_spawn
 from sot_tui.verbs.shared.console import identify_caller, print_result, print_stderr, report_failure, report_usage_error
+
+if TYPE_CHECKING:
+    from sot_tui.wire.machines.stored import RemoteMachine
 
 USAGE = """\
 Examples:
@@ -18,6 +23,7 @@ Examples:
   sot-tui spawn ~/src/Docs --agent codex   start Codex in another project
   sot-tui spawn --task 'fix the tests'     give it a first prompt
   sot-tui spawn -- --model opus            pass arguments to the agent
+  sot-tui spawn atlas:src/api              start it in ~/src/api on the machine atlas
 
 Usage: sot-tui spawn [FOLDER] [--agent AGENT] [--task TEXT] [--label LABEL] [--name HANDLE]
                      [--account NAME] [--endpoint ENDPOINT] [-- ARGS...]
@@ -31,7 +37,7 @@ The command waits up to 90 seconds for the agent to start; set $SOT_COMM_SPAWN_C
 """
 
 
-def main(argv: list[str]) -> int:
+def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     """Start the agent and print which terminal (row) it runs in. Exit codes: 0, 1 (failed), 2 (usage)."""
     args = options.parse_args(argv, USAGE)
     values, error = args.values, args.error
@@ -39,17 +45,22 @@ def main(argv: list[str]) -> int:
     fields = {option.removeprefix("--"): value for option, value in values.items()}
     if error or len(operands) > 1:
         return report_usage_error(USAGE, f"comm-spawn.sh: {error or 'one folder only'}")
-    if not catalog.is_known_agent(fields.get("agent", catalog.DEFAULT.key), os.environ):
+    home = current_home()
+    folder, machine = remote_spawn.split_machine_folder(home, operands[0] if operands else "", on)
+    is_remote = bool(machine) or fields.get("endpoint", "").startswith("ssh:")  # it may define agents of its own
+    if machine and "endpoint" in fields:
+        return report_usage_error(USAGE, "comm-spawn.sh: give either a machine or --endpoint")
+    if not is_remote and not catalog.is_known_agent(fields.get("agent", catalog.DEFAULT.key), os.environ):
         return report_usage_error(USAGE, f"comm-spawn.sh: no such agent: {fields['agent']}")
     if "name" in fields and not names.is_file_safe_handle(user_input.parse_handle(fields["name"])):
         return report_usage_error(USAGE, f"comm-spawn.sh: {names.format_invalid_handle_error(fields['name'])}")
     if agent_args and fields.get("agent") == catalog.SHELL.key:
         return report_usage_error(USAGE, "comm-spawn.sh: a shell takes no arguments")
     fields["name"] = user_input.parse_handle(fields.get("name", ""))
-    home = current_home()
-    request = spawning.SpawnRequest(
-        user_input.parse_path(operands[0], os.environ) if operands else "", arguments=agent_args, **fields
-    )
+    folder = folder if is_remote or not folder else user_input.parse_path(folder, os.environ)
+    request = spawning.SpawnRequest(folder, arguments=agent_args, **fields)
+    if machine:
+        return report_outcome(remote_spawn.spawn_on_machine(home, machine, request))
     return report_outcome(spawning.spawn(home, os.environ, identify_caller(home), request))
 
 

@@ -1,7 +1,11 @@
 """Fixtures for the tests of agents on other machines."""
 
+import subprocess
+
 import pytest
 
+from tests.doors.scripted import Claude
+from tests.e2e.box import COMMAND
 from tests.second_machine import other_machines
 
 __all__ = ["other_machines"]
@@ -11,3 +15,31 @@ __all__ = ["other_machines"]
 def atlas(other_machines):
     """Return one other machine, already in this machine's list."""
     return other_machines.add("atlas")
+
+
+@pytest.fixture
+def claude(atlas):
+    """Return an idle, scripted Claude Code on atlas, whose daemon runs."""
+    atlas.start()
+    agent = Claude(atlas)
+    with subprocess.Popen(agent.command, cwd=atlas.project, env=atlas.env) as process:
+        try:
+            agent.becomes("idle")
+            yield agent
+        finally:
+            process.kill()
+
+
+@pytest.fixture
+def laptop(monkeypatch):
+    """Return a function that runs `sot-tui` on this machine."""
+    monkeypatch.setenv("SOT_SELF_HOST", "lap")
+
+    def run(*words, code=0, below=()):
+        command = [*below, COMMAND, *words]
+        done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+        assert done.returncode == code, done
+        assert "internal error" not in done.stderr
+        return done
+
+    return run

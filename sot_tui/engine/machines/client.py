@@ -28,7 +28,13 @@ from sot_tui.fleet.values import EngineRole, Fleet
 from sot_tui.session import ancestry, user_check
 from sot_tui.wire import client as wire, versions
 from sot_tui.wire.machines import command_log, handshake, untrusted
-from sot_tui.wire.machines.status import ConnectionState, MachineNeedsUpgrade, MachineStatus, MachineUnreachable
+from sot_tui.wire.machines.status import (
+    ConnectionState,
+    LoginFailed,
+    MachineNeedsUpgrade,
+    MachineStatus,
+    MachineUnreachable,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -159,7 +165,7 @@ class RemoteEngineClient:
             since = heard_at if was_connected else self.status.since
             self._set_status(MachineStatus(state, since, error.message, self._daemon.version))
             failures = 0 if was_connected and clock.monotonic() - began > STABLE_SECS else failures + 1
-            is_hopeless = state is ConnectionState.NEEDS_UPGRADE or "Permission denied" in error.message
+            is_hopeless = isinstance(error, MachineNeedsUpgrade | LoginFailed)
             pause = RECONNECT_PAUSES[min(max(0, failures - 1), len(RECONNECT_PAUSES) - 1)]
             await wait_for_event(self._retry_now, SLOW_RECONNECT_SECS if is_hopeless and failures > 1 else pause)
 
@@ -265,7 +271,7 @@ class RemoteEngineClient:
                 return command.refused(refusal)
         if (connection := self._connection) is None:
             return command.refused(self._describe_status())
-        sent = _CutOffCommand(command, secrets.token_hex(12), self.now(), self._daemon.session)
+        sent = _CutOffCommand(command, secrets.token_hex(12), self._home.clock.now(), self._daemon.session)
         fields = json.dumps(json_values.encode_command(command), separators=(",", ":"))
         request = {"command": command.spec.name, "json": fields, **({"once": sent.id} if writes else {})}
         try:
@@ -332,13 +338,15 @@ class RemoteEngineClient:
             await self._connected.wait()
             try:
                 if self._connection is not None:
-                    reply = await self._connection.request("tui.fate", {"once": sent.id, "sent_at": sent.sent_at})
+                    age = self._home.clock.now() - sent.sent_at
+                    reply = await self._connection.request("tui.fate", {"once": sent.id, "age": age})
                     break
             except MachineUnreachable:
                 await asyncio.sleep(RECONNECT_PAUSES[0])
         fate = reply.response.payload.get("fate") if self._daemon.session == sent.session else None
         if command.is_user_only():
-            self._log_command(command, f"cut off; {fate if fate in ('ran', 'not_run') else 'unknown'}")
+            log = partial(command_log.log_fate, self._home, self._environ, self.machine, command.spec.name, fate)
+            await self._pool.run(log)
         if fate == "ran":
             return True, await self._decode_result(command, reply)
         if fate == "not_run":

@@ -25,6 +25,8 @@ HEARTBEAT_SECS = 4.0
 """The longest pause between two pushes."""
 PUSH_PAUSE_SECS = 0.03
 """The shortest pause between two pushes, so that a burst of changes travels as one."""
+_DELAY_SECS = 60.0
+"""The longest that a request can have been on its way, by which the age that it states may be too low."""
 
 
 async def follow_fleet(context: OpContext, request: OpRequest) -> OpReply:
@@ -37,12 +39,10 @@ async def get_command_fate(context: OpContext, request: OpRequest) -> OpReply:
     """Report whether a command whose reply was lost has run, and make sure that it cannot run later."""
     if refusal := await window_ops.refuse_unless_own_process(context, request.peer, request.op):
         return refusal
-    sent_at = request.as_dict().get("sent_at")
-    if not isinstance(sent_at, int | float):
-        raise BadPayload("`sent_at` is not a number")
-    receipt = await context.receipts.look_up_or_cancel(
-        window_ops.get_command_id(request), sent_at, context.client.now()
-    )
+    age, now = request.as_dict().get("age"), context.client.now()
+    if not isinstance(age, int | float):
+        raise BadPayload("`age` is not a number")
+    receipt = await context.receipts.look_up_or_cancel(window_ops.get_command_id(request), now - age - _DELAY_SECS, now)
     result = window_ops.split_long_reply(request.peer, receipt.result) if receipt.fate is CommandFate.RAN else {}
     return OpReply({"fate": receipt.fate.value, **result})
 

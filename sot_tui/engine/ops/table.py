@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.ops import about, mail, remote_windows, rows, terminal_relay, window_ops
+from sot_tui.engine.ops import about, mail, remote_verbs, remote_windows, rows, terminal_relay, window_ops
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
@@ -39,6 +39,8 @@ def build_op_table() -> Mapping[str, Op]:
         "tui.state": window_ops.get_fleet_delta,
         "tui.do": window_ops.run_command,
         "tui.more": window_ops.get_next_reply_part,
+        "tui.agent": remote_verbs.describe_agent,
+        "tui.project": remote_verbs.describe_project,
         "tui.follow": remote_windows.follow_fleet,
         "tui.fate": remote_windows.get_command_fate,
         "tui.terminal": terminal_relay.open_terminal,

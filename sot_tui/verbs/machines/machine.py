@@ -3,36 +3,144 @@
 from __future__ import annotations
 
 import os
+import sys
 
-from sot_tui.base import options, program
-from sot_tui.base.errors import ExitCode
+from sot_tui.base import about, options, program
+from sot_tui.base.errors import ExitCode, RefusedError
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm.home import current_home
-from sot_tui.verbs.shared.console import print_stderr, report_usage_error
+from sot_tui.verbs.machines import listings, remote_agents
+from sot_tui.verbs.machines.survey import MachineSurvey
+from sot_tui.verbs.shared.console import print_json, print_result, print_stderr, report_usage_error, write_stdout
 from sot_tui.wire import bridge, endpoints
+from sot_tui.wire.machines import adding, installing, ssh, stored
+from sot_tui.wire.machines.status import MachineUnreachable, NotInstalledThere
+
+if TYPE_CHECKING:
+    from sot_tui.comm.home import CommHome
 
 USAGE = """\
 Examples:
-  sot-tui machine serve    what other machines run here, over ssh
+  sot-tui machine add atlas                     show the agents on atlas in this machine's list
+  sot-tui machine add me@10.0.0.7 --name gpu    choose the name under which it is listed
+  sot-tui machine list                          show the machines, and whether they answer
+  sot-tui machine remove atlas                  stop showing its agents; they keep running
 
-Usage: sot-tui machine serve
+Usage: sot-tui machine add HOST [--name NAME] [--install]
+       sot-tui machine list [--json]
+       sot-tui machine remove NAME
+       sot-tui machine serve [--no-start]
+
+HOST is anything that ssh reaches: your ssh config, jump hosts and agent are used. No port is opened on either side.
+add starts the daemon there, and offers to install this version of sot-tui if it is missing; --install does so at once.
+serve is what other machines run here over ssh, and the forced command for a dedicated key (docs/guide/machines.md).
 """
+
+_FORMS = {
+    "add": (1, {"--name", "--install"}),
+    "list": (0, {"--json"}),
+    "remove": (1, set()),
+    "serve": (0, {"--no-start"}),
+}
+"""The number of operands and the options of each action."""
 
 
 def main(argv: list[str]) -> int:
-    """Run the subcommand. Exit codes: 0, 1 (failed), 2 (usage)."""
+    """Run the action. Exit codes: 0, 1 (failed), 2 (usage)."""
     args = options.parse_args(argv, USAGE)
-    if args.error or args.positionals != ["serve"]:
-        return report_usage_error(USAGE, f"sot-tui machine: {args.error or 'say serve'}")
-    return _serve()
-
-
-def _serve() -> int:
-    """Connect standard input and output to the daemon. Nothing that the caller asked ssh to run is looked at."""
+    action, *operands = args.positionals or ["list"]
+    if error := args.error or _find_usage_error(action, operands, args):
+        return report_usage_error(USAGE, f"sot-tui machine: {error}")
     home = current_home()
-    if not endpoints.find_running_engine(home, os.environ):
+    if action == "serve":
+        return _serve(home, may_start=not args.has("--no-start"))
+    if action == "list":
+        return _print_machines(home, as_json=args.has("--json"))
+    if reason := remote_agents.why_not_user(home):
+        raise RefusedError(f"only you can {action} a machine, and not this process: {reason}")
+    if action == "add":
+        return _add(home, operands[0], args.values.get("--name", ""), install=args.has("--install"))
+    removed = stored.remove_machine(home, os.environ, operands[0])
+    ssh.close_shared_connection(home, os.environ, removed)
+    print_result(f"Removed {removed.name}. Its agents and its daemon keep running")
+    return ExitCode.OK
+
+
+def _find_usage_error(action: str, operands: list[str], args: options.ParsedArgs) -> str | None:
+    if action not in _FORMS:
+        return "say add, list or remove"
+    count, allowed = _FORMS[action]
+    if len(operands) != count:
+        return f"{action} takes {'one machine' if count else 'no machine'}"
+    return next((f"{action} has no option {option}" for option in args.values if option not in allowed), None)
+
+
+def _add(home: CommHome, target: str, name: str, *, install: bool) -> int:
+    known = None if name else stored.find_machine(stored.list_machines(home, os.environ), target)
+    machine, is_interactive = known or stored.parse_machine(target, name), os.isatty(0) and os.isatty(2)
+
+    def connect(*, install: bool) -> adding.AddedMachine:
+        if install:
+            print_stderr(f"Installing sot-tui {about.version()} on {machine.name} ...")
+        return adding.add_machine(home, os.environ, machine, may_prompt=is_interactive, install=install)
+
+    try:
+        try:
+            added = connect(install=install)
+        except NotInstalledThere as error:
+            problem = f"{machine.name}: {error.message.partition(';')[0]}"
+            if install or not (is_interactive and _confirm_install(problem)):
+                advice = error.message if install else f"{problem}; add --install to install this version there"
+                raise RefusedError(f"{advice}. {machine.name} was not added") from error
+            added = connect(install=True)
+        else:
+            differs = f"{machine.name} runs sot-tui {added.version}, which works with this version"
+            if not added.is_same_version and is_interactive and not install and _confirm_install(differs):
+                added = connect(install=True)
+    except MachineUnreachable as error:
+        advice = "" if is_interactive else " in a terminal"
+        reason = error.message.replace(f"; log in with `sot-tui machine add {machine.target}`", f"; try again{advice}")
+        raise RefusedError(f"{machine.name} was not added: {reason}") from error
+    print_result(f"Added {added.machine.name} (sot-tui {added.version}). Its agents are now in your list")
+    return ExitCode.OK
+
+
+def _confirm_install(reason: str) -> bool:
+    print_stderr(f"{reason}.")
+    os.write(2, f"Install sot-tui {about.version()} there, for your account ({installing.LOCATION})? [y/N] ".encode())
+    return sys.stdin.readline().strip().lower() in {"y", "yes"}
+
+
+def _print_machines(home: CommHome, *, as_json: bool) -> int:
+    stored.list_machines(home, os.environ)  # an unreadable list is an error here, and only a note in a survey
+    survey = MachineSurvey(home, lambda session: {})  # noqa: ARG005
+    described = listings.describe_machines(survey.collect())
+    if as_json:
+        print_json({"machines": described})
+    elif not described:
+        write_stdout("No other machines. Add one with: sot-tui machine add HOST\n")
+    else:
+        name_width, target_width = (max(len(one[key]) for one in described) for key in ("name", "target"))
+        for one in described:
+            state = f"{one['state']}: {one['reason']}" if one["reason"] else f"{one['state']}, sot-tui {one['version']}"
+            write_stdout(f"{one['name']:<{name_width}}  {one['target']:<{target_width}}  {state}\n")
+    survey.print_unshown_machines()
+    return ExitCode.OK
+
+
+def _serve(home: CommHome, *, may_start: bool) -> int:
+    """Connect standard input and output to the daemon, starting it if needed.
+
+    As a key's forced command, it never runs the command that was asked for, and refuses any but our own.
+    """
+    asked = os.environ.get("SSH_ORIGINAL_COMMAND", "machine serve")
+    if not asked.removesuffix(" --no-start").endswith(("machine serve", "sotd stdio-bridge")):
+        raise RefusedError("this key only serves the dashboard, and list, needs, answer, prompt, wait and spawn")
+    write_stdout(f"\n{ssh.SERVING_BANNER}{program.stable_executable_path(os.environ)}\n")
+    if may_start and not asked.endswith("--no-start") and not endpoints.find_running_engine(home, os.environ):
         daemon = f"{program.install_folder()}/sotd"
         os.execv(daemon, [daemon, "stdio-bridge", "--start"])  # noqa: S606  (our own program)
     if error := bridge.run(home, endpoints.local_socket_path(home, os.environ)):
         print_stderr(error)
-        return 1
+        return ExitCode.FAILED
     return ExitCode.OK

@@ -12,23 +12,28 @@ import re
 
 from sot_tui.base import config, options, paths, user_input
 from sot_tui.base.errors import RefusedError, UsageError
+from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize
 from sot_tui.comm import inbox, names, questions, registry
 from sot_tui.comm.home import CommHome, current_home
-from sot_tui.fleet import from_registry, notice_policy, prompts, scan, state as rules
-from sot_tui.fleet.values import State
+from sot_tui.fleet import from_registry, scan, state as rules
+from sot_tui.fleet.queries import turn_progress
 from sot_tui.session import handle_spelling
+from sot_tui.verbs.machines import remote_agents
 from sot_tui.verbs.shared import agent_lookup
 from sot_tui.verbs.shared.console import identify_caller, print_json, print_result, report_usage_error
+from sot_tui.wire.machines.status import MachineUnreachable
 
 if TYPE_CHECKING:
     from sot_tui.fleet.values import Agent, Fleet
+    from sot_tui.wire.machines.stored import RemoteMachine
 
 USAGE = """\
 Examples:
   sot-tui wait @Docs-box --done --timeout 900             wait until its turn is over
   sot-tui wait @Docs-box --reply 3fa9c210 --timeout 60    wait for the answer to a question, and print it
+  sot-tui wait @Docs@atlas                                wait for an agent on the machine atlas
 
 Usage: sot-tui wait @HANDLE [--done | --reply ID] [--timeout SECS] [--json]
 
@@ -46,7 +51,7 @@ class WaitResult(NamedTuple):
     choice: int | None = None
 
 
-def main(argv: list[str]) -> int:
+def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     """Wait and print the outcome. The exit code is one of `EXIT_CODES`, or 2 (usage)."""
     args = options.parse_args(argv, USAGE)
     if args.error or len(args.positionals) != 1 or (args.has("--done") and args.has("--reply")):
@@ -54,6 +59,11 @@ def main(argv: list[str]) -> int:
             USAGE, f"sot-tui wait: {args.error or 'give one @HANDLE, and either --done or --reply ID'}"
         )
     home, seconds = current_home(), parse_timeout(args)
+    if remote := remote_agents.find_remote_agent(home, args.positionals[0], on, by_plain_name=not args.has("--reply")):
+        with remote.session:
+            if args.has("--reply"):
+                raise RefusedError("--reply takes the address that the question was sent to, without a machine")
+            return RemoteAgentWaiter(home, remote).wait_and_report(seconds, as_json=args.has("--json"))
     snapshot = registry.read(home)
     if isinstance(snapshot, registry.RegistryReadFailed):
         raise RefusedError(f"the registry could not be read: {snapshot.why}")
@@ -180,38 +190,35 @@ class AgentWaiter:
         ).unread  # read first: an agent that has read its mail since is working
         fleet = scan.read_agent_states(home, os.environ, self._settings, snapshot)
         agent = fleet.agents[self._handle]
-        is_woken = unread and (
-            notice_policy.is_notified_by_typing(fleet, agent)
-            or agent.handle in notice_policy.notifiable_sessions(fleet)
-        )
-        return self._check_status_and_queue(fleet, agent, turn_is_due=bool(is_woken))
+        turn_is_due = bool(unread) and turn_progress.is_woken_by_mail(fleet, agent)
+        return self._check_status_and_queue(fleet, agent, turn_is_due=turn_is_due)
 
     def _check_status_and_queue(self, fleet: Fleet, agent: Agent, *, turn_is_due: bool) -> WaitResult | None:
-        queue = prompts.get_prompt_queue(fleet, agent)
-        end = self._wait_result_from_status(fleet, agent, turn_is_due=turn_is_due)
-        return None if end and end.outcome == "done" and queue.prompts and not queue.paused else end
-
-    def _wait_result_from_status(self, fleet: Fleet, agent: Agent, *, turn_is_due: bool) -> WaitResult | None:
-        now = self._home.clock.now()
-        status, evidence = rules.display_status(fleet, agent, now), rules.collect_state_evidence(fleet, agent)
-        self._state = ": ".join(
-            filter(None, (status.word, "it has unread messages" if turn_is_due else status.summary))
+        progress = turn_progress.check_turn(
+            fleet, agent, self._home.clock.now(), turn_is_due=turn_is_due, awaits_reply=bool(self._question)
         )
-        if status.state is State.YOU:
-            self._state = "no answer yet"
-            return None if rules.is_live(fleet, agent, now) else WaitResult("ended", "nobody is there")
-        if status.state in {State.ENDED, State.STALE}:
-            return WaitResult("ended", status.summary)
-        if status.state in {State.DONE, State.IDLE} and not (self._question or turn_is_due):
-            return WaitResult("done", status.summary)
-        if (
-            evidence.link.gone and not evidence.best_report.state
-        ):  # the dashboard still shows the result of its last turn
-            return WaitResult("ended", "its session has ended")
-        if turn_is_due and not (evidence.best_report.is_blocked or evidence.screen.is_blocked):
+        self._state = progress.status
+        return WaitResult(progress.outcome, progress.text) if progress.outcome else None
+
+
+class RemoteAgentWaiter(AgentWaiter):
+    """Waits for an agent on another machine to finish its turn. A lost connection is made again until the timeout."""
+
+    def __init__(self, home: CommHome, agent: remote_agents.RemoteAgent) -> None:
+        super().__init__(home, f"{agent.name}@{agent.session.machine.name}", None, "")
+        self._agent = agent
+
+    def _handle_for_json(self) -> str | None:
+        return self._agent.handle or None
+
+    def _check_if_wait_is_over(self) -> WaitResult | None:
+        try:
+            reply = self._agent.session.send_request("tui.agent", key=self._agent.key)
+        except MachineUnreachable as error:
+            self._state = f"not known: {error.message}"
             return None
-        outcome = {State.BLOCKED: "blocked", State.ERROR: "failed", State.INTERRUPTED: "failed"}.get(status.state)
-        return WaitResult(outcome, status.summary) if outcome else None
+        self._state, outcome = get_str(reply, "status"), get_str(reply, "outcome")
+        return WaitResult(outcome, get_str(reply, "text")) if outcome in EXIT_CODES else None
 
 
 class UnjoinedAgentWaiter(AgentWaiter):

@@ -22,11 +22,12 @@ _HEAD = """\
 Run many coding agents, and see at a glance which one needs you.
 Examples: sot-tui                                open the dashboard
           sot-tui spawn --task 'fix the tests'   start an agent on a task
-Usage:    sot-tui [--readonly | --version | COMMAND [ARGS...]]
+Usage:    sot-tui [--on HOST] [--readonly | --version | COMMAND [ARGS...]]
 """
 _OPTIONS = """\
 Options:
   --readonly        open the dashboard without changing anything
+  --on HOST         open the dashboard, or run the command, for another machine
   -h, --help        show the everyday commands (all of them, in a pipe)
   --help-all        show all commands
   --version         show the version

@@ -14,7 +14,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.program import NO_PROGRAMS_VARIABLE
 from sot_tui.base.text import sanitize
 from sot_tui.wire import endpoints
-from sot_tui.wire.machines.status import MachineNeedsUpgrade, MachineUnreachable, NotInstalledThere
+from sot_tui.wire.machines.status import LoginFailed, MachineNeedsUpgrade, MachineUnreachable, NotInstalledThere
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -25,11 +25,16 @@ if TYPE_CHECKING:
 
 SERVE = ("machine", "serve")
 """The subcommand that connects its standard input and output to the daemon."""
+SERVE_IF_RUNNING = (*SERVE, "--no-start")
+"""The same, but it fails instead of starting a daemon."""
+SERVING_BANNER = "sot-tui serves from "
+"""`machine serve` prints this and its own path before the first frame."""
 STDERR_BYTES = 4096
 """How much of the end of ssh's error output is kept."""
 SSH_FAILED = 255
 """The exit code of ssh itself, as opposed to that of the remote command."""
-_NOT_FOUND = 127
+NOT_FOUND = 127
+"""The exit code of the remote command if sot-tui is not installed."""
 _MAX_REASON_CHARS = 200
 
 _OPTIONS = (
@@ -52,7 +57,7 @@ _FIND_AND_RUN = (
     '/opt/homebrew/bin:/usr/local/bin"; command -v sot-tui) || '
     'p=$("${SHELL:-sh}" -l -i -c "echo; which sot-tui || command -v sot-tui" </dev/null 2>/dev/null '
     '| grep "^/.*/sot-tui$" | tail -n 1); '
-    f'[ -x "$p" ] || exit {_NOT_FOUND}; exec "$p" "$@"'
+    f'[ -x "$p" ] || exit {NOT_FOUND}; exec "$p" "$@"'
 )
 """Runs sot-tui from its known path, else from the usual folders, else from where the user's login shell finds it."""
 
@@ -76,11 +81,18 @@ def build_remote_command(machine: RemoteMachine, args: Sequence[str]) -> str:
 
 
 def build_ssh_command(
-    home: CommHome, environ: Mapping[str, str], machine: RemoteMachine, command: str, *, may_prompt: bool = False
+    home: CommHome,
+    environ: Mapping[str, str],
+    machine: RemoteMachine,
+    command: str,
+    *,
+    may_prompt: bool = False,
+    tty: bool = False,
 ) -> list[str]:
     """Return the arguments that run a shell command on a machine. Only with `may_prompt` can ssh ask the user."""
     options = [*_OPTIONS, *(() if may_prompt else ("BatchMode=yes",)), *_sharing_options(home, environ, machine)]
-    return ["ssh", "-T", "-k", *(word for option in options for word in ("-o", option)), "--", machine.target, command]
+    words = [word for option in options for word in ("-o", option)]
+    return ["ssh", "-t" if tty else "-T", "-k", *words, "--", machine.target, command]
 
 
 def start_ssh(
@@ -117,14 +129,14 @@ def explain_exit(machine: RemoteMachine, code: int | None, stderr: bytes) -> Mac
     """Return the error for an ssh command that ended before the daemon answered. `code` is None if it still runs."""
     text = stderr.decode("utf-8", "replace")
     add = f"`sot-tui machine add {machine.target}`"
-    if code == _NOT_FOUND:
+    if code == NOT_FOUND:
         return NotInstalledThere(f"sot-tui is not installed there; {add} installs it")
     if code == 2 and "there is no command 'machine'" in text:
         return NotInstalledThere(f"its sot-tui is too old to show its agents here; {add} upgrades it")
     lines = [line.strip() for line in text.splitlines() if line.strip()]
     reason = sanitize(lines[-1].removeprefix("ssh: ").removeprefix("sot-tui: "), _MAX_REASON_CHARS) if lines else ""
     if code == SSH_FAILED and re.search("Permission denied|Host key verification failed", text):
-        return MachineUnreachable(f"{reason.rstrip('.')}; log in with {add}")
+        return LoginFailed(f"{reason.rstrip('.')}; log in with {add}")
     return MachineUnreachable(reason or "the connection was closed")
 
 

@@ -40,6 +40,10 @@ class MachineUnreachable(RefusedError):
     """Another machine's daemon could not be reached, or the connection to it broke."""
 
 
+class LoginFailed(MachineUnreachable):
+    """ssh could not log in without asking, as for a password or an unknown host key, or the login was refused."""
+
+
 class MachineNeedsUpgrade(MachineUnreachable):
     """The versions on the two machines cannot work together. The message says which to upgrade."""
 

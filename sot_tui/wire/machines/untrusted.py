@@ -7,14 +7,23 @@ import re
 
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize
+from sot_tui.wire.machines.status import MachineUnreachable
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
     from typing import Any
 
 REPLY_CHARS = 32 << 20
 """The longest reply, over all its parts, that is accepted from another machine."""
 BANNER_BYTES = 1 << 16
 """How much a login may print before the daemon's first frame."""
+NEED_FIELDS: Mapping[str, Any] = {
+    **dict.fromkeys(("id", "kind", "name", "text"), str),
+    **dict.fromkeys(("handle", "agent", "folder", "subagent", "words", "door", "where"), str | None),
+    "several": bool,
+    "answers": {"number": int, "label": str},
+}
+"""The fields of an entry of `sot-tui needs --json` that this machine reads."""
 _MAX_DEPTH = 32
 _MAX_INTEGER = 1 << 63
 _MAX_FLOAT = float(1 << 35)
@@ -48,4 +57,20 @@ def make_harmless(value: Any, depth: int = 0) -> Any:
         return [make_harmless(item, depth + 1) for item in value]
     if isinstance(value, dict):
         return {make_harmless(key): make_harmless(item, depth + 1) for key, item in value.items()}
+    return value
+
+
+def require_records(value: Any, fields: Mapping[str, Any]) -> list[dict[str, Any]]:
+    """Return a list of objects that all have these fields and types. Raises MachineUnreachable for anything else.
+
+    A nested mapping in `fields` stands for a list of such objects.
+    """
+    if not isinstance(value, list) or not all(isinstance(record, dict) for record in value):
+        raise MachineUnreachable("what it sent is not understood: a list of objects was expected")
+    for record in value:
+        for name, kind in fields.items():
+            if isinstance(kind, dict):
+                require_records(record.get(name), kind)
+            elif not isinstance(record.setdefault(name, None), kind):
+                raise MachineUnreachable(f"what it sent is not understood: `{name}` has the wrong type")
     return value

@@ -1,0 +1,60 @@
+"""Answers what a subcommand on another machine cannot read from this one's disk (docs/reference/socket.md)."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING
+
+from sot_tui.agents.definition import expand_home
+from sot_tui.base.errors import SotError
+from sot_tui.engine.ops.request import OpReply, build_error_reply
+from sot_tui.engine.rows import start_checks
+from sot_tui.fleet import labels, state as rules
+from sot_tui.fleet.queries import agent_names, turn_progress
+from sot_tui.fleet.user_marks import MarksFile
+from sot_tui.session import identity, spawning, start_defaults
+
+if TYPE_CHECKING:
+    from sot_tui.engine.ops.request import OpContext, OpRequest
+
+
+async def describe_agent(context: OpContext, request: OpRequest) -> OpReply:
+    """Find an agent by its `name`, or by the `key` from an earlier reply, and say whether its turn is over."""
+    if key := request.get_string("key", ""):
+        fleet = context.client.fleet
+        agent = next((one for one in rules.list_agents(fleet) if labels.stable_agent_key(fleet, one) == key), None)
+        if agent is None:
+            return OpReply({"key": key, "status": "ended", "outcome": "ended", "text": "it is not in the list"})
+    else:
+        marks = await context.in_thread(MarksFile(context.home, context.environ).read)
+        fleet = context.client.fleet
+        try:
+            agent = agent_names.resolve_agent(fleet, marks, request.get_string("name"))
+        except SotError as error:
+            is_unknown = isinstance(error, agent_names.UnknownAgentError)
+            return build_error_reply("unknown_agent" if is_unknown else "ambiguous_agent", error.message)
+    turn_is_due = bool(fleet.get_mail(agent.handle).unread) and turn_progress.is_woken_by_mail(fleet, agent)
+    progress = turn_progress.check_turn(fleet, agent, context.client.now(), turn_is_due=turn_is_due, awaits_reply=False)
+    handle = None if agent.label else agent.handle
+    return OpReply({"key": labels.stable_agent_key(fleet, agent), "handle": handle, **progress._asdict()})
+
+
+async def describe_project(context: OpContext, request: OpRequest) -> OpReply:
+    """Return the project that a folder belongs to, and the agents' arguments that are remembered for it."""
+    return await context.in_thread(partial(_read_project, context, request.get_string("folder")))
+
+
+def _read_project(context: OpContext, typed: str) -> OpReply:
+    folder = expand_home(typed, context.environ)
+    if refusal := start_checks.check_folder(folder):
+        return build_error_reply(refusal.code, f"{context.host}: {refusal.sentence}")
+    project = identity.find_project(context.home, {}, folder)
+    return OpReply(
+        {
+            "root": project.root,
+            "repo": project.repo,
+            "subfolder": spawning.subfolder_or_empty(project, folder),
+            "comm_home": context.home.path,
+            "arguments": dict(start_defaults.read(context.home, context.environ, project.root).arguments),
+        }
+    )

@@ -1,0 +1,67 @@
+"""Finds the agent that a name on the command line stands for. No I/O."""
+
+from __future__ import annotations
+
+from sot_tui.base import user_input
+from sot_tui.base.errors import RefusedError
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.fleet import labels, state as rules
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+
+    from sot_tui.fleet.user_marks import UserMarks
+    from sot_tui.fleet.values import Agent, Fleet
+
+
+class UnknownAgentError(RefusedError):
+    """No agent has the given name."""
+
+
+def resolve_agent(fleet: Fleet, marks: UserMarks, query: str, *, first: bool = False) -> Agent:
+    """Return the agent with this name. Raises RefusedError if it is unknown or, unless `first` is set, ambiguous."""
+    name = user_input.parse_handle(query)
+    if name in fleet.agents:
+        return fleet.agents[name]
+    matches = find_matching_agents(fleet, marks, name)
+    if len(matches) > 1 and not first:
+        listed = ", ".join(sorted(labels.display_name(fleet, agent) for agent in matches))
+        raise RefusedError(f"several agents are called {name}; give one of these names: {listed}")
+    if matches:
+        return matches[0]
+    from difflib import get_close_matches  # noqa: PLC0415  (only needed after a typo)
+
+    known = [*fleet.agents, *labels.display_names(fleet).values()]
+    suggestion = "".join(f", perhaps @{near} is meant" for near in get_close_matches(name, known, n=1))
+    raise UnknownAgentError(f"no agent is called @{name}{suggestion}")
+
+
+def find_matching_agents(fleet: Fleet, marks: UserMarks, name: str) -> list[Agent]:
+    """Return the best matches for a name, trying handle, display name, id, nickname, then project.
+
+    Case is ignored unless there is an exact match. Raises UsageError if the name could be several handles.
+    """
+    aliases = {agent: _agent_aliases(fleet, agent, marks) for agent in rules.list_agents(fleet)} if name else {}
+    for spelled in (name, user_input.parse_handle(name, fleet.agents)):
+        if matches := _best_matches(aliases, spelled.__eq__):
+            return matches
+    return _best_matches(aliases, lambda alias: alias.casefold() == name.casefold())
+
+
+def _agent_aliases(fleet: Fleet, agent: Agent, marks: UserMarks) -> tuple[tuple[str, ...], ...]:
+    """Return the agent's alternative names, in groups ordered by matching priority."""
+    session = rules.find_session(fleet, agent)
+    return (
+        (agent.handle,),
+        (labels.display_name(fleet, agent),),
+        (agent.workspace_id, session.id if session else ""),
+        (marks.for_agent(labels.stable_agent_key(fleet, agent)).name,),
+        (labels.project_name(fleet, agent), agent.label),
+    )
+
+
+def _best_matches(aliases: Mapping[Agent, tuple[tuple[str, ...], ...]], is_match: Callable[[str], bool]) -> list[Agent]:
+    for tier in zip(*aliases.values(), strict=True):
+        if matches := [agent for agent, names in zip(aliases, tier, strict=True) if any(map(is_match, names))]:
+            return matches
+    return []

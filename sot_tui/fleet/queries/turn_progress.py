@@ -1,0 +1,45 @@
+"""Decides whether `sot-tui wait` is over for an agent, by the dashboard's own rules. No I/O."""
+
+from __future__ import annotations
+
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.fleet import notice_policy, prompts, state as rules
+from sot_tui.fleet.values import State
+
+if TYPE_CHECKING:
+    from sot_tui.fleet.values import Agent, Fleet
+
+_STOPPED = {State.BLOCKED: "blocked", State.ERROR: "failed", State.INTERRUPTED: "failed"}
+
+
+class TurnProgress(NamedTuple):
+    """An agent's status in words and, if there is nothing more to wait for, the outcome."""
+
+    status: str
+    outcome: str | None = None
+    """`done`, `ended`, `failed` or `blocked`."""
+    text: str = ""
+
+
+def is_woken_by_mail(fleet: Fleet, agent: Agent) -> bool:
+    """Return whether unread messages make this agent start a turn."""
+    return bool(
+        notice_policy.is_notified_by_typing(fleet, agent) or agent.handle in notice_policy.notifiable_sessions(fleet)
+    )
+
+
+def check_turn(fleet: Fleet, agent: Agent, now: float, *, turn_is_due: bool, awaits_reply: bool) -> TurnProgress:
+    """Return an agent's progress. It is not done while a turn is due for unread mail, or prompts are queued."""
+    status, evidence = rules.display_status(fleet, agent, now), rules.collect_state_evidence(fleet, agent)
+    words = ": ".join(filter(None, (status.word, "it has unread messages" if turn_is_due else status.summary)))
+    if status.state is State.YOU:
+        return TurnProgress("no answer yet", None if rules.is_live(fleet, agent, now) else "ended", "nobody is there")
+    if status.state in {State.ENDED, State.STALE}:
+        return TurnProgress(words, "ended", status.summary)
+    if status.state in {State.DONE, State.IDLE} and not (awaits_reply or turn_is_due):
+        queue = prompts.get_prompt_queue(fleet, agent)
+        return TurnProgress(words, None if queue.prompts and not queue.paused else "done", status.summary)
+    if evidence.link.gone and not evidence.best_report.state:  # the dashboard still shows its last turn's result
+        return TurnProgress(words, "ended", "its session has ended")
+    is_about_to_work = turn_is_due and not (evidence.best_report.is_blocked or evidence.screen.is_blocked)
+    return TurnProgress(words, None if is_about_to_work else _STOPPED.get(status.state), status.summary)

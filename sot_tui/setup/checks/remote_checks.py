@@ -1,0 +1,68 @@
+"""`doctor`'s checks of the other machines in the list, and of another program named `sotd`."""
+
+from __future__ import annotations
+
+import os
+
+from sot_tui.base import about, program
+from sot_tui.base.errors import SotError
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.setup import other_sotd
+from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel, quote_for_shell
+from sot_tui.wire.machines import ssh, stored
+from sot_tui.wire.machines.status import MachineNeedsUpgrade
+
+if TYPE_CHECKING:
+    from sot_tui.comm.home import CommHome
+    from sot_tui.setup.checks.finding import CheckContext
+    from sot_tui.wire.machines.stored import RemoteMachine
+
+
+def check_other_sotd(_subject: CheckContext) -> list[DoctorFinding]:
+    """Report a second program named `sotd` on PATH, and which of the two that name runs."""
+    other = other_sotd.find_other_sotd(os.environ)
+    if other is None:
+        return []
+    if other.comes_first:
+        fact = f"`sotd` runs {other.path}, which is not sot-tui's; ours is {program.install_folder()}/sotd"
+        step = f'export PATH={quote_for_shell(program.install_folder())}:"$PATH"'
+        return [DoctorFinding(FindingLevel.WARN, "other sotd", fact, step)]
+    fact = f"{other.path} has the same name as ours; `sotd comm` passes the verbs that sot-tui lacks on to it"
+    return [DoctorFinding(FindingLevel.OK, "other sotd", fact)]
+
+
+def check_machines(subject: CheckContext) -> list[DoctorFinding]:
+    """Try each machine that the user has added. No daemon is started there."""
+    try:
+        added = [machine for machine in stored.list_machines(subject.home, os.environ) if not machine.is_hub]
+    except SotError as error:
+        step = f"cat {quote_for_shell(stored.machines_file(os.environ))}"
+        return [DoctorFinding(FindingLevel.FAULT, "machines", error.message, step)]
+    if not added:
+        return []
+    from threading import Thread  # noqa: PLC0415  (most users have no other machine)
+
+    findings: dict[RemoteMachine, DoctorFinding] = {}
+    threads = [
+        Thread(target=lambda one=one: findings.update({one: _try_machine(subject.home, one)}), daemon=True)
+        for one in added
+    ]
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join()
+    return [findings[machine] for machine in added]
+
+
+def _try_machine(home: CommHome, machine: RemoteMachine) -> DoctorFinding:
+    from sot_tui.wire.machines.daemon_session import RemoteDaemonSession  # noqa: PLC0415  (as above)
+
+    add = f"sot-tui machine add {quote_for_shell(machine.target)}"
+    try:
+        with RemoteDaemonSession(home, os.environ, machine, serve_command=ssh.SERVE_IF_RUNNING) as session:
+            version = session.connect().version
+    except SotError as error:
+        level = FindingLevel.FAULT if isinstance(error, MachineNeedsUpgrade) else FindingLevel.WARN
+        return DoctorFinding(level, "machines", f"{machine.name}: {error.message}", add)
+    same = "" if version == about.version() else f", which works with this one's {about.version()}"
+    return DoctorFinding(FindingLevel.OK, "machines", f"{machine.name} answers, with sot-tui {version}{same}")

@@ -1,0 +1,47 @@
+"""Finds another program named `sotd`, such as that of the protocol's reference, and passes commands to it."""
+
+from __future__ import annotations
+
+import os
+
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+_PASSED_ON_VARIABLE = "SOT_SOTD_PASSED_ON"
+"""Holds the command that was passed on, so that a wrapper which leads back to us does not loop."""
+_OUR_MARK = b"sot_tui"
+_HEAD_BYTES = 4096
+
+
+class OtherSotd(NamedTuple):
+    """A `sotd` on PATH that is not sot-tui's."""
+
+    path: str
+    comes_first: bool
+    """Whether the name `sotd` runs this one."""
+
+
+def find_other_sotd(environ: Mapping[str, str]) -> OtherSotd | None:
+    """Return the first `sotd` on PATH that belongs to no installation of sot-tui."""
+    folders = [folder for folder in environ.get("PATH", os.defpath).split(os.pathsep) if folder.startswith("/")]
+    programs = [path for folder in folders if os.path.isfile(path := f"{folder}/sotd") and os.access(path, os.X_OK)]
+    return next((OtherSotd(path, path == programs[0]) for path in programs if not _is_ours(path)), None)
+
+
+def pass_on_if_possible(environ: Mapping[str, str], args: Sequence[str]) -> None:
+    """Replace this process with the other `sotd`, given these arguments. Return only if there is none."""
+    command = " ".join(args[:2])
+    if environ.get(_PASSED_ON_VARIABLE) != command and (other := find_other_sotd(environ)):
+        os.execve(other.path, [other.path, *args], {**environ, _PASSED_ON_VARIABLE: command})  # noqa: S606
+
+
+def _is_ours(path: str) -> bool:
+    """Return whether a program is the script that an installer writes for sot-tui, which names our package."""
+    try:
+        with open(path, "rb") as file:
+            head = file.read(_HEAD_BYTES)
+    except OSError:
+        return False
+    return head.startswith(b"#!") and _OUR_MARK in head

@@ -1,0 +1,135 @@
+"""Adds the agents and requests of other machines to the output of `list` and `needs` (docs/reference/json.md).
+
+A machine speaks only for its own agents, and everything that it sends is labelled with its name here.
+"""
+
+from __future__ import annotations
+
+import os
+
+from sot_tui.base.clock import format_age
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.text import sanitize
+from sot_tui.comm import names
+from sot_tui.fleet.values import Fleet, LockPhase, LockState
+from sot_tui.wire.machines import untrusted
+from sot_tui.wire.machines.status import ConnectionState, MachineNeedsUpgrade
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from typing import Any
+
+    from sot_tui.comm.home import CommHome
+    from sot_tui.verbs.machines.survey import MachineReply
+    from sot_tui.wire.machines.daemon_session import RemoteDaemonSession
+
+_TEXT = str | None
+_AGENT_FIELDS = {
+    **dict.fromkeys(("listed_as", "state", "summary"), str),
+    **dict.fromkeys(("handle", "title", "root", "host", "needs_you", "row"), _TEXT),
+    "age_s": int | None,
+    "here": bool,
+}
+
+
+def fetch_agents(session: RemoteDaemonSession) -> dict[str, Any]:
+    """Fetch and validate the agents that run on a machine, in the form of `sot-tui list --json`."""
+    listing = session.send_request("tui.fleet")
+    own = {
+        key: [
+            agent
+            for agent in untrusted.require_records(listing.get(key), _AGENT_FIELDS)
+            if agent["here"] and agent["state"] != "you"
+        ]
+        for key in ("agents", "sessions")
+    }
+    others = {agent["handle"] for agent in listing["agents"] if not agent["here"]} - {None}
+    needs = untrusted.require_records(listing.get("needs_you"), {"kind": str, "handle": _TEXT})
+    return {**own, "needs_you": [need for need in needs if need["handle"] not in others]}
+
+
+def build_empty_listing(home: CommHome) -> dict[str, Any]:
+    """Return the document of `list --json` without any of this machine's agents."""
+    from sot_tui.fleet import as_json  # noqa: PLC0415  (the text listing does not need it)
+
+    fleet = Fleet(home=home.path, host=names.declared_host(os.environ, home.procs), lock=LockState(LockPhase.FREE))
+    return as_json.serialize_fleet(fleet, home.clock.now())
+
+
+def describe_machines(replies: Sequence[MachineReply]) -> list[dict[str, Any]]:
+    """Return the `machines` key of the JSON documents."""
+    return [
+        {
+            "name": reply.machine.name,
+            "target": reply.machine.target,
+            "state": _get_connection_state(reply).value,
+            "reason": reply.error.message if reply.error else None,
+            "version": reply.version or None,
+        }
+        for reply in replies
+    ]
+
+
+def _get_connection_state(reply: MachineReply) -> ConnectionState:
+    if reply.error is None:
+        return ConnectionState.CONNECTED
+    return ConnectionState.NEEDS_UPGRADE if isinstance(reply.error, MachineNeedsUpgrade) else ConnectionState.LOST
+
+
+def combine_needs(local: dict[str, Any], replies: Sequence[MachineReply]) -> dict[str, Any]:
+    """Return the document of `needs --json` for all machines. Ids and names from other machines end in `@machine`."""
+    if not replies:
+        return local
+    remote = [
+        {**need, "id": f"{need['id']}@{name}", "name": f"{need['name']}@{name}", "machine": name}
+        for name, listing in ((reply.machine.name, reply.payload) for reply in replies)
+        for need in listing.get("needs", ())
+    ]
+    # With a shared registry, both machines list the same need under one id, and only the agent's own can answer it.
+    listed_there = {(need["id"].rpartition("@")[0], need["handle"]) for need in remote if need["handle"]}
+    own = [need for need in local["needs"] if need["door"] or (need["id"], need["handle"]) not in listed_there]
+    needs = sorted([*({**need, "machine": None} for need in own), *remote], key=lambda need: not need["door"])
+    return {**local, "needs": needs, "machines": describe_machines(replies)}
+
+
+def combine_agents(local: dict[str, Any], replies: Sequence[MachineReply]) -> dict[str, Any]:
+    """Return the document of `list --json` for all machines. Agents that need the user still come first."""
+    if not replies:
+        return local
+    combined = {key: [{**one, "machine": None} for one in local[key]] for key in ("agents", "sessions", "needs_you")}
+    counts = dict(local["counts"])
+    shared = {(agent["handle"], agent["host"]): agent for agent in combined["agents"] if not agent["here"]}
+    for reply in replies:
+        name, already_listed = reply.machine.name, set()
+        for key in ("agents", "sessions"):
+            for agent in reply.payload.get(key, ()):
+                if twin := shared.get((agent["handle"], agent["host"])):  # both machines use one registry
+                    twin["machine"] = name
+                    already_listed.add(agent["handle"])
+                    continue
+                labelled = {"listed_as": f"{agent['listed_as']}@{name}", "here": False, "machine": name}
+                combined[key].append(agent | labelled)
+                if isinstance(counts.get(agent["state"]), int):
+                    counts[agent["state"]] += 1
+                counts["needs_you"] += agent["needs_you"] is not None
+        needs = reply.payload.get("needs_you", ())
+        combined["needs_you"] += [{**need, "machine": name} for need in needs if need["handle"] not in already_listed]
+    for key in ("agents", "sessions"):
+        combined[key].sort(key=lambda agent: agent["needs_you"] is None)
+    return {**local, **combined, "counts": counts, "machines": describe_machines(replies)}
+
+
+def format_remote_agents(replies: Sequence[MachineReply]) -> str:
+    """Return a section of `sot-tui list` for each machine that has answered."""
+    lines: list[str] = []
+    for reply in (reply for reply in replies if reply.error is None):
+        name, agents = reply.machine.name, [*reply.payload["agents"], *reply.payload["sessions"]]
+        lines += [f"on {name}:", *([] if agents else ["  (none)"])]
+        for agent in agents:
+            age = agent["age_s"]
+            when = "" if age is None else f" · {format_age(age)} ago" if age >= 60 else " · just now"
+            lines.append(f"  {agent['listed_as'] + '@' + name:<19} {agent['root'] or ''}")
+            lines.append(f"    [{agent['state']}] {agent['summary']}".rstrip() + when)
+            lines += [f"    {agent['title']}"] if agent["title"] else []
+        lines.append("")
+    return "".join(f"{sanitize(line)}\n" for line in lines)

@@ -1,0 +1,80 @@
+"""`sot-tui --on HOST COMMAND`: runs one subcommand against another machine.
+
+Most subcommands simply run there, without a terminal, and their output is sanitized here. Those in `RUN_HERE` use the
+machine's daemon instead, so that they work with a forced command, name their origin, and are applied at most once.
+"""
+
+from __future__ import annotations
+
+import codecs
+import os
+import select
+
+from sot_tui.base.errors import RefusedError, UsageError
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.text import sanitize_for_stderr
+from sot_tui.comm.home import current_home
+from sot_tui.verbs.machines import remote_agents
+from sot_tui.verbs.shared.console import write_stdout
+from sot_tui.wire.machines import ssh, stored
+
+if TYPE_CHECKING:
+    from subprocess import Popen
+
+    from sot_tui.wire.machines.stored import RemoteMachine
+
+RUN_HERE = frozenset({"list", "needs", "answer", "prompt", "wait", "spawn"})
+"""The subcommands whose `main` takes the machine as its second argument."""
+_CHUNK = 1 << 16
+
+
+def resolve_machine(host: str) -> RemoteMachine:
+    """Return the listed machine with this name or destination, or else an unlisted one. Raises UsageError."""
+    if not host:
+        raise UsageError("--on needs a machine, as in: sot-tui --on atlas")
+    return stored.find_machine(stored.list_machines(current_home(), os.environ), host) or stored.parse_machine(host)
+
+
+def run_there(machine: RemoteMachine, args: list[str]) -> int:
+    """Run sot-tui with these arguments on a machine, and return its exit code."""
+    import subprocess  # noqa: PLC0415  (slow to import)
+
+    home = current_home()
+    if reason := remote_agents.why_not_user(home):  # over there, the command would count as the user's
+        raise RefusedError(f"only you can run a command on another machine, and not this process: {reason}")
+    command = ssh.build_remote_command(machine, args)
+    argv, pipe = ssh.build_ssh_command(home, os.environ, machine, command, may_prompt=os.isatty(0)), subprocess.PIPE
+    with subprocess.Popen(argv, stdout=pipe, stderr=pipe, bufsize=0) as process:
+        try:
+            stderr = _copy_output(process)
+        except BaseException:
+            process.kill()
+            raise
+    if process.returncode == ssh.SSH_FAILED:
+        raise RefusedError(f"the connection to {machine.name} failed")
+    if process.returncode == ssh.NOT_FOUND:
+        raise RefusedError(f"{machine.name}: {ssh.explain_exit(machine, process.returncode, stderr).message}")
+    return process.returncode
+
+
+def _copy_output(process: Popen[bytes]) -> bytes:
+    """Copy a process's output to ours, sanitized for a terminal. Return the last piece of its error output."""
+    decoders = {
+        pipe: codecs.getincrementaldecoder("utf-8")("replace") for pipe in (process.stdout, process.stderr) if pipe
+    }
+    last_error = b""
+    while decoders:
+        readable = select.select(list(decoders), [], [], 0.2)[0]
+        if not readable and process.poll() is not None:
+            break  # the shared connection of an old ssh keeps stderr open
+        for pipe in readable:
+            chunk = os.read(pipe.fileno(), _CHUNK)
+            text = decoders[pipe].decode(chunk, not chunk)
+            if not chunk:
+                del decoders[pipe]
+            elif pipe is process.stdout:
+                write_stdout(text)
+            else:
+                last_error = chunk
+                os.write(2, sanitize_for_stderr(text).encode())
+    return last_error

@@ -1,0 +1,86 @@
+"""Resolves the names of agents and requests on other machines, which end in `@machine`."""
+
+from __future__ import annotations
+
+import os
+
+from sot_tui.base import user_input
+from sot_tui.base.errors import RefusedError, SotError
+from sot_tui.base.jsonline import get_str
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.text import sanitize
+from sot_tui.comm import registry
+from sot_tui.session import user_check
+from sot_tui.wire.machines import stored
+from sot_tui.wire.machines.daemon_session import RemoteDaemonSession
+from sot_tui.wire.machines.status import MachineUnreachable
+
+if TYPE_CHECKING:
+    from sot_tui.comm.home import CommHome
+    from sot_tui.wire.machines.stored import RemoteMachine
+
+
+class RemoteAgent(NamedTuple):
+    """An agent on another machine, with an open connection to that machine."""
+
+    session: RemoteDaemonSession
+    name: str
+    key: str
+    """How its own machine identifies it."""
+    handle: str
+
+
+def why_not_user(home: CommHome) -> str:
+    """Return why this process does not count as the user; empty if it does. Another machine cannot see this."""
+    return user_check.user_refusal_reason(home, os.environ, home.procs.pid())
+
+
+def open_session(home: CommHome, machine: RemoteMachine) -> RemoteDaemonSession:
+    """Return a session whose commands run only if this process is the user's own."""
+    return RemoteDaemonSession(home, os.environ, machine, lambda: why_not_user(home))
+
+
+def split_machine(home: CommHome, text: str, on: RemoteMachine | None) -> tuple[str, RemoteMachine | None]:
+    """Split `NAME@machine` into the name and a listed machine. Any other text is a name on `on`, or on this machine."""
+    name, _, suffix = text.rpartition("@")
+    if not name.lstrip("@"):
+        return text, on
+    machine = stored.find_machine((on,) if on else stored.list_machines(home, os.environ), suffix)
+    return (name, machine) if machine else (text, on)
+
+
+def find_remote_agent(
+    home: CommHome, text: str, on: RemoteMachine | None, *, by_plain_name: bool = True
+) -> RemoteAgent | None:
+    """Return the agent on another machine that a name stands for, or None if it is to be looked up on this one.
+
+    With `by_plain_name`, an address that ends in a listed machine's name, such as `shop-atlas`, needs no `@atlas`.
+    Other machines are never searched for a name, since any of them could then claim what is meant for another.
+    """
+    name, machine = split_machine(home, user_input.parse_handle(text), on)
+    machine = machine or (_find_machine_of_address(home, name) if by_plain_name else None)
+    if machine is None:
+        return None
+    session = open_session(home, machine)
+    try:
+        reply = session.send_request("tui.agent", name=name)
+    except SotError as error:
+        session.close()
+        where = f"{machine.name} cannot be reached" if isinstance(error, MachineUnreachable) else f"on {machine.name}"
+        raise RefusedError(f"{where}: {error.message}") from error
+    return RemoteAgent(session, sanitize(name), get_str(reply, "key"), get_str(reply, "handle"))
+
+
+def _find_machine_of_address(home: CommHome, address: str) -> RemoteMachine | None:
+    """Return the listed machine whose name ends an address, unless this machine's registry has that address."""
+    try:
+        machines = stored.list_machines(home, os.environ)
+    except SotError:
+        return None  # the name is then looked up here, and reported as unknown
+    machine = next((one for one in machines if address.lower().endswith(f"-{one.name}")), None)
+    if machine is None:
+        return None
+    known = registry.read(home)
+    if isinstance(known, registry.RegistryReadFailed):
+        return None if os.path.lexists(home.path) else machine
+    return None if user_input.parse_handle(address, known.agents) in known.agents else machine

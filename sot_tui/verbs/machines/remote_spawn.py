@@ -1,0 +1,76 @@
+"""Starts an agent on another machine for `sot-tui spawn`. That machine judges the folder, the agent and the name."""
+
+from __future__ import annotations
+
+import os
+
+from sot_tui.base import paths
+from sot_tui.base.errors import SotError, UsageError
+from sot_tui.base.jsonline import get_str
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.text import sanitize
+from sot_tui.session.spawning import RowCommandFailure, RowCommandSuccess
+from sot_tui.verbs.machines import remote_agents
+from sot_tui.wire.machines import stored
+
+if TYPE_CHECKING:
+    from sot_tui.comm.home import CommHome
+    from sot_tui.session.spawning import SpawnRequest
+    from sot_tui.wire.machines.daemon_session import RemoteDaemonSession
+    from sot_tui.wire.machines.stored import RemoteMachine
+
+
+def split_machine_folder(home: CommHome, text: str, on: RemoteMachine | None) -> tuple[str, RemoteMachine | None]:
+    """Split `machine:FOLDER` as scp does. A local folder with such a name takes precedence."""
+    name, colon, folder = text.partition(":")
+    if on or not colon or "/" in name or os.path.lexists(text):
+        return text, on
+    machine = stored.find_machine(stored.list_machines(home, os.environ), name)
+    return (folder, machine) if machine else (text, None)
+
+
+def spawn_on_machine(
+    home: CommHome, machine: RemoteMachine, request: SpawnRequest
+) -> RowCommandSuccess | RowCommandFailure:
+    """Start the agent and queue its task. A relative folder is taken from the home folder there."""
+    if not request.folder:
+        raise UsageError(f"say which folder on {machine.name}, as in: sot-tui spawn {machine.name}:src/api")
+    notes: tuple[str, ...] = ()
+    try:
+        with remote_agents.open_session(home, machine) as session:
+            folder, remembered = _find_folder(session, request)
+            if request.arguments is None and remembered:
+                notes = (
+                    f"note: using the remembered arguments {sanitize(' '.join(remembered))} (a bare -- clears them)",
+                )
+            started = session.run_command(
+                "create_row",
+                label=request.label,
+                root=folder,
+                agent=request.agent,
+                agent_name=request.name,
+                task=request.task,
+                account=request.account,
+                arguments=remembered if request.arguments is None else request.arguments,
+            )
+    except SotError as error:
+        return RowCommandFailure(f"FAILED: {error.message}", notes, undelivered_task=request.task)
+    row = sanitize(get_str(started, "row"))
+    return RowCommandSuccess(f"On {machine.name}: {sanitize(started['sentence'])} (row {row}).", notes)
+
+
+def _find_folder(session: RemoteDaemonSession, request: SpawnRequest) -> tuple[str, list[str]]:
+    """Return the folder's path there, and the arguments that are remembered for the agent in that project."""
+    folder, own_home = request.folder, paths.home_folder(os.environ)
+    folder = folder if folder.startswith(("/", "~")) else f"~/{folder}"
+    try:
+        project = session.send_request("tui.project", folder=folder)
+    except SotError as error:
+        if not session.daemon.session or not folder.startswith(f"{own_home}/"):
+            raise SotError(f"{error.message}; nothing was spawned") from error
+        # The shell has replaced `~` with this machine's home folder.
+        return _find_folder(session, request._replace(folder=folder.replace(own_home, "~", 1)))
+    by_agent = project.get("arguments")
+    arguments = by_agent.get(request.agent) if isinstance(by_agent, dict) else None
+    remembered = [str(argument) for argument in arguments] if isinstance(arguments, list) else []
+    return get_str(project, "subfolder") or get_str(project, "root"), remembered

@@ -1,0 +1,93 @@
+"""Asks all other machines the same question at once, in the background, while a subcommand does its local work."""
+
+from __future__ import annotations
+
+import os
+
+from sot_tui.base.errors import SotError
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.verbs.shared.console import print_stderr
+from sot_tui.wire.machines import stored
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from threading import Thread
+    from typing import Any
+
+    from sot_tui.comm.home import CommHome
+    from sot_tui.wire.machines.daemon_session import RemoteDaemonSession
+    from sot_tui.wire.machines.stored import RemoteMachine
+
+SURVEY_LOGIN_SECS = 6.0
+"""How long a listing waits for a machine to let it in. A dead machine delays the command by this much."""
+
+
+class MachineReply(NamedTuple):
+    """One machine's reply, or the error that took its place."""
+
+    machine: RemoteMachine
+    payload: dict[str, Any]
+    version: str = ""
+    error: SotError | None = None
+
+
+class MachineSurvey:
+    """One question to every listed machine, or only to the machine `on`. Creating it starts the requests."""
+
+    def __init__(
+        self,
+        home: CommHome,
+        ask: Callable[[RemoteDaemonSession], dict[str, Any]],
+        on: RemoteMachine | None = None,
+        *,
+        local_only: bool = False,
+    ) -> None:
+        self._home, self._ask, self._on = home, ask, on
+        self._notes: list[str] = []
+        self._unshown: tuple[str, ...] = ()
+        self.machines: tuple[RemoteMachine, ...] = (on,) if on else ()
+        if not (on or local_only):
+            try:
+                self.machines = stored.list_machines(home, os.environ)
+                self._unshown = stored.list_unshown_machines(home, os.environ)
+            except SotError as error:
+                self._notes.append(f"note: no other machine is shown: {error.message}")
+        self._replies = {one: MachineReply(one, {}, error=SotError("it could not be asked")) for one in self.machines}
+        self._threads = [self._start_asking(machine) for machine in self.machines]
+
+    def collect(self) -> list[MachineReply]:
+        """Wait for all machines, and return their replies. Raises SotError if the only one, `on`, has failed."""
+        for thread in self._threads:
+            thread.join()
+        if self._on and (error := self._replies[self._on].error):
+            raise SotError(f"{self._on.name}: {error.message}")
+        return list(self._replies.values())
+
+    def print_notes(self) -> None:
+        """Name on stderr every machine whose agents are missing from the output."""
+        failed = [(reply.machine.name, reply.error.message) for reply in self.collect() if reply.error]
+        print_stderr(*self._notes, *(f"note: the agents on {name} are not shown: {reason}" for name, reason in failed))
+        self.print_unshown_machines()
+
+    def print_unshown_machines(self) -> None:
+        """On a terminal, name the machines that exchange mail with this one but have not been added."""
+        for name in self._unshown if os.isatty(2) else ():
+            print_stderr(f"note: the agents on {name} are not shown; to add it: sot-tui machine add {name}")
+
+    def _start_asking(self, machine: RemoteMachine) -> Thread:
+        from threading import Thread  # noqa: PLC0415  (most users have no other machine)
+
+        thread = Thread(target=self._ask_machine, args=(machine,), daemon=True)
+        thread.start()
+        return thread
+
+    def _ask_machine(self, machine: RemoteMachine) -> None:
+        from sot_tui.wire.machines.daemon_session import LOGIN_SECS, RemoteDaemonSession  # noqa: PLC0415  (as above)
+
+        login_secs = LOGIN_SECS if self._on else SURVEY_LOGIN_SECS
+        try:
+            with RemoteDaemonSession(self._home, os.environ, machine, login_secs=login_secs) as session:
+                version = session.connect().version
+                self._replies[machine] = MachineReply(machine, self._ask(session), version)
+        except SotError as error:
+            self._replies[machine] = MachineReply(machine, {}, error=error)

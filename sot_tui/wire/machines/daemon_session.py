@@ -1,0 +1,224 @@
+"""The blocking client with which subcommands use the daemon on another machine. Failures raise RefusedError.
+
+It connects at the first request, and again after a loss. A command that changes something is never sent twice: if its
+reply is lost, the daemon is asked whether it ran. Every reply is untrusted, and passes through `untrusted`.
+"""
+
+from __future__ import annotations
+
+import os
+import select
+from contextlib import suppress
+
+from sot_tui.base.errors import RefusedError
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.text import sanitize
+from sot_tui.comm import names
+from sot_tui.wire import client as wire, versions
+from sot_tui.wire.machines import command_log, handshake, ssh, untrusted
+from sot_tui.wire.machines.status import MachineUnreachable
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+    from subprocess import Popen
+    from typing import Any, Self
+
+    from sot_tui.comm.home import CommHome
+    from sot_tui.wire.machines.stored import RemoteMachine
+
+LOGIN_SECS = 15.0
+"""How long ssh may take to log in and start sot-tui, unless it may ask the user."""
+RESPONSE_SECS = 60.0
+"""How long a response may take. The first may have to wait for the daemon to start."""
+FATE_SECS = 30.0
+"""How long to keep reconnecting to learn whether a command that was cut off has run."""
+_PROMPT_SECS = 600.0
+_CHUNK = 1 << 16
+_MAX_PAGES = 100
+
+
+class RequestRefused(RefusedError):
+    """The daemon on another machine refused a request."""
+
+    def __init__(self, message: str, code: str = "") -> None:
+        super().__init__(message)
+        self.code = code
+
+
+class RemoteDaemonSession:
+    """A connection to the daemon on one other machine. Use it in a `with` block, or call `close`."""
+
+    def __init__(
+        self,
+        home: CommHome,
+        environ: Mapping[str, str],
+        machine: RemoteMachine,
+        why_not_user: Callable[[], str] = lambda: "this connection only reads",
+        *,
+        login_secs: float | None = LOGIN_SECS,
+        serve_command: tuple[str, ...] = ssh.SERVE,
+    ) -> None:
+        """`why_not_user` is asked before each command. With `login_secs=None`, ssh may ask the user for a password."""
+        self._home, self._environ, self._why_not_user, self._login_secs = home, environ, why_not_user, login_secs
+        self.machine, self._serve_command = machine, serve_command
+        self.daemon = handshake.RemoteDaemon("", "", "")
+        self.program = ""
+        """The path of sot-tui there, as it has reported it."""
+        self._process: Popen[bytes] | None = None
+        self._buffer = self._stderr = self._unsent = b""
+        self._last_id = 0
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        process, self._process = self._process, None
+        if process is not None:
+            with process:
+                process.kill()
+
+    def connect(self) -> handshake.RemoteDaemon:
+        """Connect unless connected, and return what the daemon says about itself. Raises MachineUnreachable."""
+        if self._process is None:
+            command = ssh.build_remote_command(self.machine, self._serve_command)
+            may_prompt = self._login_secs is None
+            self._process = ssh.start_ssh(self._home, self._environ, self.machine, command, may_prompt=may_prompt)
+            self._buffer = self._stderr = self._unsent = b""
+            hello = handshake.build_hello(names.declared_host(self._environ, self._home.procs), is_dashboard=False)
+            try:
+                welcome = self._exchange("hello", hello, self._login_secs or _PROMPT_SECS)
+                self.daemon = handshake.parse_welcome(self.machine, welcome)
+            except BaseException:
+                self.close()
+                raise
+        return self.daemon
+
+    def send_request(self, op: str, **payload: object) -> dict[str, Any]:
+        """Send a request and return the response's payload."""
+        self.connect()
+        response = wire.DaemonResponse(self._exchange(op, payload, RESPONSE_SECS))
+        if response.error.startswith("unknown op") or response.code in versions.UNKNOWN_COMMAND_CODES:
+            raise RequestRefused(handshake.describe_missing_feature(self.machine, self.daemon))
+        if response.error:
+            raise RequestRefused(sanitize(response.error), response.code)
+        return response.payload
+
+    def fetch_needs(self) -> dict[str, Any]:
+        """Fetch everything that waits for the user there, in the form of `sot-tui needs --json`."""
+        needs: list[dict[str, Any]] = []
+        for _ in range(_MAX_PAGES):
+            page = self.send_request("tui.needs", have=[need["id"] for need in needs])
+            needs += untrusted.require_records(page.get("needs"), untrusted.NEED_FIELDS)
+            if not page.get("more"):
+                return {"away": page.get("away") is True, "needs": needs}
+        raise MachineUnreachable("its list of requests does not end")
+
+    def run_command(self, name: str, /, **fields: object) -> dict[str, Any]:
+        """Run a command there at most once, as the user, and return its outcome. Raises RefusedError if it fails."""
+        if reason := self._why_not_user():
+            command_log.log_command(self._home, self._environ, self.machine, name, f"refused: {reason}")
+            raise RefusedError(f"only a person may do this, and not this process: {reason}")
+        try:
+            session, command_id, began = self.connect().session, os.urandom(12).hex(), self._home.clock.monotonic()
+        except MachineUnreachable as error:
+            raise RefusedError(f"{self.machine.name} cannot be reached: {error.message}; nothing was sent") from error
+        command_log.log_command(self._home, self._environ, self.machine, name, "sent")
+        try:
+            reply = self.send_request("tui.do", command=name, fields=fields, once=command_id)
+        except MachineUnreachable:
+            reply = self._ask_for_fate(name, command_id, session, began)
+        try:
+            outcome = untrusted.parse_untrusted_json(str(reply.get("json")))
+        except ValueError:
+            outcome = None
+        (outcome,) = untrusted.require_records([outcome], {"good": bool, "sentence": str})
+        if not outcome["good"]:
+            raise RefusedError(sanitize(outcome["sentence"]))
+        return outcome
+
+    def _ask_for_fate(self, name: str, command_id: str, session: str, sent_at: float) -> dict[str, Any]:
+        """Return the reply to a command that was cut off, if it ran. Else raise RefusedError with what is known."""
+        clock, fate, reply = self._home.clock, None, {}
+        deadline = clock.monotonic() + FATE_SECS
+        while not reply and clock.monotonic() < deadline:
+            try:
+                self.connect()
+                reply = self.send_request("tui.fate", once=command_id, age=clock.monotonic() - sent_at)
+                fate = reply.get("fate") if self.daemon.session == session else None
+            except MachineUnreachable:
+                clock.sleep(1)
+        command_log.log_fate(self._home, self._environ, self.machine, name, fate)
+        if fate == "ran":
+            return reply
+        lost, noun = f"the connection to {self.machine.name} was lost", command_log.describe_command(name)
+        if fate == "not_run":
+            raise RefusedError(f"{lost} before your {noun} arrived; nothing was done")
+        raise RefusedError(f"{lost}, and whether your {noun} arrived is not known; check before you send it again")
+
+    def _exchange(self, op: str, payload: Mapping[str, object], seconds: float) -> dict[str, Any]:
+        """Send one request and read up to its response. Raises MachineUnreachable after closing the connection."""
+        self._last_id += 1
+        self._unsent = wire.encode(self._last_id, "req", op, payload)
+        if len(self._unsent) - 1 > wire.FRAME_LIMIT:
+            raise RefusedError(f"the request has {len(self._unsent) - 1} bytes, and the limit is {wire.FRAME_LIMIT}")
+        started = self._home.clock.monotonic()
+        try:
+            while True:
+                line = self._read_line(started, seconds)
+                frame = wire.decode(line)
+                if frame is None and line.startswith(ssh.SERVING_BANNER.encode()):
+                    self.program = os.fsdecode(line).removeprefix(ssh.SERVING_BANNER)
+                    seconds = max(seconds, RESPONSE_SECS)
+                elif frame and (frame.kind, frame.number) == ("res", self._last_id) and isinstance(frame.payload, dict):
+                    return dict(untrusted.make_harmless(frame.payload))
+        except ValueError as error:
+            self.close()
+            raise MachineUnreachable(f"what it sent is not understood: {error}") from error
+        except MachineUnreachable:
+            self.close()
+            raise
+
+    def _read_line(self, started: float, seconds: float) -> bytes:
+        """Return the next line, while sending the request and collecting ssh's error output."""
+        process = self._process
+        assert process and process.stdin and process.stdout and process.stderr  # noqa: S101, PT018  (for mypy)
+        while (remaining := started + seconds - self._home.clock.monotonic()) > 0:
+            line, newline, rest = self._buffer.partition(b"\n")
+            if len(line) > wire.FRAME_LIMIT:
+                raise ValueError("a line is too long")
+            if newline:
+                self._buffer = rest
+                return line
+            outputs = [pipe for pipe in (process.stderr, process.stdout) if not pipe.closed]
+            readable, writable, _ = select.select(outputs, [process.stdin] if self._unsent else [], [], remaining)
+            if writable:
+                try:
+                    self._unsent = self._unsent[os.write(process.stdin.fileno(), self._unsent[: select.PIPE_BUF]) :]
+                except OSError:
+                    self._unsent = b""  # ssh has exited, and its output says why
+            if process.stderr in readable:
+                self._collect_error_output()
+            if process.stdout in readable:
+                if not (chunk := os.read(process.stdout.fileno(), _CHUNK)):
+                    raise self._explain_exit(process)
+                self._buffer += chunk
+        raise MachineUnreachable(f"no answer within {seconds:g} s")
+
+    def _collect_error_output(self) -> None:
+        pipe = self._process and self._process.stderr
+        if pipe and not pipe.closed and select.select([pipe], [], [], 0)[0]:
+            if chunk := os.read(pipe.fileno(), _CHUNK):
+                self._stderr = (self._stderr + chunk)[-ssh.STDERR_BYTES :]
+            else:
+                pipe.close()
+
+    def _explain_exit(self, process: Popen[bytes]) -> MachineUnreachable:
+        import subprocess  # noqa: PLC0415  (already loaded by now)
+
+        with suppress(subprocess.TimeoutExpired):
+            process.wait(5)
+        self._collect_error_output()
+        return ssh.explain_exit(self.machine, process.returncode, self._stderr)

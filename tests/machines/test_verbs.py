@@ -1,0 +1,178 @@
+"""`machine`, `--on`, and the subcommands that understand agents on other machines."""
+
+import json
+import os
+import subprocess
+import sys
+import zipfile
+from io import BytesIO
+from pathlib import Path
+
+import pytest
+
+from sot_tui import cli
+from sot_tui.base import about, paths
+from sot_tui.base.errors import UsageError
+from sot_tui.comm.home import current_home
+from sot_tui.wire.machines import installing, ssh, stored
+from tests.machine import until
+from tests.second_machine import BIN
+
+AS_AN_AGENT = ("bash", "-c", 'exec -a claude bash -c "$0" claude "$@"', '"$@"; exit $?')
+
+
+def listed_machines():
+    return stored.list_machines(current_home(), os.environ)
+
+
+def wait_for_permission(laptop):
+    return until(lambda: [need for need in json.loads(laptop("needs", "--json").stdout)["needs"] if need["door"]])[0]
+
+
+def test_add_when_only_the_login_shell_finds_sot_tui_then_it_is_found_and_the_daemon_starts(other_machines, laptop):
+    atlas = other_machines.add("atlas", listed=False)
+    atlas.set_login(PATH="/usr/bin:/bin")
+    (atlas.home / ".profile").write_text(f'echo Welcome; PATH="{BIN}:$PATH"\n')
+    assert "Added atlas" in laptop("machine", "add", "atlas").stdout
+    assert listed_machines() == (stored.RemoteMachine("atlas", "atlas", f"{BIN}/sot-tui"),)
+    assert atlas.ask("ping")
+    (atlas.home / ".profile").unlink()
+    assert laptop("machine", "list").stdout == f"atlas  atlas  connected, sot-tui {about.version()}\n"
+    assert "keep running" in laptop("machine", "remove", "atlas").stdout
+    assert listed_machines() == ()
+    assert atlas.ask("ping")
+    for call in other_machines.calls():
+        assert all(
+            f"-o {option} " in call for option in ("ForwardAgent=no", "ClearAllForwardings=yes", "BatchMode=yes")
+        )
+
+
+def test_add_when_it_is_missing_or_unreachable_then_nothing_is_installed_or_stored(other_machines, laptop):
+    atlas = other_machines.add("atlas", listed=False)
+    atlas.set_login("sh -c 'exit 127'")
+    assert "not installed there; add --install" in laptop("machine", "add", "atlas", code=1).stderr
+    assert "Could not resolve hostname nowhere" in laptop("machine", "add", "nowhere", code=1).stderr
+    assert listed_machines() == ()
+    assert len(other_machines.calls()) == 2
+
+
+def test_wheel_for_another_machine_runs_as_the_same_version(tmp_path):
+    name, data = installing.build_wheel()
+    zipfile.ZipFile(BytesIO(data)).extractall(tmp_path)
+    printed = subprocess.check_output([sys.executable, "-S", "-m", "sot_tui", "--version"], cwd=tmp_path, text=True)
+    assert about.version() in name
+    assert about.version() in printed
+    assert "Requires-Dist: textual" in next(tmp_path.glob("*.dist-info/METADATA")).read_text()
+
+
+@pytest.mark.parametrize("target", ["-oProxyCommand=x", "a b", "a;b", "", "me@-x", "host:22", "a\nb", "$(x)", "é"])
+def test_machine_when_the_host_is_no_ssh_destination_then_it_is_refused(target):
+    with pytest.raises(UsageError):
+        stored.parse_machine(target)
+
+
+@pytest.mark.parametrize(
+    ("target", "name"),
+    [("Atlas", "atlas"), ("me@gpu.example.org", "gpu"), ("10.0.0.7", "10.0.0.7"), ("ssh://me@box:2222", "box")],
+)
+def test_machine_is_named_after_its_host(target, name):
+    assert stored.parse_machine(target) == stored.RemoteMachine(name, target)
+
+
+@pytest.mark.parametrize("word", ["it's", 'a "b" $c `d`', "a\\b!", "", "*", "two\nlines"])
+def test_arguments_reach_the_other_machine_unchanged(word):
+    command = f"printf %s {ssh.quote_for_login_shell(word)}"
+    assert subprocess.check_output(["sh", "-c", command], text=True) == word
+
+
+def test_needs_and_answer_when_an_agent_asks_there_then_only_the_user_answers_it_from_here(atlas, claude, laptop):
+    hook = claude.ask()
+    need = wait_for_permission(laptop)
+    assert (need["machine"], need["id"][-6:]) == ("atlas", "@atlas")
+    assert f"{need['id']}  api@atlas" in laptop("needs").stdout
+    listed = json.loads(laptop("list", "--json").stdout)
+    assert [(one["listed_as"], one["state"]) for one in listed["sessions"]] == [("api@atlas", "blocked")]
+    assert listed["counts"]["needs_you"] == 1
+    assert "blocked" in laptop("wait", "api@atlas", code=4).stdout
+    assert "only a person" in laptop("answer", need["id"], "1", code=1, below=AS_AN_AGENT).stderr
+    assert not hook.is_over()
+    laptop("answer", need["id"], "1")
+    assert hook.decision()["behavior"] == "allow"
+    assert "by a command on lap, over ssh" in atlas.events()
+    log = Path(paths.events_log(os.environ)).read_text()
+    assert "refused: it runs below" in log
+    assert log.count("answer_need for atlas") == 2
+    claude.becomes("idle")
+    until(lambda: "blocked" not in laptop("--on", "atlas", "list").stdout)
+    assert "@api@atlas: done" in laptop("--on", "atlas", "wait", "api").stdout
+
+
+def test_answer_when_the_ssh_session_there_runs_below_an_agent_then_that_machine_refuses(atlas, claude, laptop):
+    hook = claude.ask()
+    need = wait_for_permission(laptop)
+    atlas.set_login(CLAUDECODE="1")
+    assert "only a person" in laptop("answer", need["id"], "1", code=1).stderr
+    assert not hook.is_over()
+
+
+def test_listings_when_a_machine_is_down_then_they_say_so_and_never_report_calm(atlas, laptop):
+    atlas.cut()
+    done = laptop("needs")
+    assert done.stdout == "nothing is known about atlas; nobody else needs you\n"
+    assert "No route to host" in done.stderr
+    assert json.loads(laptop("list", "--json").stdout)["machines"][0]["state"] == "lost"
+    assert "atlas cannot be reached" in laptop("prompt", "api@atlas", "hello", code=1).stderr
+    assert "No route to host" in laptop("--on", "atlas", "needs", code=1).stderr
+    findings = json.loads(
+        subprocess.run([f"{BIN}/sot-tui", "doctor", "--json"], capture_output=True, check=False).stdout
+    )
+    assert any(one["what"] == "machines" and "No route" in one["fact"] for one in findings["findings"])
+
+
+def test_spawn_on_a_machine_then_that_machine_judges_the_folder(atlas, laptop):
+    assert "atlas: " in laptop("spawn", "atlas:missing", "--agent", "none", code=1).stderr
+    assert "On atlas: started" in laptop("spawn", "atlas:api", "--agent", "none").stdout
+    (atlas.home / "web").mkdir()
+    laptop("--on", "atlas", "spawn", f"{os.environ['HOME']}/web", "--agent", "none")  # as the shell expands ~/web
+    (atlas.home / "docs").mkdir()
+    laptop("join")
+    laptop("spawn", "--endpoint", "ssh:atlas", "~/docs", "--agent", "none")
+    roots = {row["project_root"] for row in atlas.ask("workspace.list")["workspaces"]}
+    assert roots == {f"{atlas.home}/{name}" for name in ("api", "web", "docs")}
+    assert "web@atlas" in laptop("list").stdout
+    assert "atlas" not in laptop("list", "--local").stdout
+
+
+def test_on_runs_any_other_command_there_but_not_for_an_agent(atlas, laptop):
+    assert atlas.env["SOT_COMM_HOME"] in laptop("--on", "atlas", "info").stdout
+    assert "no command 'it's'" in laptop("--on=atlas", "it's", code=2).stderr
+    assert "only you" in laptop("--on", "atlas", "info", code=1, below=AS_AN_AGENT).stderr
+    assert cli.main(["--on"]) == 2
+
+
+def test_hub_is_listed_until_it_is_removed_and_linked_laptops_are_named(monkeypatch):
+    hosts = Path(paths.topology_file(os.environ))
+    hosts.parent.mkdir(parents=True, exist_ok=True)
+    hosts.write_text('hub = "atlas"\n[host.atlas]\ndaemon = true\n[host.lap]\ndaemon = true\nfrontend = true\n')
+    monkeypatch.setenv("SOT_SELF_HOST", "atlas")
+    assert (listed_machines(), stored.list_unshown_machines(current_home(), os.environ)) == ((), ("lap",))
+    monkeypatch.setenv("SOT_SELF_HOST", "lap")
+    assert listed_machines() == (stored.RemoteMachine("atlas", "atlas", is_hub=True),)
+    stored.remove_machine(current_home(), os.environ, "atlas")
+    assert (listed_machines(), stored.list_unshown_machines(current_home(), os.environ)) == ((), ())
+
+
+def test_sotd_comm_when_the_verb_is_unknown_then_another_sotd_gets_it_and_doctor_says_so(tmp_path, monkeypatch):
+    def run(*words):
+        return subprocess.run([f"{BIN}/{words[0]}", *words[1:]], capture_output=True, text=True, check=False)
+
+    other = tmp_path / "sotd"
+    other.write_text('#!/bin/sh\necho "other $*"; exit 7\n')
+    other.chmod(0o700)
+    monkeypatch.setenv("PATH", f"{os.environ['PATH']}:{tmp_path}")
+    passed_on = run("sotd", "comm", "new-verb", "--flag", "a b")
+    assert (passed_on.returncode, passed_on.stdout) == (7, "other comm new-verb --flag a b\n")
+    assert "other" not in run("sotd", "comm", "list").stdout
+    assert str(other) in run("sot-tui", "doctor").stdout
+    other.write_text(f'#!/bin/sh\nexec {BIN}/sotd "$@"\n')
+    assert "comm has no command" in run("sotd", "comm", "new-verb").stderr
