@@ -235,13 +235,3 @@ def as_ref(base: str) -> str:
     """Return the full ref name of a branch. A commit id or a remote-tracking ref is returned unchanged."""
     is_commit = len(base) in {40, 64} and set(base) <= set("0123456789abcdef")
     return base if is_commit or base.startswith("refs/remotes/") else f"refs/heads/{base}"
-
-
-def recorded_base(path: str) -> str:
-    """Return the base branch that `worktree-new` recorded for a worktree, or "". May raise OSError."""
-    origin_path = f"{git_folder(path)}/{worktrees.ORIGIN_FILE}"
-    if not os.path.lexists(origin_path):
-        return ""
-    with open(origin_path, encoding="utf-8", errors="replace") as file:
-        origin = worktrees.parse_worktree_origin(file.read())
-    return origin.base if origin else ""

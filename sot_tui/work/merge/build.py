@@ -39,7 +39,10 @@ def check_commit(context: MergeContext, plan: MergePlan, commit: str) -> None:
     """Run the project's set-up and check on one commit in the scratch worktree. Raises MergeStoppedError on failure."""
     if plan.settings.check:
         with locking.lock_repository(context, plan.common):
-            on_branch = plan._replace(target=plan.source.branch, onto=commit, source=plan.source._replace(head=commit))
+            commits = plan.commits._replace(start=commit)
+            on_branch = plan._replace(
+                target=plan.source.branch, commits=commits, source=plan.source._replace(head=commit)
+            )
             scratch = ScratchWorktree(context, on_branch)
             scratch.prepare()
             _run_setup(context, on_branch, scratch)
@@ -76,8 +79,8 @@ class _ResultBuilder:
             scratch.check_out_submodules()  # git looks into a submodule to merge two of its commits
         {SQUASH: self._squash, REBASE: self._rebase}.get(self._options.method, self._merge)()
         commit, tree = scratch.git_output("rev-parse", "HEAD", "HEAD^{tree}").split()
-        if commit == plan.onto:
-            return BuiltCommit(commit, ())
+        if commit == plan.commits.start:
+            return BuiltCommit(plan.onto, ())
         if commit != plan.source.head:
             scratch.copy_objects_to_repository(commit)
         changes = plan.changes if tree == plan.result.tree else self._inspect_unexpected_result(commit)
@@ -95,7 +98,7 @@ class _ResultBuilder:
         if not plan.settings.setup:
             scratch.add_local_files()
             return ""
-        scratch.change_files("read-tree", "--reset", "-u", plan.result.tree or plan.onto)
+        scratch.change_files("read-tree", "--reset", "-u", plan.result.tree or plan.commits.start)
         _run_setup(self._context, plan, scratch)
         scratch.change_files("reset", "--quiet", "--hard")
         self._context.begin_stage(MergeStage.BUILDING)
@@ -107,7 +110,7 @@ class _ResultBuilder:
         with self._earlier_tips_merged():
             self._run_merge(*args)
             # A recorded resolution, or `--no-commit` in the branch's mergeOptions, leaves the commit to the user.
-            if self._scratch.git_output("rev-parse", "HEAD") == self._plan.onto:
+            if self._scratch.git_output("rev-parse", "HEAD") == self._plan.commits.start:
                 self._commit("--no-edit", *["--cleanup=strip"] * self._used_rerere)
 
     def _squash(self) -> None:
@@ -149,12 +152,14 @@ class _ResultBuilder:
     def _earlier_tips_merged(self) -> Iterator[None]:
         """Let git see earlier squashes as merges, so that a branch does not conflict with its own squash."""
         plan, scratch = self._plan, self._scratch
-        if plan.earlier_tips:
-            parents = scratch.git_output("rev-parse", f"{plan.onto}^@").split()
-            scratch.git_output("replace", "--force", "--graft", plan.onto, *parents, *plan.earlier_tips)
+        if plan.commits.earlier_tips:
+            parents = scratch.git_output("rev-parse", f"{plan.commits.start}^@").split()
+            scratch.git_output(
+                "replace", "--force", "--graft", plan.commits.start, *parents, *plan.commits.earlier_tips
+            )
         yield
-        if plan.earlier_tips:
-            scratch.git_output("replace", "--delete", plan.onto)
+        if plan.commits.earlier_tips:
+            scratch.git_output("replace", "--delete", plan.commits.start)
 
     def _accept_recorded_resolutions(self, outcome: CommandExit) -> None:
         """After git has stopped, stage the conflicts that rerere resolved. Raise unless that leaves nothing to do."""
@@ -184,7 +189,7 @@ class _ResultBuilder:
         """Inspect a result that differs from the plan's forecast, because of a hook, a merge option or a rebase."""
         plan, top = self._plan, self._plan.source.path
         changes = inspection.list_changed_paths(top, plan.onto, commit)
-        defects = inspection.find_defects(top, plan.checkout, plan.onto, commit, changes)
+        defects = inspection.find_defects(top, plan.checkout, plan.commits.start, commit)
         if any(defects):
             raise MergeStoppedError(
                 MergeFailure.UNFIT, wording.describe_defects(plan, defects), prompts.ask_to_fix_defects(plan, defects)
@@ -192,7 +197,7 @@ class _ResultBuilder:
         if (
             self._options.method == REBASE
             and plan.result.tree
-            and git.output(top, "rev-list", "--merges", "-n1", f"{plan.onto}..{plan.source.head}", "--")
+            and git.output(top, "rev-list", "--merges", "-n1", f"{plan.commits.start}..{plan.source.head}", "--")
         ):
             message = f"A rebase would drop changes made in the merge commits of {plan.source.branch}. Merge or squash"
             raise MergeStoppedError(MergeFailure.BLOCKED, message)

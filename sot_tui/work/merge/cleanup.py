@@ -69,9 +69,8 @@ def reason_to_keep_worktree(
         )
     if any(reasons):
         return "; ".join(filter(None, reasons))
-    others = (state._replace(tree=other, base=git.recorded_base(other.path)) for other in repo.linked)
-    return worktrees.reason_to_keep_as_base(state, others) or remove_worktree.find_extra_removal_blocker(
-        tree.path, [item.row for item in ending or ()]
+    return remove_worktree.reason_to_keep_for_stacked_worktrees(repo, tree, target) or (
+        remove_worktree.find_extra_removal_blocker(tree.path, [item.row for item in ending or ()])
     )
 
 

@@ -3,17 +3,11 @@
 from __future__ import annotations
 
 import os
-import re
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import NamedTuple
 from sot_tui.work import git
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-TRAILER = "Squashed-from: "
-"""The trailer on the last line of a squash commit, which names the tip of the squashed branch."""
 _PLAIN_INDEX = ("-c", "core.sparseCheckout=false", "-c", "core.splitIndex=false")
 _PLACEHOLDER_IDENTITY = {
     f"GIT_{role}_{field}": value
@@ -27,13 +21,6 @@ class TrialMerge(NamedTuple):
 
     tree: str
     conflicts: tuple[str, ...] = ()
-
-
-def find_squashed_tips(run_git: Callable[..., str], onto: str, tip: str) -> list[str]:
-    """Return the earlier tips of a branch that have already been squash-merged into `onto`."""
-    messages = run_git("rev-list", "--format=%B", f"--grep=^{TRAILER}", f"{tip}..{onto}", "--")
-    named = set(re.findall(rf"(?m)^{TRAILER}([0-9a-f]+)$", messages))
-    return sorted(named and named.intersection(run_git("rev-list", f"{onto}..{tip}", "--").split()))
 
 
 def try_merge(folder: str, onto: str, tip: str, earlier: list[str]) -> TrialMerge:

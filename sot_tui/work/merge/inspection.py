@@ -5,11 +5,8 @@ from __future__ import annotations
 import os
 import re
 
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import NamedTuple
 from sot_tui.work import git
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 ABSENT_MODE, SUBMODULE_MODE = "000000", "160000"
 _MARKER_SIZE = 7
@@ -46,14 +43,13 @@ def list_changed_paths(folder: str, old: str, new: str, *options: str) -> list[C
     return changes
 
 
-def find_defects(source: str, checkout: str, onto: str, result: str, changes: Sequence[ChangedPath]) -> ResultDefects:
+def find_defects(source: str, checkout: str, onto: str, result: str) -> ResultDefects:
     """Inspect what `result` adds to `onto`. `source` is the agent's worktree, and `checkout` the user's."""
+    submodules = [change for change in list_changed_paths(source, onto, result) if change.mode == SUBMODULE_MODE]
     return ResultDefects(
-        _find_conflict_markers(source, onto, result) if changes else (),
+        _find_conflict_markers(source, onto, result),
         tuple(
-            change.name
-            for change in changes
-            if change.mode == SUBMODULE_MODE and not _is_submodule_commit_reachable(source, checkout, result, change)
+            change.name for change in submodules if not _is_submodule_commit_reachable(source, checkout, result, change)
         ),
     )
 

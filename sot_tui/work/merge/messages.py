@@ -7,7 +7,7 @@ import os
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize
 from sot_tui.work import git, worktrees
-from sot_tui.work.merge.dry_run import TRAILER
+from sot_tui.work.branches.landed import SQUASH_TRAILER
 
 if TYPE_CHECKING:
     from sot_tui.work.merge.plan import MergePlan
@@ -21,7 +21,7 @@ def suggest_commit_message(plan: MergePlan) -> str:
 
 def default_squash_message(plan: MergePlan) -> str:
     """Join the messages of the branch's commits, oldest first, with all their trailers in one block at the end."""
-    commits = (plan.source.head, "--not", plan.onto, *plan.earlier_tips, "--")
+    commits = (plan.source.head, "--not", plan.commits.start, *plan.commits.earlier_tips, "--")
     options = ("-z", "--no-show-signature", "--no-merges", "--reverse", "--format=%B%x00%(trailers)")
     fields = git.output(plan.source.path, "log", *options, *commits).split("\0")
     bodies: list[str] = []
@@ -32,7 +32,9 @@ def default_squash_message(plan: MergePlan) -> str:
         for trailer in _split_trailers(block):
             trailers[trailer] = None
     text = "\n\n* ".join(filter(None, bodies)) or plan.source.branch
-    return "\n\n".join(filter(None, (text, "\n".join(line for line in trailers if not line.startswith(TRAILER)))))
+    return "\n\n".join(
+        filter(None, (text, "\n".join(line for line in trailers if not line.startswith(SQUASH_TRAILER))))
+    )
 
 
 def add_squash_trailer(plan: MergePlan, message: str) -> str:
@@ -40,7 +42,7 @@ def add_squash_trailer(plan: MergePlan, message: str) -> str:
     parse = ("interpret-trailers", "--parse", "--no-divider")
     has_trailers = git.output(plan.source.path, *parse, stdin_data=os.fsencode(f"{message}\n"))
     separator = "\n" if has_trailers else "\n\n"
-    return f"{message.rstrip()}{separator}{TRAILER}{plan.source.head}"
+    return f"{message.rstrip()}{separator}{SQUASH_TRAILER}{plan.source.head}"
 
 
 def _split_trailers(block: str) -> list[str]:

@@ -10,8 +10,9 @@ from functools import partial
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.work import checkout, git, project, worktrees
+from sot_tui.work import checkout, git, project, worktree_journal, worktree_state, worktrees
 from sot_tui.work.merge import cleanup, dry_run, fast_forward, hooks, inspection, target as targets, uncommitted
+from sot_tui.work.merge.commits import MergeCommits, select_commits
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -58,11 +59,7 @@ class MergePlan(NamedTuple):
     config: Mapping[str, str]
     settings: project.ProjectSettings
     hooks: tuple[hooks.Hook, ...]
-    subjects: tuple[str, ...]
-    """The subjects of the commits to merge, oldest first."""
-    earlier_tips: tuple[str, ...]
-    """Commits of the branch whose changes the target already has from a squash or rebase."""
-    behind: int
+    commits: MergeCommits
     result: dry_run.TrialMerge
     changes: tuple[inspection.ChangedPath, ...]
     """What the merge changes in the target. Empty if it conflicts."""
@@ -83,6 +80,16 @@ class MergePlan(NamedTuple):
     keep_reason: str = "its removal was not planned"
     """Why the worktree would be kept after the merge, or ""."""
     keep_reason_if_committed: str = "its removal was not planned"
+
+    @property
+    def subjects(self) -> tuple[str, ...]:
+        """The subjects of the commits to merge, oldest first."""
+        return self.commits.subjects
+
+    @property
+    def behind(self) -> int:
+        """How many of the target's commits the branch lacks."""
+        return self.commits.behind
 
     @property
     def default_method(self) -> str:
@@ -143,7 +150,10 @@ def plan_merge(
     try:
         plan = plan_commits(_find_source_checkout(folder, into), all_occupants)
         present = targets.agents_and_shells_in(plan.source.path, all_occupants)
-        files = uncommitted.read_uncommitted_files(plan.source.path)
+        interrupted = worktree_state.find_interrupted_operation(plan.repo, plan.source.path)
+        if interrupted == worktree_journal.CREATION:
+            raise RefusedError(f"The creation of {plan.source.path} was interrupted. Run sot-tui worktree-clean")
+        files = uncommitted.UncommittedFiles() if interrupted else uncommitted.read_uncommitted_files(plan.source.path)
         plan = plan._replace(
             uncommitted_files=files.names,
             uncommitted_fingerprint=files.fingerprint,
@@ -196,7 +206,8 @@ def plan_commits(work_tree: checkout.Checkout, all_occupants: Sequence[FolderOcc
     if not (current := read_branch_tip(top, target)):
         raise RefusedError(f"There is no branch {target}")
     onto = onto or current
-    if not (fork := git.output_or_empty(top, "merge-base", onto, tip)):
+    commits = select_commits(top, work_tree.branch, tip, target, onto, is_current=onto == current)
+    if not commits.fork:
         hint = " in this shallow clone. Run git fetch --unshallow" if "shallow" in work_tree.notes else ""
         raise RefusedError(f"{work_tree.branch} and {target} have no commit in common{hint}")
     repo = find_repository(top)
@@ -212,25 +223,23 @@ def plan_commits(work_tree: checkout.Checkout, all_occupants: Sequence[FolderOcc
     settings = settings or project.read_settings(repo.main.path)
     if settings.method not in {"", *METHODS}:
         raise RefusedError(f"The git setting sot-tui.method must be merge, squash, rebase or pr, not {settings.method}")
-    earlier = dry_run.find_squashed_tips(partial(git.output, top), onto, tip)
-    log = git.output(top, "rev-list", "--reverse", "--format=>%s", tip, "--not", onto, *earlier, "--")
-    subjects = tuple(line[1:] for line in log.split("\n") if line.startswith(">"))
-    result = dry_run.try_merge(user_checkout, onto, tip, list(earlier)) if subjects else dry_run.TrialMerge(onto)
-    changes = tuple(inspection.list_changed_paths(top, onto, result.tree)) if result.tree else ()
-    size = git.output(
-        top, "diff-tree", "-r", "-M", "--shortstat", *((onto, result.tree) if result.tree else (fork, tip))
-    )
+    start, result, changes = commits.start, dry_run.TrialMerge(onto), []
+    if commits.subjects:
+        result = dry_run.try_merge(user_checkout, start, tip, list(commits.earlier_tips))
+        changes = inspection.list_changed_paths(top, onto, result.tree) if result.tree else []
+    compared = (start, result.tree) if result.tree else (commits.fork, tip)
+    size = git.output(top, "diff-tree", "-r", "-M", "--shortstat", *compared) if commits.subjects else ""
     state = targets.inspect_target_checkout(repo, target, changes, all_occupants)
     if (state.blocker or state.interrupted) and state.folder and _is_being_merged_into(state.folder, target, current):
         state = targets.TargetCheckout(state.folder)  # it is inspected again once that merge has finished
     config = dict(entries)
+    defects = inspection.find_defects(top, user_checkout, start, result.tree) if changes else inspection.ResultDefects()
     return MergePlan(
         repo, work_tree.common, source, target, onto, user_checkout, config, settings,
         hooks=hooks.find_hooks(user_checkout, work_tree.common, config, onto, changes),
-        subjects=subjects, earlier_tips=tuple(earlier),
-        behind=int(git.output(top, "rev-list", "--count", f"{tip}..{onto}", "--")),
-        result=result, changes=changes, defects=inspection.find_defects(top, user_checkout, onto, result.tree, changes),
-        shortstat=size, target_folder=state.folder, target_blocker=state.blocker, interrupted=state.interrupted,
+        commits=commits, result=result, changes=tuple(changes),
+        defects=defects, shortstat=size,
+        target_folder=state.folder, target_blocker=state.blocker, interrupted=state.interrupted,
     )  # fmt: skip
 
 

@@ -31,6 +31,15 @@ def ask_to_commit(plan: MergePlan) -> str:
     return f"Please commit your work on {plan.source.branch}, so that it can be merged into {plan.target}."
 
 
+def ask_to_restore_reverted_work(plan: MergePlan) -> str:
+    return (
+        f"Earlier commits of your branch {plan.source.branch} were merged into {plan.target} and then reverted there, "
+        f"so another merge would leave them out. Please run `git merge {shlex.quote(plan.target)}` in your folder, "
+        "read why they were reverted, restore what is still needed by reverting that revert, and commit. "
+        f"Do not change {plan.target} itself."
+    )
+
+
 def ask_to_fix_defects(plan: MergePlan, defects: ResultDefects) -> str:
     """Ask the agent to remove conflict markers, or to publish the submodule commits that its branch points at."""
     if defects.files_with_markers:

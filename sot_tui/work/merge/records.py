@@ -5,8 +5,6 @@ A merge is recorded before its target moves, so a record alone proves nothing: t
 
 from __future__ import annotations
 
-import os
-
 from sot_tui.base.json_file import JsonFile, expect_type
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git
@@ -40,11 +38,6 @@ class MergeRecord(NamedTuple):
     """The refs that contained `new` before the merge, separated by spaces. Only a fast-forward has any."""
 
 
-def find_common_folder(folder: str) -> str:
-    """Return the git folder that all worktrees of a repository share. Raises RefusedError if there is none."""
-    return os.path.realpath(os.path.join(folder, git.output(folder, "rev-parse", "--git-common-dir")))
-
-
 def read_records(home: CommHome, common: str) -> list[MergeRecord]:
     """Return the recorded merges, oldest first. Raises UnreadableError."""
     return _records_file(home, common).load(_parse_records, [])
@@ -73,7 +66,7 @@ def find_landed_merge(home: CommHome, folder: str, merge_id: str) -> MergeRecord
 
     `folder` is any checkout of the repository. Raises SotError if the answer is not known.
     """
-    common = find_common_folder(folder)
+    common = git.common_git_folder(folder)
     attempts = [record for record in read_records(home, common) if record.id == merge_id]
     repo = git.find_repository(folder)
     for tree in (repo.main, *repo.linked):

@@ -153,7 +153,7 @@ class ScratchWorktree:
 
     def copy_objects_to_repository(self, commit: str) -> None:
         """Give the user's repository the objects that were created here for `commit`."""
-        wanted = f"{commit}\n^{self._plan.onto}\n^{self._plan.source.head}\n".encode()
+        wanted = f"{commit}\n^{self._plan.commits.start}\n^{self._plan.source.head}\n".encode()
         args = (*self._places(), "pack-objects", "--revs", "--local", "--stdout", "--quiet")
         pack = git.run(self.path, *args, stdin_data=wanted, timeout=git.WRITE_TIMEOUT_S)
         if not pack.ok:
@@ -213,7 +213,7 @@ class ScratchWorktree:
         plan = self._plan
         listing = git.output(plan.source.path, "for-each-ref", "--format=%(objectname) %(refname)", *_COPIED_REFS)
         refs = {line.partition(" ")[2]: line.partition(" ")[0] for line in listing.split("\n") if line}
-        for branch, commit in ((plan.target, plan.onto), (plan.source.branch, plan.source.head)):
+        for branch, commit in ((plan.target, plan.commits.start), (plan.source.branch, plan.source.head)):
             refs.pop(f"refs/tags/{branch}", None)  # git would merge the tag in place of the branch
             refs[f"refs/heads/{branch}"] = commit
         return "".join(f"{commit} {name}\n" for name, commit in refs.items())

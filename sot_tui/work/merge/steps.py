@@ -233,7 +233,8 @@ def _save_and_clean_up(
 ) -> MergeResult:
     source = plan.source
     try:
-        if not git.run(source.path, "merge-base", "--is-ancestor", source.head, result.commit or plan.onto).ok:
+        is_in_history = ("merge-base", "--is-ancestor", source.head, result.commit or plan.onto)
+        if (plan.subjects or plan.commits.earlier_tips) and not git.run(source.path, *is_in_history).ok:
             remove_worktree.save_commit_ref(source.path, remove_worktree.SQUASHED_REFS, source.branch, source.head)
         if not options.clean:
             return result

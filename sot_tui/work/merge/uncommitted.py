@@ -6,7 +6,7 @@ import os
 from contextlib import contextmanager, suppress
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.work import git, remove_worktree
+from sot_tui.work import git, project, remove_worktree
 from sot_tui.work.merge import hooks
 from sot_tui.work.merge.context import run_cancellable
 
@@ -20,10 +20,10 @@ if TYPE_CHECKING:
 class UncommittedFiles(NamedTuple):
     """A worktree's changed and untracked files."""
 
-    names: tuple[str, ...]
-    fingerprint: str
+    names: tuple[str, ...] = ()
+    fingerprint: str = ""
     """Differs once any of them has been edited."""
-    partly_staged: bool
+    partly_staged: bool = False
     """Whether the index holds a version of some file that is neither in the last commit nor on disk."""
 
 
@@ -60,8 +60,7 @@ def commit_all_files(
         wrappers = f"{os.path.dirname(index)}/hooks"
         hooks.write_hook_wrappers(wrappers, installed_hooks, announce=True)
         argv = ["git", "-c", f"core.hooksPath={wrappers}", "commit", "--quiet", f"--message={message}"]
-        environ = {name: value for name, value in os.environ.items() if name not in git.REPOSITORY_VARIABLES}
-        environ["GIT_INDEX_FILE"] = index
+        environ = project.environment_without_repository() | {"GIT_INDEX_FILE": index}
         try:
             outcome = run_cancellable(context, [*argv, *["--no-verify"] * (not verify)], tree.path, environ)
         finally:

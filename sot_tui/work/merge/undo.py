@@ -10,7 +10,7 @@ import os
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.work import git, ignored_files, project, remove_worktree, worktrees
+from sot_tui.work import git, ignored_files, project, remove_worktree, worktree_hooks, worktrees
 from sot_tui.work.merge import fast_forward, inspection, locking, plan as plans, records, target as targets
 from sot_tui.work.merge.context import MergeFailure, MergeResult
 from sot_tui.work.merge.merge_log import log_merge_event
@@ -45,7 +45,7 @@ def plan_undo(home: CommHome, folder: str, all_occupants: Sequence[FolderOccupan
     """Find the last merge that is still in its target, in the repository of `folder`. Raises SotError if none is."""
     try:
         repo = plans.find_repository(folder)
-        top, common = repo.main.path, records.find_common_folder(folder)
+        top, common = repo.main.path, git.common_git_folder(folder)
         record = next(
             (item for item in reversed(records.read_records(home, common)) if records.has_landed(top, item)), None
         )
@@ -154,5 +154,7 @@ def _recreate_worktree(top: str, record: records.MergeRecord) -> None:
     for name, text in files.items():
         with open(f"{git_folder}/{name}", "wb") as file:
             file.write(os.fsencode(text))
-    if errors := ignored_files.copy_included_files(top, record.folder):
+    if errors := ignored_files.copy_included_files(top, record.folder) + worktree_hooks.install_hooks(
+        top, record.folder
+    ):
         raise RefusedError(errors[0])

@@ -45,6 +45,12 @@ def find_obstacle(plan: MergePlan, options: MergeOptions) -> MergeResult | None:
     commits_first = plan.will_commit(options)
     if commits_first and plan.working_agent:
         return failed(MergeFailure.BLOCKED, f"{plan.working_agent} is still working. Commit when its turn has ended")
+    if plan.commits.reverted:
+        message = (
+            f"{plan.target} has reverted {_pluralize(plan.commits.reverted, 'commit')} of {plan.source.branch}, which "
+            f"git would not merge again. Merge {plan.target} into the branch and revert the revert there"
+        )
+        return failed(MergeFailure.CONFLICT, message, prompts.ask_to_restore_reverted_work(plan))
     if not has_work(plan, options):
         message = f"There is nothing to merge until the work in {plan.source.branch} is committed"
         return failed(MergeFailure.BLOCKED, message, prompts.ask_to_commit(plan)) if plan.uncommitted_files else None
@@ -55,9 +61,18 @@ def find_obstacle(plan: MergePlan, options: MergeOptions) -> MergeResult | None:
         if any(plan.defects):
             prompt = prompts.ask_to_fix_defects(plan, plan.defects)
             return failed(MergeFailure.UNFIT, describe_defects(plan, plan.defects), prompt)
+    return _find_obstacle_in_target(plan, options)
+
+
+def _find_obstacle_in_target(plan: MergePlan, options: MergeOptions) -> MergeResult | None:
+    message = plan.target_blocker
+    if plan.commits.needs_pull and options.method != MERGE:
+        message = (
+            f"{plan.source.branch} has commits from the remote's {plan.target}. Pull {plan.target} first, or merge"
+        )
     if options.method == MERGE and plan.only_fast_forwards and (plan.behind or options.message):
-        return failed(MergeFailure.REJECTED, "The git setting merge.ff allows no merge commit. Squash or rebase")
-    return failed(MergeFailure.BLOCKED, plan.target_blocker) if plan.target_blocker else None
+        message = "The git setting merge.ff allows no merge commit. Squash or rebase"
+    return MergeResult(ok=False, message=message, failure=MergeFailure.BLOCKED) if message else None
 
 
 def _may_resolve_conflicts(plan: MergePlan, options: MergeOptions) -> bool:
@@ -110,7 +125,7 @@ def describe_plan(plan: MergePlan, options: MergeOptions) -> list[tuple[str, str
     else:
         details += [("Keeps", branch_and_folder), ("Reason", plan.reason_to_keep(options) if options.clean else "")]
     rewrites = options.method == SQUASH or (options.method == REBASE and plan.behind)
-    if plan.earlier_tips or (rewrites and has_work(plan, options)):
+    if plan.commits.earlier_tips or (rewrites and has_work(plan, options)):
         details.append(("Saves", f"Its commits, under {SQUASHED_REFS}/{source.branch}"))
     return [(label, text) for label, text in details if text]
 
@@ -130,6 +145,10 @@ def _describe_merge(plan: MergePlan, options: MergeOptions) -> list[tuple[str, s
         ("Adds", f"{_pluralize(len(plan.subjects), 'commit')}, {size}" if plan.subjects else ""),
         ("", join_truncated([subject.removesuffix(".") for subject in plan.subjects], 3, "; ")),
         ("Conflicts", conflicts if plan.subjects else ""),
+        (
+            "Pulls",
+            f"The newer commits of the remote's {plan.target} that it is built on" * (plan.commits.start != plan.onto),
+        ),
         ("Hooks", ", ".join(hooks)),
         ("Skips", "; ".join(_list_skipped_steps(plan, options))),
         ("Updates", plan.target_folder + ", after undoing an interrupted merge" * plan.interrupted),
