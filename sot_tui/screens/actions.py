@@ -46,6 +46,8 @@ class KeyContext(Enum):
     NAME = "while you edit a name or note"
     THEME = "while you choose a theme"
     ACCOUNT = "while you choose an account"
+    MACHINES = "in the list of machines"
+    HOST = "while you name a machine to add"
     HELP = "in the help"
     FILTER = "while you type a filter"
     HITS = "while you search a terminal, a conversation or a diff"
@@ -167,6 +169,7 @@ _ACTIONS = (
     ),
     UserAction(KeyContext.NAV, "copy", ("y",), "", "Copy the agent's address."),
     UserAction(KeyContext.NAV, "events", ("e",), "", "Show the event log."),
+    UserAction(KeyContext.NAV, "machines", ("at",), "", "Add or remove other machines, or start an agent on one."),
     UserAction(KeyContext.NAV, "locks", ("l",), "", "Show which program has locked the agent list or an inbox."),
     UserAction(KeyContext.NAV, "hooks", ("H",), "", "Set up your other terminals. Asks first.", writes=True),
     UserAction(
@@ -314,6 +317,13 @@ _ACTIONS = (
     UserAction(KeyContext.NAME, "back", ("escape",), "cancel", "Close without saving."),
     UserAction(KeyContext.THEME, "keep", ("enter",), "keep", "Use this theme from now on."),
     UserAction(KeyContext.THEME, "back", ("escape",), "cancel", "Go back to the theme you had."),
+    UserAction(KeyContext.MACHINES, "add", ("a",), "add", "Add a machine that you can reach with ssh.", writes=True),
+    UserAction(KeyContext.MACHINES, "new", ("n", "enter"), "new agent", "Start an agent on it.", writes=True),
+    UserAction(KeyContext.MACHINES, "reconnect", ("r",), "reconnect", "Try to connect now."),
+    UserAction(KeyContext.MACHINES, "remove", ("x",), "remove", "Take it off the list. Asks first.", writes=True),
+    UserAction(KeyContext.MACHINES, "back", ("escape",), "back", "Go back to the list."),
+    UserAction(KeyContext.HOST, "keep", ("enter",), "add", "Connect to it, and add it."),
+    UserAction(KeyContext.HOST, "back", ("escape",), "cancel", "Add nothing."),
     UserAction(KeyContext.ACCOUNT, "keep", ("enter",), "choose", "Choose this account."),
     UserAction(KeyContext.ACCOUNT, "back", ("escape",), "cancel", "Keep the account it has."),
     UserAction(KeyContext.FAR, "open_mail", ("m",), "messages", "Read this agent's messages."),
@@ -459,6 +469,8 @@ DIALOGS = frozenset(
         KeyContext.NAME,
         KeyContext.THEME,
         KeyContext.ACCOUNT,
+        KeyContext.MACHINES,
+        KeyContext.HOST,
         KeyContext.QUEUE,
         KeyContext.PICK_AGENT,
     }
@@ -483,6 +495,7 @@ _KEY_LABELS = {
     "enter": "enter",
     "escape": "esc",
     "question_mark": "?",
+    "at": "@",
     "f1": "F1",
     "ctrl+p": "^p",
     "ctrl+b": "^b",

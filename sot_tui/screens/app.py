@@ -34,7 +34,8 @@ from sot_tui.screens.base_screen import BaseScreen, format_worker_error
 from sot_tui.screens.glyphs import AsciiFilter
 from sot_tui.screens.key_queue import KeyQueue
 from sot_tui.screens.list.nav import NavScreen
-from sot_tui.screens.list.outage import describe_unseen_machines
+from sot_tui.screens.machines.connections import MachineConnections
+from sot_tui.screens.machines.outage import describe_unseen_machines
 from sot_tui.screens.quiet_terminal import redirect_diagnostics
 from sot_tui.screens.terminal import reserved_keys
 from sot_tui.screens.terminal.cells import UnderlineStyleFilter
@@ -111,7 +112,7 @@ class SotApp(App[None]):
         theme = themes.MONO if no_colour else theme
         self._filters.append(UnderlineStyleFilter(lambda: self.console, colours=not no_colour))
         self.window_state = WindowState(
-            client, editor, on_outcome=self._refresh_status_lines, on_marks=self._post_fleet_changed
+            client, editor, on_outcome=self._refresh_status_lines, on_marks=self.post_fleet_changed
         )
         self.window_state.open = opener.ScreenOpener(self, self.window_state)
         self._keys = KeyQueue(self, self._deliver_input, lambda: self.nav.router.blockers())  # noqa: PLW0108  (no nav yet)
@@ -165,7 +166,7 @@ class SotApp(App[None]):
     # -- events --------------------------------------------------------------------------------------------------------
 
     def on_mount(self) -> None:
-        self._unsubscribe = self.window_state.client.listen(self._post_fleet_changed)
+        self._unsubscribe = self.window_state.client.listen(self.post_fleet_changed)
         self.set_interval(1.0, self._tick)
         self._write_to_terminal(_SAVE_TITLE)
         self._update_window_title()
@@ -218,7 +219,7 @@ class SotApp(App[None]):
         if len(self.window_state.drafts.list_unsent()) != count:
             self._refresh_status_lines()
 
-    def _post_fleet_changed(self) -> None:
+    def post_fleet_changed(self) -> None:
         self.post_message(FleetChanged())
 
     async def on_event(self, event: Event) -> None:
@@ -397,20 +398,20 @@ class SotApp(App[None]):
             )
 
 
-def main(*, readonly: bool = False) -> int:
+def main(*, readonly: bool = False, on: str = "") -> int:
     """Run the dashboard, with the engine in this process, and return the exit code.
 
-    The environment selects the shared data directory (comm home).
+    The environment selects the shared data directory (comm home). `on` names the one other machine to show.
     """
     for name in () if os.environ.get("TEXTUAL_DRIVER") else ("COLUMNS", "LINES"):
         # A size exported by the shell goes stale on resize, so ask the terminal instead.
         os.environ.pop(name, None)
     redirect_diagnostics()
     sys.setswitchinterval(_SWITCH_SECS)
-    return asyncio.run(_run_dashboard(readonly=readonly))
+    return asyncio.run(_run_dashboard(readonly=readonly, on=on))
 
 
-async def _run_dashboard(*, readonly: bool) -> int:
+async def _run_dashboard(*, readonly: bool, on: str) -> int:
     home, config = current_home(), settings.load_config(os.environ)
     connection = EngineConnection(home, os.environ, readonly=readonly)
     marks_file = MarksFile(home, os.environ)
@@ -437,6 +438,12 @@ async def _run_dashboard(*, readonly: bool) -> int:
         asyncio.get_running_loop().add_signal_handler(number, app.exit)
     if config.sources["theme"] is SettingSource.DEFAULT and not chosen_theme:
         app.adapt_theme_to_terminal()
+    machines = app.window_state.connections = MachineConnections(
+        app.window_state, home, os.environ, app.post_fleet_changed, readonly=readonly
+    )
+    if on:
+        machines.show_only(on)
+    following = asyncio.create_task(machines.follow_machine_list(after=app.shown))
     starting = asyncio.create_task(_load_engine_and_screens(app, connection, home))
     watching = asyncio.create_task(_exit_when_terminal_closes(app))
     try:
@@ -444,6 +451,8 @@ async def _run_dashboard(*, readonly: bool) -> int:
     finally:
         watching.cancel()
         starting.cancel()
+        following.cancel()
+        await asyncio.wait([following])
         await connection.close()
     if connection.parting_message:
         with suppress(OSError):  # the terminal may be gone
@@ -474,7 +483,8 @@ async def _load_engine_and_screens(app: SotApp, connection: EngineConnection, ho
         await opener.import_screens_and_engine()
         from sot_tui.screens.dialogs import set_up
 
-        await set_up.offer_missing_setup(app.window_state, home)
+        if not app.window_state.only_machine:
+            await set_up.offer_missing_setup(app.window_state, home)
     except Exception as error:  # noqa: BLE001  (`main` raises it)
         app.crash = app.crash or error
         connection.start()  # closing the app waits for commands

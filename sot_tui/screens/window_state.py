@@ -34,7 +34,8 @@ if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.fleet.values import Fleet
     from sot_tui.screens.dialogs.spawn_form import StartAgentForm
-    from sot_tui.screens.list.outage import Outage
+    from sot_tui.screens.machines.connections import MachineConnections
+    from sot_tui.screens.machines.outage import Outage
     from sot_tui.screens.messages.drafts import Draft
     from sot_tui.screens.opener import ScreenOpener
 
@@ -102,6 +103,9 @@ class WindowState(_PerMachineState):
     marks_file: MarksFile | None = None
     home: CommHome | None = None
     """Set only in the real dashboard, which can therefore set up hooks and pushes."""
+    connections: MachineConnections | None = None
+    only_machine: str = ""
+    """The machine that `--on` names. Then no other machine's agents are listed, not even this one's."""
     viewer: str = ""
     """The command that shows changes, if it is not the editor."""
     setup_hints: dict[str, str] = field(default_factory=dict)
@@ -145,8 +149,9 @@ class WindowState(_PerMachineState):
         return self.machines[""]
 
     def for_entry(self, entry: AgentListEntry | None) -> WindowState:
-        """Return the state of the machine that a listed agent runs on, or this one if there is no agent."""
-        return (self.machines.get(entry.machine) or self._removed_machines[entry.machine]) if entry else self
+        """Return the state of the machine that a listed agent runs on. Without an agent, the window's main machine."""
+        name = entry.machine if entry else self.only_machine
+        return self.machines.get(name) or self._removed_machines[name]
 
     def resolve_key(self, key: str) -> tuple[WindowState | None, str]:
         """Return the machine that a key refers to, or None if it was removed, and that machine's own key.
@@ -194,7 +199,8 @@ class WindowState(_PerMachineState):
         previous, combined = self._combined
         if len(previous) != len(parts) or any(map(operator.is_not, previous, parts)):
             others = ((state.fleet, state.overview, round(self.clock() - state.client.now())) for state in remote)
-            self._combined = _, combined = parts, overview.combine_overviews(parts[0], others)
+            own = Overview({}, 0) if self.only_machine else parts[0]
+            self._combined = _, combined = parts, overview.combine_overviews(own, others)
         return combined
 
     @property
@@ -205,7 +211,8 @@ class WindowState(_PerMachineState):
     @property
     def unseen_messages(self) -> int:
         """The number of messages on this machine that the user has not opened."""
-        return self.fleet.get_mail(self.fleet.operator).unseen_count
+        is_listed = self.only_machine in {"", self.machine}
+        return self.fleet.get_mail(self.fleet.operator).unseen_count if is_listed else 0
 
     @property
     def setup_hint_text(self) -> str:

@@ -33,7 +33,7 @@ _GROUPS = {
         "Keys to manage agents": "queue run_again go_on account away",
         "Keys to organize the list": "filter aside pin rename mark back",
         "Keys for messages": "open_mail compose broadcast unsent copy",
-        "Keys for setup and troubleshooting": "hooks pushes events locks recover",
+        "Keys for setup and troubleshooting": "machines hooks pushes events locks recover",
     },
     KeyContext.CHANGES: {
         "Keys to move around": "next_change previous_change to_files to_diff fold open_outside reload",

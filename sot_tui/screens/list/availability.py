@@ -12,7 +12,7 @@ from sot_tui.fleet.values import State
 from sot_tui.screens.changes import status_text
 from sot_tui.screens.conversation.values import transcript_for_agent
 from sot_tui.screens.list import jumping, replying, wording
-from sot_tui.screens.list.outage import format_nobody_needs_you
+from sot_tui.screens.machines.outage import format_nobody_needs_you
 from sot_tui.screens.prompts.recipients import recipient_for_agent
 
 if TYPE_CHECKING:

@@ -22,9 +22,11 @@ if TYPE_CHECKING:
     from sot_tui.screens.window_state import WindowState
 
 
-async def start_agent(screen: BaseScreen[None], selection: AgentSelection, size: tuple[int, int]) -> None:
+async def start_agent(
+    screen: BaseScreen[None], selection: AgentSelection, machine: WindowState, size: tuple[int, int]
+) -> None:
     """Open the start form in the selected agent's project, and select the agent that it starts."""
-    line, machine = selection.line, selection.machine
+    line = selection.line if selection.machine is machine else None
     root = line.agent.root if line and line.state is not State.YOU and rules.is_local(machine.fleet, line.agent) else ""
     if row := await screen.push_and_wait(StartAgentDialog(machine, root, size)):
         selection.select(machine.qualify_key(rules.row_key(row)))

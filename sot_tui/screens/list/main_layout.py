@@ -12,6 +12,7 @@ from sot_tui.fleet.values import RegistryReadStatus, State
 from sot_tui.screens import show
 from sot_tui.screens.changes import status_text
 from sot_tui.screens.list import layout, wording
+from sot_tui.screens.machines.outage import describe_unseen_machines
 
 if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
@@ -78,7 +79,9 @@ class MainLayout:
         elif window_state.has_no_agents:
             line, placeholder, shape = (
                 None,
-                wording.format_empty_list_text(window_state.fleet),
+                wording.format_empty_list_text(
+                    window_state.for_entry(None).fleet, describe_unseen_machines(window_state)
+                ),
                 layout.WindowSplit("below", 1),
             )
             placeholder += f"\n\n{window_state.setup_hint_text}." if window_state.setup_hints else ""

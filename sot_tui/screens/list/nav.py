@@ -230,6 +230,8 @@ class NavScreen(BaseScreen[None]):
             machines = self.window_state.machines.values()
             machine = next((machine for machine in machines if machine.unseen_messages), self.window_state)
             self._open_mail(machine, machine.fleet.operator)
+        elif what == "machines":
+            self.action_machines()
         elif what == "unsent":
             self.action_unsent()
         else:
@@ -457,7 +459,19 @@ class NavScreen(BaseScreen[None]):
         from sot_tui.screens.list import lifecycle
 
         self.terminal.focus_list()
-        await lifecycle.start_agent(self, self.selection, self.terminal_size())
+        await lifecycle.start_agent(self, self.selection, self.selection.machine, self.terminal_size())
+
+    @work(group=OPENING, exit_on_error=False)
+    async def action_machines(self) -> None:
+        from sot_tui.screens.list import lifecycle
+        from sot_tui.screens.machines.dialog import MachinesDialog
+
+        state = self.window_state
+        if state.connections is None or state.only_machine:
+            state.show_error("This window shows one machine. Open sot-tui without --on to see them all")
+        elif name := await self.push_and_wait(MachinesDialog(state, state.connections)):
+            self.terminal.focus_list()
+            await lifecycle.start_agent(self, self.selection, state.machines[name], self.terminal_size())
 
     @work(group=OPENING, exit_on_error=False)
     async def action_shell(self) -> None:

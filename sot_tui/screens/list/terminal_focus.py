@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet.values import State
 from sot_tui.screens.base_screen import Dialog
-from sot_tui.screens.list.outage import format_nobody_needs_you
+from sot_tui.screens.machines.outage import format_nobody_needs_you
 
 if TYPE_CHECKING:
     from collections.abc import Callable

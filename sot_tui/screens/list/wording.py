@@ -297,8 +297,10 @@ def format_registry_banner(fleet: Fleet, now: float) -> Content:
     )
 
 
-def format_empty_list_text(fleet: Fleet) -> Content:
+def format_empty_list_text(fleet: Fleet, unseen_machines: Sequence[str] = ()) -> Content:
     """Return the text shown instead of a terminal while the list has no agents."""
+    if unseen_machines:
+        return show.safe_content(f"No agents are known: {', '.join(unseen_machines)}.")
     if fleet.registry.reading is RegistryReadStatus.NOT_YET:
         return Content("")
     if fleet.registry.reading is RegistryReadStatus.UNREADABLE:

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
 from sot_tui.engine.client import CommandOutcome, PromptOutcome, SendMessage, SendPrompt
+from sot_tui.fleet.machine_keys import split_key
 from sot_tui.screens import show
 from sot_tui.screens.prompts.recipients import find_recipient_entry, is_mail_recipient
 
@@ -35,7 +36,7 @@ async def send_text(window_state: WindowState, recipient: str, text: str, source
         line = find_recipient_entry(window_state, recipient)
         if line is None:
             return PromptOutcome(good=False, sentence=AGENT_REMOVED_MESSAGE)
-        prompt_id = hashlib.sha256(ascii((source, recipient, text)).encode()).hexdigest()[:16]
+        prompt_id = _make_prompt_id(source, recipient, text)
         key = key if state.find_entry(key) else line.agent.handle
         outcome = await state.client.run_command(SendPrompt(key, text, prompt_id))
     except SotError as error:
@@ -43,6 +44,10 @@ async def send_text(window_state: WindowState, recipient: str, text: str, source
     if outcome.good:
         return PromptOutcome(good=True, id=outcome.id or prompt_id, delivered=outcome.delivered)
     return PromptOutcome(good=False, sentence=outcome.sentence.removeprefix("Not sent: "))
+
+
+def _make_prompt_id(source: str, recipient: str, text: str) -> str:
+    return hashlib.sha256(ascii((source, recipient, text)).encode()).hexdigest()[:16]
 
 
 def describe_successful_send(outcome: PromptOutcome, subject: str, name: str) -> str:
@@ -67,6 +72,19 @@ class PromptSender:
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
         return task
+
+    async def forget_delivered_prompt(self, machine: str, prompt_id: str) -> None:
+        """Take a recipient off a failed draft, because the prompt turns out to have arrived after all."""
+        drafts = self._window_state.drafts
+        for draft in drafts.list_unsent():
+            arrived = {
+                key
+                for key in draft.recipients
+                if split_key(key)[0] == machine and _make_prompt_id(draft.source_id, key, draft.text) == prompt_id
+            }
+            if arrived and not draft.is_editing:
+                draft.recipients = tuple(key for key in draft.recipients if key not in arrived)
+                await (drafts.save if draft.recipients else drafts.delete)(draft)
 
     async def wait_for_pending(self) -> None:
         """Wait for all sends in progress."""

@@ -122,7 +122,7 @@ class Pane(Horizontal):
     def show_agent(self, line: AgentListEntry | None, placeholder: Content, *, watched: bool) -> None:
         """Show an agent, or `placeholder` if there is none. Its terminal is connected only while `watched` is true."""
         self._line, self._placeholder, self._watched = line, placeholder, watched
-        self._window_state = machine = self._window_state.local.for_entry(line)
+        self._window_state = machine = self._window_state.for_entry(line)
         is_reachable = watched and not machine.outage
         self.view.follow_agent_terminal(
             rules.find_row(machine.fleet, line.agent) if line and is_reachable else None, machine.client

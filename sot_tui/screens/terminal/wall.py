@@ -24,7 +24,7 @@ from sot_tui.screens.base_screen import BaseScreen
 from sot_tui.screens.conversation.values import transcript_for_agent
 from sot_tui.screens.conversation.view import ConversationView
 from sot_tui.screens.list import wording
-from sot_tui.screens.list.outage import format_nobody_needs_you
+from sot_tui.screens.machines.outage import format_nobody_needs_you
 from sot_tui.screens.requests import questions, rows
 from sot_tui.screens.requests.questions import AgentQuestion
 from sot_tui.screens.terminal.live import LiveTerminal

@@ -9,7 +9,7 @@ from textual.content import Content
 from sot_tui.fleet import overview, usage
 from sot_tui.fleet.values import EngineRole, RegistryReadStatus
 from sot_tui.screens import show
-from sot_tui.screens.list import outage
+from sot_tui.screens.machines import outage
 from sot_tui.screens.terminal import reserved_keys
 
 if TYPE_CHECKING:
@@ -38,15 +38,17 @@ class TopBar(show.Buttons):
         mail = sum(machine.unseen_messages for machine in window_state.machines.values())
         headline = overview.format_need_you_count(needs) if needs else outage.format_nobody_needs_you(window_state)
         parts = [(headline, "b reverse $state-blocked" if needs else "$faint", "app.show('needs')")]
-        if fleet.registry.reading is RegistryReadStatus.NOT_YET:
-            parts = [("Loading …", "$faint", "")]
+        connections = window_state.connections
+        is_reading_machines = connections is not None and not connections.is_loaded and not needs
+        if fleet.registry.reading is RegistryReadStatus.NOT_YET or is_reading_machines:
+            parts = [] if window_state.outage else [("Loading …", "$faint", "")]
         elif fleet.registry.reading is RegistryReadStatus.UNREADABLE:
             parts = [*(parts if needs else []), ("Address book unreadable", "b $error", "")]
         if problems := outage.describe_unseen_machines(window_state):
             text = ", ".join(problems)
             if problems[1:] and show.cell_width(text) > self.size.width // 2:
                 text = f"{problems[0]}, and {len(problems) - 1} more"
-            parts.append((show.sanitize(text), "b $error", "app.machines"))
+            parts.append((show.sanitize(text), "b $error", "app.show('machines')"))
         if needs and window_state.keys.next_need_key and not self._has_list():
             parts.append(
                 (
@@ -61,7 +63,10 @@ class TopBar(show.Buttons):
             failed = any(draft.send_error for draft in unsent)
             text = f"{len(unsent)} not sent" if failed else show.pluralize(len(unsent), "draft")
             parts.append((text, "b $error" if failed else "$second", "app.show('unsent')"))
-        if fleet.stance is not EngineRole.HOST:
+        if connections and connections.not_shown:
+            text = f"agents on {', '.join(connections.not_shown)} not shown (@)"
+            parts.append((show.sanitize(text), "$second", "app.show('machines')"))
+        if fleet.stance is not EngineRole.HOST and not window_state.outage:
             parts.append(("Read-only", "$second", ""))
         free_width = self.size.width - sum(show.cell_width(text) + 3 for text, _, _ in parts) - 2
         choices, is_high = usage.format_top_bar_usage(fleet, window_state.now())

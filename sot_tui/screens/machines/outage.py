@@ -38,7 +38,8 @@ CONNECTING, OFFLINE, NEEDS_UPGRADE = "connecting", "offline", "needs an upgrade"
 
 def describe_unseen_machines(window_state: WindowState) -> list[str]:
     """Return a few words on each machine where an agent could need the user without the list showing it."""
-    now, problems = window_state.clock(), []
+    now, connections = window_state.clock(), window_state.connections
+    problems = ["list of machines unreadable"] if connections and connections.error else []
     for name, state in window_state.machines.items():
         if state.outage:
             problems.append(state.outage.headline(now))

@@ -1,0 +1,130 @@
+"""Keeps one connection open for each machine in the user's list, and tells the window when one is lost or back."""
+
+from __future__ import annotations
+
+import asyncio
+from importlib import import_module
+from typing import TYPE_CHECKING
+
+from sot_tui.base.errors import SotError
+from sot_tui.engine.client import CommandOutcome, SendPrompt
+from sot_tui.screens.machines import outage
+from sot_tui.wire.machines.status import ConnectionState
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+
+    from sot_tui.comm.home import CommHome
+    from sot_tui.engine.machines.client import MachineNotice, RemoteEngineClient
+    from sot_tui.screens.window_state import WindowState
+    from sot_tui.wire.machines.stored import RemoteMachine
+
+POLL_SECS = 5.0
+"""How often the list is read again, to pick up `sot-tui machine add` and `remove`."""
+_OUTAGE_WORDS = {
+    ConnectionState.CONNECTING: outage.CONNECTING,
+    ConnectionState.LOST: outage.OFFLINE,
+    ConnectionState.NEEDS_UPGRADE: outage.NEEDS_UPGRADE,
+}
+
+
+class MachineConnections:
+    """The window's connections to other machines. `changed` is called when their agents or their status change."""
+
+    def __init__(
+        self,
+        window_state: WindowState,
+        home: CommHome,
+        environ: Mapping[str, str],
+        changed: Callable[[], None],
+        *,
+        readonly: bool = False,
+        why_not_user: Callable[[CommHome, int], str] | None = None,
+    ) -> None:
+        """Tests pass `why_not_user` to replace the check that this process belongs to the user."""
+        self._window_state, self.home, self.environ, self._changed = window_state, home, environ, changed
+        self._readonly, self._why_not_user = readonly, why_not_user
+        self.clients: dict[str, RemoteEngineClient] = {}
+        self.not_shown: tuple[str, ...] = ()
+        """Machines that exchange messages with this one, but whose agents are not listed."""
+        self.error = ""
+        """Why the list of machines cannot be read. The machines that were in it stay connected."""
+        self.is_loaded = False
+        self._reloading = asyncio.Lock()
+        self._draft_tasks: set[asyncio.Task[None]] = set()
+
+    def show_only(self, host: str) -> None:
+        """Show one machine's agents and no others. It need not be in the list. Raises SotError."""
+        from sot_tui.wire.machines import stored  # noqa: PLC0415  (not in the first frame)
+
+        machine = stored.find_machine(stored.list_machines(self.home, self.environ), host) or stored.parse_machine(host)
+        self._connect(machine)
+        self._window_state.only_machine, self.is_loaded = machine.name, True
+
+    async def follow_machine_list(self, after: asyncio.Event) -> None:
+        """Once `after` is set, connect and disconnect as the list of machines changes, until cancelled."""
+        try:
+            await after.wait()
+            while True:
+                if not self._window_state.only_machine:
+                    await self.reload()
+                await asyncio.sleep(POLL_SECS)
+        finally:
+            await asyncio.gather(*(client.close() for client in self.clients.values()))
+
+    async def reload(self) -> None:
+        async with self._reloading:
+            before = (self.is_loaded, self.error, self.not_shown, tuple(self.clients))
+            try:
+                machines, self.not_shown = await asyncio.to_thread(self._read_machine_list)
+            except SotError as error:
+                self.error = error.message
+            else:
+                self.error = ""
+                for name in [name for name, client in self.clients.items() if client.machine not in machines]:
+                    self._window_state.remove_machine(name)
+                    await self.clients.pop(name).close()
+                for machine in machines:
+                    if machine.name not in self.clients:
+                        self._connect(machine)
+            self.is_loaded = True
+            if before != (self.is_loaded, self.error, self.not_shown, tuple(self.clients)):
+                self._changed()
+
+    def _read_machine_list(self) -> tuple[tuple[RemoteMachine, ...], tuple[str, ...]]:
+        from sot_tui.wire.machines import stored  # noqa: PLC0415  (not in the first frame)
+
+        if machines := stored.list_machines(self.home, self.environ):
+            import_module("sot_tui.engine.machines.client")  # slow, so not on the thread that handles keys
+        return machines, stored.list_unshown_machines(self.home, self.environ)
+
+    def _connect(self, machine: RemoteMachine) -> None:
+        from sot_tui.engine.machines.client import RemoteEngineClient  # noqa: PLC0415  (slow, and seldom needed)
+
+        client = self.clients[machine.name] = RemoteEngineClient(
+            self.home, self.environ, machine, readonly=self._readonly, why_not_user=self._why_not_user
+        )
+        state = self._window_state.add_machine(machine.name, client)
+
+        def update_outage() -> None:
+            status = client.status
+            if status.is_connected:
+                state.outage = None
+            else:
+                since_there = status.since + client.now() - self.home.clock.now()
+                words = _OUTAGE_WORDS[status.state]
+                state.outage = outage.Outage(client.machine.name, words, status.reason, status.since, since_there)
+            self._changed()
+
+        client.listen(update_outage)
+        client.listen_for_notices(lambda notice: self._report_cut_off_command(state, notice))
+        update_outage()
+        client.start()
+
+    def _report_cut_off_command(self, state: WindowState, notice: MachineNotice) -> None:
+        """Say what became of a command that a lost link had cut off. A prompt that arrived is no longer a draft."""
+        state.show_outcome(CommandOutcome(notice.good, notice.text))
+        if notice.ran and notice.good and isinstance(notice.command, SendPrompt):
+            task = asyncio.create_task(state.prompts.forget_delivered_prompt(state.machine, notice.command.id))
+            self._draft_tasks.add(task)
+            task.add_done_callback(self._draft_tasks.discard)

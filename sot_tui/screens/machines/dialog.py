@@ -1,0 +1,208 @@
+"""The dialog that lists the user's other machines, and adds, removes and reconnects them."""
+
+from __future__ import annotations
+
+import asyncio
+import sys
+from typing import TYPE_CHECKING
+
+from textual import on, work
+from textual.containers import Vertical
+from textual.widgets import Input
+
+from sot_tui.base.errors import SotError, describe_error
+from sot_tui.screens import show
+from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.base_screen import Dialog
+from sot_tui.screens.dialogs.confirm import ConfirmDialog
+from sot_tui.screens.messages import editor
+from sot_tui.screens.widgets.field import TextField
+from sot_tui.screens.widgets.lines import LineList, LineSpan
+from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine
+from sot_tui.wire.machines import adding, stored
+from sot_tui.wire.machines.status import LoginFailed, NotInstalledThere
+
+if TYPE_CHECKING:
+    from textual.app import ComposeResult
+
+    from sot_tui.screens.machines.connections import MachineConnections
+    from sot_tui.screens.window_state import WindowState
+    from sot_tui.wire.machines.stored import RemoteMachine
+
+_NAME_CELLS = 16
+
+
+class MachinesDialog(Dialog[str]):
+    """Returns the name of the machine on which the user wants to start an agent, or an empty string."""
+
+    WHERE = KeyContext.MACHINES
+    OFFERS = True
+    AUTO_FOCUS = "#machines"
+    DEFAULT_CSS = """
+    MachinesDialog > Vertical.frame { max-width: 76; height: 18; }
+    MachinesDialog #machines { height: 1fr; margin-top: 1; }
+    MachinesDialog #machine-note { height: auto; max-height: 4; }
+    """
+
+    def __init__(self, window_state: WindowState, connections: MachineConnections) -> None:
+        super().__init__(window_state)
+        self._connections = connections
+        self._busy_with = ""
+        """What is being done right now, such as installing."""
+
+    def compose(self) -> ComposeResult:
+        with Vertical(classes="frame"):
+            yield show.SafeText(show.safe_content("Machines", "b"))
+            yield LineList(self._paint_entry, id="machines")
+            yield show.SafeText(id="machine-note")
+            yield MessageLine(self.window_state)
+            yield KeyLine(KeyContext.MACHINES)
+
+    @property
+    def _selected_name(self) -> str:
+        return self.get_cached_child("machines", LineList).selected or ""
+
+    @on(LineList.Moved)
+    def time_passed(self) -> None:
+        if self.is_open:
+            machines = self.get_cached_child("machines", LineList)
+            machines.show((*self._connections.clients, *self._connections.not_shown))
+            machines.repaint()
+            self.set_text("machine-note", show.safe_content(self._describe_selected_machine(), "$second"))
+            self.update_key_line()
+
+    on_resize = fleet_changed = time_passed
+
+    def _describe_selected_machine(self) -> str:
+        name, connections = self._selected_name, self._connections
+        if self._busy_with or connections.error:
+            return self._busy_with or connections.error
+        if client := connections.clients.get(name):
+            return client.status.reason or f"ssh {client.machine.target}  {client.status.version}"
+        if name:
+            return f"{name} exchanges messages with this machine. Press a to list its agents too"
+        return "Press a to add a machine that you can reach with ssh. Its agents then appear in the list"
+
+    def _paint_entry(self, name: str, width: int, selected: bool) -> tuple[LineSpan, ...]:
+        state = self.window_state.machines.get(name)
+        if state is None:
+            status, style = "its agents are not shown", "dim"
+        elif state.outage:
+            status, style = state.outage.headline(state.clock()).removeprefix(f"{name} "), "warn"
+        else:
+            count = sum(entry.machine == name for entry in state.all_agents.entries.values())
+            status, style = f"connected · {show.pluralize(count, 'agent')}", "second"
+        return (
+            LineSpan("▌ " if selected else "  ", "bar"),
+            LineSpan(show.fit_to_width(show.sanitize(name), _NAME_CELLS)),
+            LineSpan(show.fit_to_width(f" {status}", width - _NAME_CELLS - 2), style),
+        )
+
+    def refusal_reason(self, name: str) -> str:
+        if (reason := super().refusal_reason(name)) or name in {"back", "keys"}:
+            return reason
+        if self._busy_with or name == "add":
+            return self._busy_with
+        state = self.window_state.machines.get(self._selected_name) if self._selected_name else None
+        if state is None:
+            return "Press a to add a machine first"
+        if name == "new" and state.outage:
+            return state.outage.explain(state.clock())
+        return f"{state.machine} is connected" if name == "reconnect" and not state.outage else ""
+
+    def action_back(self) -> None:
+        self.dismiss("")
+
+    def action_new(self) -> None:
+        self.dismiss(self._selected_name)
+
+    def action_reconnect(self) -> None:
+        self._connections.clients[self._selected_name].reconnect_now()
+        self.window_state.show_success(f"Connecting to {self._selected_name} …")
+
+    @work(group="machine", exit_on_error=False)
+    async def action_remove(self) -> None:
+        name, connections = self._selected_name, self._connections
+        facts = (("Here", "Its agents leave the list."), ("There", "Nothing changes: its agents keep running."))
+        if await self.push_and_wait(ConfirmDialog(self.window_state, f"Remove {name}?", facts, "Remove")):
+            try:
+                await asyncio.to_thread(stored.remove_machine, connections.home, connections.environ, name)
+            except (SotError, OSError) as error:
+                self._show_failure(f"{name} was not removed", error)
+            else:
+                await connections.reload()
+                self.window_state.show_success(f"Removed {name}")
+
+    @work(group="machine", exit_on_error=False)
+    async def action_add(self) -> None:
+        suggestion = self._selected_name if self._selected_name in self._connections.not_shown else ""
+        if machine := await self.push_and_wait(HostDialog(self.window_state, suggestion)):
+            # The app owns the worker, so that closing this dialog does not abandon an installation.
+            self.app.run_worker(self._add_machine(machine), group="machine", exit_on_error=False)
+
+    async def _add_machine(self, machine: RemoteMachine, *, install: bool = False) -> None:
+        app, connections = self.app, self._connections
+        self._show_progress(f"{'Installing sot-tui on' if install else 'Connecting to'} {machine.target} …")
+        try:
+            await asyncio.to_thread(adding.add_machine, connections.home, connections.environ, machine, install=install)
+        except (SotError, OSError) as error:
+            self._show_failure(f"{machine.name} was not added", error)
+            if self.is_open and not install and isinstance(error, NotInstalledThere | LoginFailed):
+                await self._offer_next_step(machine, error)
+        else:
+            self.window_state.show_success(f"Added {machine.name}")
+        finally:
+            self._show_progress("")
+        if app.is_running:
+            await connections.reload()
+
+    async def _offer_next_step(self, machine: RemoteMachine, error: SotError) -> None:
+        if isinstance(error, NotInstalledThere):
+            facts = (("Why", error.message), ("Install", "This version, in your home folder there."))
+            dialog = ConfirmDialog(self.window_state, f"Install sot-tui on {machine.name}?", facts, "Install")
+            if await self.push_and_wait(dialog):
+                await self._add_machine(machine, install=True)
+            return
+        facts = (("Why", error.message), ("Log in", "ssh asks you in this terminal, for example for a passphrase."))
+        if await self.push_and_wait(ConfirmDialog(self.window_state, f"Log in to {machine.name}?", facts, "Log in")):
+            command = [sys.executable, "-P", "-m", "sot_tui", "machine", "add", machine.target]
+            if await editor.run_in_terminal(self.app, command):
+                self.window_state.show_error(f"Not added. To see why, run: sot-tui machine add {machine.target}")
+            else:
+                self.window_state.show_success(f"Added {machine.name}")
+
+    def _show_progress(self, text: str) -> None:
+        self._busy_with = text
+        self.time_passed()
+
+    def _show_failure(self, headline: str, error: SotError | OSError) -> None:
+        reason = error.message if isinstance(error, SotError) else describe_error(error)
+        self.window_state.show_error(f"{headline}: {reason}")
+
+
+class HostDialog(Dialog["RemoteMachine | None"]):
+    """Asks for an ssh destination, and returns the machine that it names."""
+
+    WHERE = KeyContext.HOST
+    DEFAULT_CSS = """
+    HostDialog > Vertical.frame { max-width: 60; }
+    HostDialog TextField#host { background: $foreground 10%; margin: 0 0 1 0; }
+    """
+
+    def __init__(self, window_state: WindowState, suggestion: str) -> None:
+        super().__init__(window_state)
+        self._suggestion = suggestion
+
+    def compose(self) -> ComposeResult:
+        with Vertical(classes="frame"):
+            yield show.SafeText(show.safe_content("Add a machine", "b"))
+            yield TextField(self._suggestion, "What you type after ssh, such as me@atlas", id="host", compact=True)
+            yield MessageLine(self.window_state)
+            yield KeyLine(KeyContext.HOST)
+
+    @on(Input.Submitted)
+    def action_keep(self) -> None:
+        try:
+            self.dismiss(stored.parse_machine(self.get_cached_child("host", TextField).value.strip()))
+        except SotError as error:
+            self.window_state.show_error(error.message)

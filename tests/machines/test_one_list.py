@@ -1,0 +1,142 @@
+"""One dashboard over two machines, each with a real engine."""
+
+import asyncio
+import os
+from contextlib import asynccontextmanager
+
+import pytest
+
+from sot_tui.comm.home import current_home
+from sot_tui.screens.machines.connections import MachineConnections
+from sot_tui.wire.machines import stored
+from tests.screens.real import joined, put
+
+pytestmark = pytest.mark.e2e
+
+
+@asynccontextmanager
+async def dashboard(comm_home, *, only="", **local_agents):
+    put(comm_home, **local_agents)
+    async with joined(comm_home, (120, 30)) as opened:
+        state = opened.app.window_state
+        state.connections = MachineConnections(
+            state, current_home(), os.environ, opened.app.post_fleet_changed, why_not_user=lambda *_: ""
+        )
+        if only:
+            state.connections.show_only(only)
+        following = asyncio.create_task(state.connections.follow_machine_list(opened.app.shown))
+        opened.app.shown.set()
+        try:
+            yield opened
+        finally:
+            following.cancel()
+            await asyncio.wait([following])
+
+
+async def run(machine, *words):
+    return await asyncio.to_thread(machine.run, *words)
+
+
+async def ask_on(machine, question):
+    await run(machine, "join", "--name", "api")
+    await run(machine, "status", "blocked", question)
+
+
+def inbox(folder):
+    path = folder / "inbox/api.jsonl"
+    return path.read_text() if path.exists() else ""
+
+
+async def test_agents_with_one_address_on_two_machines_are_listed_apart_and_get_their_own_mail(comm_home, atlas):
+    await ask_on(atlas, "which branch?")
+    async with dashboard(comm_home, api={"state": "working"}) as opened:
+        await opened.until(lambda: opened.lines.keys[:2] == ("@atlas/api", "api"), "the remote need comes first")
+        await opened.until(lambda: "1 needs you" in opened.says("#top"))
+        assert "api@atlas" in opened.screen_text()
+        opened.nav.select("@atlas/api")
+        await opened.pilot.press("r")
+        await opened.until(lambda: "@api on atlas" in opened.screen_text(), "the reply")
+        await opened.pilot.press(*"main", "ctrl+s")
+        await opened.until(lambda: 'main"' in inbox(atlas.folder / "comm"), "it is delivered there")
+        assert not inbox(comm_home)
+
+
+async def test_remote_terminal_is_live_and_is_typed_into_again_after_an_outage(comm_home, atlas):
+    row = await asyncio.to_thread(atlas.row, "cat")
+    async with dashboard(comm_home) as opened:
+        await opened.until(lambda: f"@atlas/row:{row}" in opened.lines.keys, "the remote terminal")
+        opened.nav.select(f"@atlas/row:{row}")
+        await opened.until(lambda: opened.nav.pane.view.is_live, "it is live")
+        await opened.pilot.press("enter", *"ping", "enter")
+        await opened.until(lambda: opened.screen_text().count("ping") == 2, "the echo")
+        atlas.cut()
+        await opened.until(lambda: not opened.nav.keys_go_to_agent, "typing stops")
+        atlas.mend()
+        await opened.until(lambda: opened.nav.pane.view.is_live and "offline" not in opened.says("#top"), "it is back")
+        opened.nav.terminal.enter_terminal()
+        await opened.pilot.press(*"pong", "enter")
+        await opened.until(lambda: opened.screen_text().count("pong") == 2, "the echo")
+
+
+async def test_lost_machine_is_never_a_calm_and_takes_no_input_and_its_draft_is_kept_here(comm_home, atlas):
+    await run(atlas, "join", "--name", "api")
+    async with dashboard(comm_home) as opened:
+        await opened.until(lambda: "@atlas/api" in opened.lines.keys and "Nobody needs you" in opened.says("#top"))
+        opened.nav.select("@atlas/api")
+        await opened.pilot.press("r")
+        await opened.until(lambda: opened.app.screen is not opened.nav, "the dialog")
+        atlas.cut()
+        await opened.until(lambda: "atlas offline for" in opened.says("#top"), "the top bar names it")
+        await opened.pilot.press(*"keep me", "ctrl+s")
+        await opened.until(lambda: "1 not sent" in opened.says("#top"), "the failure")
+        await opened.pilot.press("escape")
+        await opened.until(lambda: opened.app.screen is opened.nav, "the list")
+        assert "Nobody" not in opened.says("#top")
+        assert "nobody" not in opened.app.title
+        assert " old" in opened.line_of("@atlas/api")
+        await opened.pilot.press("x")
+        await opened.until(lambda: "Nothing was sent" in opened.says("#message"), "the refusal")
+        assert opened.app.screen is opened.nav
+
+        drafts = opened.app.window_state.drafts
+        await opened.until(lambda: drafts.list_unsent()[0].stored, "it is on this machine's disk")
+        atlas.mend()
+        await opened.until(lambda: "offline" not in opened.says("#top"), "it reconnects by itself")
+        assert await drafts.send(drafts.list_unsent()[0])
+        assert inbox(atlas.folder / "comm").count("keep me") == 1
+
+
+async def test_machine_is_added_and_removed_in_the_dashboard(comm_home, other_machines):
+    await ask_on(other_machines.add("atlas", listed=False), "which branch?")
+    async with dashboard(comm_home) as opened:
+        await opened.pilot.press("at")
+        await opened.until(lambda: "Press a to add" in opened.screen_text(), "the dialog")
+        await opened.pilot.press("a")
+        await opened.until(lambda: "Add a machine" in opened.screen_text(), "the field")
+        await opened.pilot.press(*"atlas", "enter")
+        await opened.until(lambda: "connected · 1 agent" in opened.screen_text(), "it is added")
+        await opened.until(lambda: not opened.app.screen.refusal_reason("remove"))
+        await opened.pilot.press("x")
+        await opened.until(lambda: "Remove atlas?" in opened.screen_text(), "the question")
+        await opened.pilot.press("right", "enter")
+        await opened.until(lambda: "@atlas/api" not in opened.lines.keys, "its agents are gone")
+        assert not stored.list_machines(current_home(), os.environ)
+
+
+async def test_window_on_one_machine_lists_no_local_agent_and_acts_there(comm_home, atlas):
+    async with dashboard(comm_home, only="atlas", shop={"state": "blocked"}) as opened:
+        await opened.until(lambda: not opened.lines.keys and "Nobody needs you" in opened.says("#top"))
+        assert opened.nav.selection.machine.machine == "atlas"
+        await ask_on(atlas, "which branch?")
+        await opened.until(lambda: opened.lines.keys == ("@atlas/api",))
+
+
+async def test_key_from_another_machine_never_resolves_to_a_third_one(comm_home, other_machines):
+    await ask_on(other_machines.add("atlas"), "which branch?")
+    other_machines.add("borg")
+    async with dashboard(comm_home, api={"state": "working"}) as opened:
+        await opened.until(lambda: "@atlas/api" in opened.lines.keys)
+        borg = opened.app.window_state.machines["borg"]
+        assert borg.find_entry("@atlas/api") is None
+        assert borg.find_entry("api") is None
+        assert borg.qualify_key("@atlas/api") == "@borg/@atlas/api"
