@@ -393,7 +393,7 @@ class LineList(ScrollKeysMixin, ScrollView, can_focus=True):
 
     def on_mouse_move(self, event: events.MouseMove) -> None:
         """Highlight the line under the pointer."""
-        self._hover = self._key_at(event.y)
+        self._hover = self._line_key_at_row(event.y)
         self.repaint()
 
     def on_leave(self) -> None:
@@ -408,7 +408,7 @@ class LineList(ScrollKeysMixin, ScrollView, can_focus=True):
             if event.chain == 2 and self._first_click_key is not None:
                 self.post_message(self.Opened(self, self._first_click_key))
             return
-        key = self._key_at(event.y)
+        key = self._line_key_at_row(event.y)
         if key is not None and self._row_just_changed(event.y, key):
             self._first_click_key = None
             self.post_message(self.Missed())
@@ -419,6 +419,6 @@ class LineList(ScrollKeysMixin, ScrollView, can_focus=True):
         self.select(key)
         self.post_message(self.Clicked(self, key))
 
-    def _key_at(self, y: int) -> str | None:
+    def _line_key_at_row(self, y: int) -> str | None:
         line = y + self.scroll_offset.y
         return self._row_keys[line] if 0 <= line < len(self._row_keys) else None

@@ -56,7 +56,7 @@ async def test_click_when_another_line_came_under_the_pointer_then_nothing_is_cl
         assert lines.selected == before
         assert "click again" in str(app.screen.query_one("#message", SafeText).content)
         monkeypatch.setattr(the_lines, "CLICK_GRACE_SECS", 0.0)
-        key = lines._key_at(aimed - lines.region.y)
+        key = lines._line_key_at_row(aimed - lines.region.y)
         await pilot.click(offset=(10, aimed))
         assert lines.selected == key, "once the lines have stood for a moment, a click is a click"
 
