@@ -88,9 +88,9 @@ async def test_lost_machine_is_never_a_calm_and_takes_no_input_and_its_draft_is_
         atlas.cut()
         await opened.until(lambda: "atlas offline for" in opened.says("#top"), "the top bar names it")
         await opened.pilot.press(*"keep me", "ctrl+s")
-        await opened.until(lambda: "1 not sent" in opened.says("#top"), "the failure")
+        assert "atlas offline" in opened.says("#compose-live")
         await opened.pilot.press("escape")
-        await opened.until(lambda: opened.app.screen is opened.nav, "the list")
+        await opened.until(lambda: opened.app.screen is opened.nav and "1 draft" in opened.says("#top"), "the list")
         assert "Nobody" not in opened.says("#top")
         assert "nobody" not in opened.app.title
         assert " old" in opened.line_of("@atlas/api")

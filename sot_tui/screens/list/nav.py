@@ -158,7 +158,8 @@ class NavScreen(BaseScreen[None]):
 
     def refusal_reason(self, name: str) -> str:
         machine = self.selection.machine
-        if find_action(self.WHERE, name).writes and machine.machine and machine.fleet.stance is not EngineRole.HOST:
+        is_read_only_there = machine.machine and not machine.outage and machine.fleet.stance is not EngineRole.HOST
+        if is_read_only_there and find_action(self.WHERE, name).writes:
             return f"{machine.machine}: {machine.fleet.stance_why}"
         return super().refusal_reason(name) or self._availability.refusal_reason(name)
 

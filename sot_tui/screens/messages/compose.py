@@ -218,6 +218,8 @@ class ComposeScreen(Dialog[None]):
 
     def _format_recipient_status(self) -> Content:
         fleet, now = self.window_state.fleet, self.window_state.now()
+        if outage := self.window_state.outage:
+            return show.safe_content(f"{outage.headline(self.window_state.clock())}; esc keeps the draft", "$warning")
         if self._draft.to_several:
             return show.safe_content(", ".join(map(format_address, self._draft.recipients)), "$second")
         if self._draft.to_all:
