@@ -64,8 +64,8 @@ class ChangesScreen(BaseScreen[None]):
         self._key, self._agent_name, self._folder = key, name, folder
         self._loader = DiffLoader(window_state.client, folder)
         self.comments, self.files = ReviewComments(window_state, folder), ChangedFileList()
-        self.diff = DiffView(self._loader.load_file_lines, lambda key, width: self._editor.wrap_comment(key, width))
-        self._editor: CommentEditor = CommentEditor(self.comments, self.diff, self._show_comments)
+        self.diff = DiffView(self._loader.load_file_lines, self._wrap_comment)
+        self._editor = CommentEditor(self.comments, self.diff, self._show_comments)
         self.search = DiffSearchLine(self.diff, self._go_to_row)
         self._shown = placeholder_diff("Reading the changes …")
         self._loading_lock = asyncio.Lock()
@@ -262,6 +262,9 @@ class ChangesScreen(BaseScreen[None]):
             self.files.populate(self._shown.diff.files, self.comments, self._editor.editing_id)
             self._editor.place_over_comment()
             self.update_key_line()
+
+    def _wrap_comment(self, key: str, width: int) -> list[str]:
+        return self._editor.wrap_comment(key, width)
 
     # -- navigation ----------------------------------------------------------------------------------------------------
 
