@@ -228,15 +228,13 @@ _ACTIONS = (
     ),
     UserAction(
         KeyContext.CHANGES,
-        "viewed",
-        ("v",),
+        "mark",
+        ("plus",),
         "viewed",
         "Mark the file as viewed until it changes, or undo that.",
         writes=True,
     ),
     UserAction(KeyContext.CHANGES, "search", ("slash",), "search", "Search the file names and the diff."),
-    UserAction(KeyContext.CHANGES, "next_match", ("n",), "next match", "Go to the next match."),
-    UserAction(KeyContext.CHANGES, "previous_match", ("N",), "", "Go to the previous match."),
     UserAction(KeyContext.CHANGES, "to_files", ("left",), "files", "Go to the list of files and comments."),
     UserAction(KeyContext.CHANGES, "to_diff", ("right",), "", "Go to the diff."),
     UserAction(
@@ -247,8 +245,16 @@ _ACTIONS = (
         KeyContext.CHANGES, "fold", ("enter",), "fold", "Show folded lines. On a file's name, fold or unfold the file."
     ),
     UserAction(KeyContext.CHANGES, "delete", ("delete", "D"), "delete", "Delete the comment. Asks first.", writes=True),
-    UserAction(KeyContext.CHANGES, "next_change", ("right_square_bracket",), "next change", "Go to the next change."),
-    UserAction(KeyContext.CHANGES, "previous_change", ("left_square_bracket",), "", "Go to the previous change."),
+    UserAction(
+        KeyContext.CHANGES,
+        "next_change",
+        ("right_square_bracket",),
+        "next change",
+        "Go to the next change; in a search, the next match.",
+    ),
+    UserAction(
+        KeyContext.CHANGES, "previous_change", ("left_square_bracket",), "", "Go to the previous change or match."
+    ),
     UserAction(KeyContext.CHANGES, "copy", ("y",), "", "Copy the comments that are ready to send."),
     UserAction(KeyContext.CHANGES, "reload", ("R",), "refresh", "Read the changes again."),
     UserAction(KeyContext.CHANGES, "recover", ("ctrl+r",), "", _RECOVER),

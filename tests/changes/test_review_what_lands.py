@@ -116,14 +116,14 @@ async def test_viewed_mark_when_the_file_changes_then_it_lapses(comm_home, repo)
     async with reviewing(comm_home, repo) as opened:
         await sees(opened, "+ first", "▸ uv.lock  new, lock file")
         assert "pinned" not in opened.screen_text()
-        await opened.pilot.press("v", "v")
+        await opened.pilot.press("plus", "plus")
         await sees(opened, "2 of 3 viewed", "▸ a.py  new, viewed", "✓ b.py")
         assert "first" not in opened.screen_text()
     (repo / "b.py").write_text("third\n")
     async with reviewing(comm_home, repo) as opened:
         await opened.pilot.press("tab")
         await sees(opened, "1 of 3 viewed", "✓ a.py", "+ third")
-        await opened.pilot.press("g", "v")
+        await opened.pilot.press("g", "plus")
         await sees(opened, "+ first")
         assert "of 3 viewed" not in opened.screen_text()
 
@@ -136,9 +136,9 @@ async def test_search_when_typed_then_it_goes_through_the_matches_and_unfolds_fi
         await opened.pilot.press("slash", *"needle")
         await sees(opened, "1 of 3", "a Needle")
         assert view.cursor_location() == ("a.py", 101)
-        await opened.pilot.press("down", "enter", "n")
+        await opened.pilot.press("down", "enter", "]")
         await sees(opened, "3 of 3", "M<FC>ller needle")
-        await opened.pilot.press("n", "N", "N")
+        await opened.pilot.press("]", "[", "[")
         await sees(opened, "2 of 3")
         assert view.cursor_location()[0] == "needle.py"
         await opened.pilot.press("slash", *"Needle")

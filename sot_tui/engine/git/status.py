@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 from functools import partial
 from time import monotonic
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.service_supervisor import wait_for_event
@@ -34,6 +34,15 @@ _THREADS = 8
 _MID_TURN = (State.WORKING, State.BLOCKED)
 
 
+class _AgentTurn(NamedTuple):
+    """Where an agent works and what it is doing."""
+
+    folder: str
+    state: State
+    stamp: object
+    """Changes with every turn, even if the state is the same again."""
+
+
 class GitStatusService:
     """Runs git for the folders of this machine's agents, and publishes the results as `Fleet.git`."""
 
@@ -46,8 +55,7 @@ class GitStatusService:
         """The folder that a dashboard has selected most recently."""
         self.pool = GrowingThreadPool("git", _THREADS)
         self._listeners: list[Callable[[str, GitSnapshot], None]] = []
-        self._turns: dict[str, tuple[str, State, object]] = {}
-        """For each agent: its folder, its state, and a value that changes with every turn."""
+        self._turns: dict[str, _AgentTurn] = {}
         self._folders: set[str] = set()
         self._pending_folders: dict[str, None] = {}
         self._pending_repositories: set[str] = set()
@@ -114,13 +122,13 @@ class GitStatusService:
         finally:
             stop_listening()
 
-    def _list_agent_folders(self) -> dict[str, tuple[str, State, object]]:
+    def _list_agent_folders(self) -> dict[str, _AgentTurn]:
         fleet, now, turns = self._core.fleet, self._core.home.clock.now(), {}
         for agent in rules.list_agents(fleet):
             if agent.root and agent.handle != fleet.operator and rules.is_local(fleet, agent):
                 session = rules.find_session(fleet, agent)
                 turn = (agent.status_at, session and session.finished)
-                turns[agent.handle] = (agent.root, rules.get_state(fleet, agent, now), turn)
+                turns[agent.handle] = _AgentTurn(agent.root, rules.get_state(fleet, agent, now), turn)
         return turns
 
     def _queue_finished_turns(self) -> None:

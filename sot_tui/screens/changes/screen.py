@@ -43,12 +43,12 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
     from textual.events import ScreenResume
 
+    from sot_tui.screens.actions import UserAction
     from sot_tui.screens.window_state import WindowState
 
 _NEEDS_DIFF = frozenset(
-    {"comment", "range", "fold", "viewed", "open_outside", "search", "next_change", "previous_change", "next_match",
-     "previous_match"}
-)  # fmt: skip
+    {"comment", "range", "fold", "mark", "open_outside", "search", "next_change", "previous_change"}
+)
 _FIRST_PAINT_WAIT_SECS = 0.15
 
 
@@ -298,7 +298,9 @@ class ChangesScreen(BaseScreen[None]):
 
     def action_next_change(self, direction: int = 1) -> None:
         self.action_to_diff()
-        if not self.diff.jump_to_change(direction):
+        if self.search.display:
+            self.search.go_to_next_match(direction)
+        elif not self.diff.jump_to_change(direction):
             self.window_state.show_success(f"That was the {'last' if direction > 0 else 'first'} change")
 
     def action_previous_change(self) -> None:
@@ -325,7 +327,7 @@ class ChangesScreen(BaseScreen[None]):
             self._folded_by_user[_fold_key(entry)] = entry.file.path not in view.collapsed
             self._rewrap_diff()
 
-    def action_viewed(self) -> None:
+    def action_mark(self) -> None:
         """Mark the current file as viewed, fold it and go to the next one that is not. On a viewed file, undo that."""
         files, number = self._shown.diff.files, self.diff.cursor_row.file if self.diff.cursor_row else 0
         if not files[number].fingerprint:
@@ -343,13 +345,6 @@ class ChangesScreen(BaseScreen[None]):
 
     def action_search(self) -> None:
         self.search.open()
-
-    def action_next_match(self, direction: int = 1) -> None:
-        self.action_to_diff()
-        self.search.go_to_next_match(direction)
-
-    def action_previous_match(self) -> None:
-        self.action_next_match(-1)
 
     def _go_to_row(self, file: int, row: int) -> None:
         """Move the cursor to a row of a file, unfolding the file if needed."""
@@ -385,7 +380,6 @@ class ChangesScreen(BaseScreen[None]):
         line = self.window_state.find_entry(self._key)
         reasons = {
             "There are no changes here": name in _NEEDS_DIFF and not self.diff.files,
-            "Press / to search first": name in {"next_match", "previous_match"} and not self.search.field.value,
             f"That file is on {self.window_state.machine}. To edit it there, press Esc and then ! for a shell": (
                 name == "open_outside" and self.window_state.machine
             ),
@@ -403,6 +397,9 @@ class ChangesScreen(BaseScreen[None]):
     def should_show_key(self, name: str) -> bool:
         """Show the hint for Enter only where it collapses or expands something."""
         return super().should_show_key(name) and not (name == "fold" and self.diff.selected_code_rows())
+
+    def label_for_action(self, action: UserAction) -> str:
+        return "next match" if action.name == "next_change" and self.search.display else action.label
 
     def typing_context(self) -> KeyContext | None:
         """Return the key bindings of the search line or the comment editor, while the user types in it."""

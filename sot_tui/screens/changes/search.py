@@ -47,14 +47,13 @@ class DiffSearchLine(Horizontal):
         self._highlight_matches()
 
     def close(self) -> None:
-        """Hide the line and the highlights. The text stays, for the keys that go to the next match."""
+        """Hide the line and the highlights. The text stays for the next search."""
         self.display = False
         self._view.highlight_matches(None)
         self.screen.set_focus(self._view)
 
     def go_to_next_match(self, direction: int) -> None:
         """Move to the match after the cursor (`direction` 1) or before it (-1), wrapping around at the ends."""
-        self.display = True
         matches, here = self._highlight_matches(), self._cursor_position()
         self._show_match(matches, bisect_right(matches, here) if direction > 0 else bisect_left(matches, here) - 1)
 
