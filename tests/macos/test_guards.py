@@ -28,12 +28,11 @@ while os.getppid() == parent:
     os.sched_yield()
 if how == "new session":
     os.setsid()
-kept = {name: value for name, value in os.environ.items() if name != "SOT_WORKSPACE_ID"}
-result = subprocess.run(command, env=kept, stdin=subprocess.DEVNULL, capture_output=True, text=True)
+result = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True)
 with open(output, "w") as file:
     file.write(repr((result.returncode, result.stdout + result.stderr)) + "\\n")
 """
-"""Leaves its parent, drops the variable that marks an agent's commands, and only then runs a command."""
+"""Leaves its parent, and only then runs a command."""
 TYPE_A_KEY = (LANE_HELLO + b'{"id":2,"op":"type","data_b64":"MQ=="}\n').decode()
 REMOVAL_BLOCKER = """
 import sys
@@ -57,8 +56,9 @@ def open_dialog(machine):
 
 
 def run_detached(shell, how, *command):
+    """Run a command in a job that has left an agent's terminal and dropped its variable. Return the output."""
     output = shell.folder / "detached"
-    shell.start(sys.executable, "-S", "-c", DETACH, how, output, *command)
+    shell.start("env", "-u", "SOT_WORKSPACE_ID", sys.executable, "-S", "-c", DETACH, how, output, *command)
     result = written(output)
     output.unlink()
     return result
@@ -91,7 +91,7 @@ def test_daemon_that_cannot_read_its_caller_refuses_an_answer(mac, monkeypatch):
     with monkeypatch.context() as sandbox:
         sandbox.setenv("SIMULATED_SANDBOX", "1")
         mac.start()
-    assert "cannot be read" in mac.do("answer_need", id="any", numbers=[1])["sentence"]
+    assert "cannot be read" in run(mac, "sot-tui", "answer", "any", 1)
 
 
 @simulated
