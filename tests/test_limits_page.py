@@ -29,7 +29,8 @@ from sot_tui.session import ancestry, start_defaults
 from sot_tui.verbs import send
 from sot_tui.wake import passthrough
 from sot_tui.wire import client as socket_client
-from sot_tui.work import changes, diff, pull_requests
+from sot_tui.work import changes, diff
+from sot_tui.work.pulls import feedback, query
 
 PAGE = Path(__file__).parents[1] / "docs" / "reference" / "limits.md"
 UNITS = {"": 1, "KiB": 1 << 10, "MiB": 1 << 20}
@@ -73,7 +74,9 @@ LIMITS = {
     "Diff": [diff.MAX_LINES, diff.MAX_PATCH_CHARS],
     "Files shown of such a diff": [diff._MAX_PATHSPECS],
     "Line in a diff": [diff_view._MAX_LINE_CHARS],
-    "Pull requests of a repository": [pull_requests.MAX_PULL_REQUESTS],
+    "Pull requests with one branch name": [query.MAX_PER_BRANCH],
+    "Checks, reviews, threads or comments of a pull request": [query.MAX_ITEMS],
+    "Feedback in one prompt": [feedback.MAX_PROMPT_CHARS, feedback.MAX_LOGS, feedback.MAX_LOG_LINES],
     "Request in a push": [envelope.TEXT_BYTES],
     "Any push": [sender.BODY_BYTES],
     "Pushes in a day while answers are on": [budget.DAILY_LIMIT],

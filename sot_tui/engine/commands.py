@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.git.status import GitStatusService
     from sot_tui.engine.mail.mail_service import MailService
     from sot_tui.engine.prompts.dispatcher import PromptDispatcher
+    from sot_tui.engine.pulls.polling import PullRequestPoller
     from sot_tui.engine.registry_observer import RegistryObserver
     from sot_tui.engine.rows.dialogs import TerminalDialogs
     from sot_tui.engine.rows.row_manager import RowManager
@@ -84,6 +85,7 @@ class RunningServices(NamedTuple):
     dialogs: TerminalDialogs
     git: GitStatusService
     reviews: ReviewService
+    pull_requests: PullRequestPoller
 
 
 class CommandContext:

@@ -38,6 +38,7 @@ from sot_tui.engine.maintenance.comm_home import CommHomeInitializer
 from sot_tui.engine.maintenance.heartbeats import RegistryHeartbeats
 from sot_tui.engine.maintenance.notifications import NotificationServices
 from sot_tui.engine.prompts import commands as prompt_commands
+from sot_tui.engine.pulls.polling import PullRequestPoller
 from sot_tui.engine.refusal_log import RefusalLog
 from sot_tui.engine.registry_observer import RegistryObserver
 from sot_tui.engine.rows.dialogs import TerminalDialogs
@@ -96,6 +97,7 @@ _INHERITED_FIELDS = (
     "sessions",
     "links",
     "queues",
+    "pull_requests",
 )
 """The fleet fields that a new engine copies from the previous one."""
 WAKE_THREADS = 4
@@ -170,6 +172,7 @@ class Engine:
         self._reads_git, self.git = reads_git, GitStatusService(self.core)
         self.git.set_watched(watched=window)
         self._reviews = ReviewService(self.core, self.git, self._store)
+        self._pull_requests = PullRequestPoller(self.core, self.git)
         running = RunningServices(
             lambda: self.rows,
             lambda: self._wakes,
@@ -179,6 +182,7 @@ class Engine:
             dialogs,
             self.git,
             self._reviews,
+            self._pull_requests,
         )
         self._commands = CommandContext(
             self.core, self._observer, self._mailroom, self._store, running, self._row_work.run
@@ -217,6 +221,7 @@ class Engine:
         self._services.start("memory", free_memory.trim_heaps_periodically)
         if self._reads_git:
             self._services.start("git", self._track_git_status)
+            self._services.start("pull requests", self._follow_pull_requests)
         return self
 
     async def __aexit__(
@@ -522,6 +527,10 @@ class Engine:
     async def _track_git_status(self, mark_healthy: Callable[[], None]) -> None:
         await self._first_scan_done.wait()
         await self.git.run(mark_healthy)
+
+    async def _follow_pull_requests(self, mark_healthy: Callable[[], None]) -> None:
+        await self._first_scan_done.wait()
+        await self._pull_requests.run(mark_healthy)
 
     async def _serve_hook_requests(self, mark_healthy: Callable[[], None]) -> None:
         """Accept requests from agents' hooks."""

@@ -42,6 +42,7 @@ _STOPPED = (NeedReason.ERROR, NeedReason.CRASHED, NeedReason.LIMITED, NeedReason
 _URGENCY = {
     NeedReason.BLOCKED: 0,
     **dict.fromkeys(_STOPPED, 1),
+    NeedReason.FEEDBACK: 2,
     NeedReason.DONE: 2,
     NeedReason.DEAF: 3,
     NeedReason.MAIL: 4,

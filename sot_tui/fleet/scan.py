@@ -97,6 +97,7 @@ def read_fleet(home: CommHome, environ: Mapping[str, str], settings: Config) -> 
     Raises UsageError for an invalid environment variable, and RefusedError if the machine has no host name.
     """
     from sot_tui.fleet import open_questions  # noqa: PLC0415  (not needed for the first frame)
+    from sot_tui.github.cache import PullRequestCache  # noqa: PLC0415  (as above)
 
     snapshot = registry.read(home)
     if isinstance(snapshot, RegistryReadFailed):
@@ -117,6 +118,7 @@ def read_fleet(home: CommHome, environ: Mapping[str, str], settings: Config) -> 
     return scanned._replace(
         mail=MappingProxyType(counts),
         lock=_read_lock_with_recheck(home),
+        pull_requests=MappingProxyType(PullRequestCache(home, environ).read().status_by_folder()),
         aside=snoozes.read(home, environ).by_handle,
         unwoken=MappingProxyType(wake_reasons.read(home, environ)),
     )

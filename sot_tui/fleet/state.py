@@ -21,11 +21,14 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.evidence import NO_LINK, NO_SESSION, NONE, REGISTRY, StateEvidence, StateVerdict, derive_agent_state
 from sot_tui.fleet.usage import UsagePlan, format_usage_limit_summary
 from sot_tui.fleet.values import MAIL, Agent, Fleet, LockPhase, Request, RowSnapshot, Snooze, State
+from sot_tui.github import status_text
+from sot_tui.github.values import MERGED, NO_PULL_REQUEST
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from sot_tui.agents.sessions.session import Session
+    from sot_tui.github.values import PullRequest, PullRequestStatus
 
 
 REGISTRY_UNREADABLE = "FAILED: the registry could not be read; nothing was listed"
@@ -43,6 +46,7 @@ UNPROVED_NEED_SECS = 86400.0
 _VERDICT_CACHE_SIZE = 4096
 _ORDER = "BLOCKED ERROR LIMITED INTERRUPTED WORKING WAITING DONE IDLE SHELL SILENT YOU ELSEWHERE ENDED STALE"
 _RANK = {State[name]: rank for rank, name in enumerate(_ORDER.split())}
+_BETWEEN_TURNS = frozenset({State.DONE, State.IDLE, State.WAITING, State.ENDED, State.SILENT})
 
 _ENDED_PHASES = {"stopped": "it is not running", "ended_no_respawn": "its run has ended", "terminal": "it was given up"}
 """The phases of a row that is not running, with their descriptions."""
@@ -71,6 +75,7 @@ class NeedReason(Enum):
     CRASHED = "it crashed"
     INTERRUPTED = "its turn was cut off"
     UNDELIVERED = "a queued prompt could not be delivered"
+    FEEDBACK = "its pull request has failed checks or new comments"
     DONE = "it is done and nobody has viewed it"
     MAIL = "there is mail for you"
     DEAF = "it is stale and has unread mail"
@@ -168,6 +173,30 @@ def find_session(fleet: Fleet, agent: Agent) -> Session | None:
     if not fleet.sessions or not is_local(fleet, agent):
         return None
     return fleet.sessions.get(row_key(agent.workspace_id) if agent.workspace_id else agent.handle)
+
+
+def find_pull_request_status(fleet: Fleet, agent: Agent) -> PullRequestStatus:
+    """Return what is known about the pull request of a local agent's branch."""
+    is_possible = fleet.pull_requests and agent.handle != fleet.operator and is_local(fleet, agent)
+    return fleet.pull_requests.get(agent.root, NO_PULL_REQUEST) if is_possible else NO_PULL_REQUEST
+
+
+def _pull_request_with_feedback(fleet: Fleet, agent: Agent, state: State) -> PullRequest | None:
+    """Return an agent's pull request if it has feedback for the user now. During a turn, feedback waits."""
+    pull = find_pull_request_status(fleet, agent).pull
+    return pull if pull and state in _BETWEEN_TURNS and pull.new_feedback else None
+
+
+def describe_pull_request_news(fleet: Fleet, agent: Agent, state: State) -> str:
+    """Describe the new feedback on an agent's pull request, or that it is ready to merge or merged. Usually empty."""
+    status = find_pull_request_status(fleet, agent)
+    if status.pull is None or state not in _BETWEEN_TURNS:
+        return ""
+    if status.pull.new_feedback:
+        return status_text.describe_new_feedback(status.pull)
+    if status.pull.is_ready_to_merge and status.is_at_local_head:
+        return status_text.describe_pull_request(status.pull)
+    return f"PR #{status.pull.number} merged" if status.pull.state == MERGED else ""
 
 
 def pending_requests(fleet: Fleet, agent: Agent) -> list[Request]:
@@ -412,6 +441,7 @@ def display_status(fleet: Fleet, agent: Agent, now: float) -> DisplayStatus:
     row = find_row(fleet, agent)
     if row is not None and state is not State.ENDED and row.phase not in {"starting", "ready"}:
         summary = " · ".join(filter(None, (row.phase, row.error, summary)))
+    summary = " · ".join(filter(None, (describe_pull_request_news(fleet, agent, state), summary)))
     dim = state in {State.SILENT, State.ELSEWHERE} or (state is State.ENDED and not (row and row.crashed))
     return DisplayStatus(state, state.value, summary, derived.since, dim)
 
@@ -458,7 +488,12 @@ def get_attention_need(fleet: Fleet, agent: Agent, now: float) -> Need | None:
 
 
 def make_snooze(fleet: Fleet, agent: Agent) -> Snooze:
-    """Capture the agent's current state and mail. A snooze lasts while these stay the same."""
+    """Capture the agent's current state, mail and pull request feedback. A snooze lasts while these stay the same."""
+    snooze, pull = _capture_state_and_mail(fleet, agent), find_pull_request_status(fleet, agent).pull
+    return snooze._replace(status_at=f"{snooze.status_at} {pull.feedback_at}") if pull and pull.new_feedback else snooze
+
+
+def _capture_state_and_mail(fleet: Fleet, agent: Agent) -> Snooze:
     mail = fleet.get_mail(agent.handle)
     derived = get_state_with_source(fleet, agent, float("inf"))  # a snooze outlasts background work
     if derived.source not in {REGISTRY, NONE} and not derived.fact:
@@ -492,6 +527,10 @@ def get_need_ignoring_snooze(fleet: Fleet, agent: Agent, now: float) -> Need | N
         return Need(agent.handle, NeedReason.CRASHED if row.crashed else NeedReason.INTERRUPTED, derived.since)
     if stuck := next((queue for queue in fleet.queues.values() if queue.stuck_line == agent.handle), None):
         return Need(agent.handle, NeedReason.UNDELIVERED, stuck.prompts[0].queued_at)
+    if fleet.pull_requests and (
+        pull := _pull_request_with_feedback(fleet, agent, _state_from_verdict(fleet, agent, derived, now))
+    ):
+        return Need(agent.handle, NeedReason.FEEDBACK, pull.feedback_at or None)
     if derived.state is State.DONE and has_unseen_result(fleet, agent, now) and is_local(fleet, agent):
         return Need(agent.handle, NeedReason.DONE, derived.since)
     if mail.unread and not is_live(fleet, agent, now):

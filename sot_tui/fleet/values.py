@@ -11,6 +11,7 @@ from sot_tui.agents.sessions.session import Session  # noqa: TC001  (decoding a 
 from sot_tui.base.git_status import GitStatus  # noqa: TC001  (as above)
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.registry import LIVE_SECS
+from sot_tui.github.values import PullRequestStatus  # noqa: TC001  (as above)
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -417,6 +418,8 @@ class Fleet(NamedTuple):
     """The non-empty prompt queues, by `fleet.prompts.queue_key`."""
     git: Mapping[str, GitStatus] = MappingProxyType({})
     """The git status of the folders of this machine's agents. Empty while no dashboard is open."""
+    pull_requests: Mapping[str, PullRequestStatus] = MappingProxyType({})
+    """The pull requests of this machine's agents, by the agent's folder."""
 
     def get_mail(self, handle: str) -> Mail:
         """Return the mail counts of an address (handle), or an empty `Mail` if its inbox has not been counted."""

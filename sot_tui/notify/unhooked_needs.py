@@ -156,4 +156,4 @@ def _should_push_without_hook(
             bool(evidence.best_report.says or (evidence.session_report.state == ERROR and evidence.session_report.says))
             or now - since >= DIALOG_DELAY_SECS
         )
-    return need.why in {NeedReason.CRASHED, NeedReason.INTERRUPTED, NeedReason.UNDELIVERED}
+    return need.why in {NeedReason.CRASHED, NeedReason.INTERRUPTED, NeedReason.UNDELIVERED, NeedReason.FEEDBACK}

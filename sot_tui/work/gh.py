@@ -20,7 +20,14 @@ _NEEDS_LOGIN = 4
 """The exit code of gh when it is not signed in."""
 _ERROR_PHRASES = {
     RATE_LIMITED: ("rate limit", "http 429"),
-    OFFLINE: ("error connecting to", "dial tcp", "no such host", "network is unreachable", "handshake timeout"),
+    OFFLINE: (
+        "error connecting to",
+        "dial tcp",
+        "dial unix",
+        "no such host",
+        "network is unreachable",
+        "handshake timeout",
+    ),
     SIGNED_OUT: ("gh auth login", "http 401", "not logged in"),
 }
 _NON_INTERACTIVE_ENV = {
@@ -36,12 +43,12 @@ def is_installed() -> bool:
     return any(os.access(os.path.join(folder, "gh"), os.X_OK) for folder in os.get_exec_path())
 
 
-def run(folder: str, *args: str, timeout: float = TIMEOUT_S) -> GitResult:
+def run(folder: str, *args: str, timeout: float = TIMEOUT_S, stdin_data: bytes = b"") -> GitResult:
     """Run gh in `folder`. On failure, `error` is one of this module's standard messages, or gh's first stderr line."""
     if not is_installed():
         return GitResult(ok=False, out=b"", error=MISSING)
     try:
-        code, out, stderr = timed_process.run(["gh", *args], folder, _NON_INTERACTIVE_ENV, timeout, b"")
+        code, out, stderr = timed_process.run(["gh", *args], folder, _NON_INTERACTIVE_ENV, timeout, stdin_data)
     except TimeoutError:
         return GitResult(ok=False, out=b"", error=f"GitHub gave no answer within {timeout:g} s")
     except OSError as error:
@@ -49,5 +56,6 @@ def run(folder: str, *args: str, timeout: float = TIMEOUT_S) -> GitResult:
     known = (
         reason for reason, phrases in _ERROR_PHRASES.items() if any(phrase in stderr.lower() for phrase in phrases)
     )
-    reason = SIGNED_OUT if code == _NEEDS_LOGIN else next(known, stderr.partition("\n")[0])
+    lines = [line for line in stderr.splitlines() if line.strip() and not line.startswith(("Warning:", "!"))]
+    reason = SIGNED_OUT if code == _NEEDS_LOGIN else next(known, lines[0].removeprefix("gh: ") if lines else "")
     return GitResult(ok=code == 0, out=out, error=reason or f"gh ended with {code}")

@@ -5,11 +5,12 @@ from __future__ import annotations
 from sot_tui.base.clock import format_age as format_duration, format_timestamp
 from sot_tui.base.git_status import sum_changes
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.github.status_text import status_as_json
 
 if TYPE_CHECKING:
     from sot_tui.base.git_status import ChangedFile, ChangeTotals, GitStatus, PredictedConflict
+    from sot_tui.github.values import PullRequestStatus
     from sot_tui.work.changes import GitSnapshot
-    from sot_tui.work.pull_requests import RepoPullRequests
 
 
 def format_line_counts(added: int | None, removed: int | None) -> tuple[str, str]:
@@ -44,26 +45,6 @@ def describe_conflict(conflict: PredictedConflict) -> str:
     )
 
 
-def describe_pull_request(
-    snapshot: GitSnapshot, pulls: RepoPullRequests | None, now: float, *, detailed: bool = False
-) -> str:
-    """Describe a checkout's pull request and its checks.
-
-    `detailed` adds the names of failed checks, the link, and any error from GitHub.
-    """
-    request = pulls and pulls.find_for_checkout(snapshot.work_tree)
-    error = pulls.error if pulls and detailed else ""
-    if pulls is None or not request:
-        return error and f"Pull request not known: {error}"
-    checks = "failed" if request.failed else "running" if request.running else "passed" if request.passed else ""
-    text = f"PR #{request.number} {request.state}"
-    if checks:
-        text += f", checks {checks}" + " on another commit" * (request.head not in {"", snapshot.work_tree.head})
-    text += f": {', '.join(request.failed)}" * bool(detailed and request.failed)
-    text += f" ({format_age(pulls.fetched_at, now)})" * (detailed or now - pulls.fetched_at >= 60)
-    return " · ".join(filter(None, (text, request.url * detailed, error)))
-
-
 def format_age(at: float, now: float) -> str:
     """Format a timestamp's age no more precisely than in minutes, so that an idle screen does not keep changing."""
     return f"{format_duration(now - at)} ago" if now - at >= 60 else "just now"
@@ -76,12 +57,9 @@ def summary_parts(status: GitStatus, now: float, pull_request: str = "") -> list
     return list(filter(None, (status.branch, amount, *status.notes, pull_request, *describe_branch_status(status))))
 
 
-def as_json(snapshot: GitSnapshot, pulls: RepoPullRequests | None) -> dict[str, object]:
+def as_json(snapshot: GitSnapshot, pull_request: PullRequestStatus) -> dict[str, object]:
     """Return a checkout's git state in the documented JSON format."""
     added, removed = (None, None) if snapshot.files is None else sum_changes(snapshot.files)[1:]
-    request = None
-    if pulls and (match := pulls.find_for_checkout(snapshot.work_tree)):
-        request = match._asdict() | {"failed": list(match.failed), "at": format_timestamp(pulls.fetched_at)}
     return {
         "branch": snapshot.work_tree.branch or None,
         "base": snapshot.base or None,
@@ -93,7 +71,7 @@ def as_json(snapshot: GitSnapshot, pulls: RepoPullRequests | None) -> dict[str, 
         "files": None if snapshot.files is None else list(map(_file_as_json, snapshot.files)),
         "notes": list(snapshot.notes),
         "at": format_timestamp(snapshot.at),
-        "pull_request": request,
+        "pull_request": status_as_json(pull_request),
     }
 
 

@@ -5,14 +5,14 @@ import os
 import re
 import subprocess
 import time
+from pathlib import Path
 
 import pytest
 
-from sot_tui.comm.home import current_home
+from sot_tui.base import paths
 from sot_tui.screens import actions
 from sot_tui.screens.actions import KeyContext
 from sot_tui.work import checkout
-from sot_tui.work.pull_requests import PullRequestCache
 from tests.compat.release import document, key_paths, run
 from tests.compat.release_59f187a import COUPONS, SURFACE, WORKTREE, start_of
 from tests.machine import until
@@ -64,9 +64,10 @@ def test_commands_when_a_daemon_runs_then_exit_codes_and_json_keys_hold(stored, 
     }
     status_line = json.loads((stored.home / ".claude/settings.json").read_text())["statusLine"]["command"]
     assert claude.start("sh", "-c", status_line, given=json.dumps(usage)).result()[:2] == (0, "own line: has input\n")
-    PullRequestCache(current_home(), os.environ).refresh(
-        checkout.find_checkout(f"{stored.home}/src/worktrees/{WORKTREE}")
-    )  # as a dashboard does
+    worktree = checkout.find_checkout(f"{stored.home}/src/worktrees/{WORKTREE}")
+    pull = [1, "https://a.invalid/1", "open", worktree.branch, worktree.head, 0, 0, ["lint"]]
+    released_cache = {"format": 1, worktree.common: [time.time(), time.time(), "", [pull], 0.0]}
+    Path(paths.tui_state_folder(os.environ), "pulls.json").write_text(json.dumps(released_cache))
     stored.start()
     run("sot-tui status blocked why", "Docs")
     for op in ("tui.fleet", "tui.needs", "tui.person"):

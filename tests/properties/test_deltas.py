@@ -35,6 +35,7 @@ from sot_tui.fleet.values import (
     State,
     WakeFailure,
 )
+from sot_tui.github.values import PullRequest, PullRequestStatus
 from tests.properties.examples import drawn
 
 if TYPE_CHECKING:
@@ -128,6 +129,7 @@ FLEET = st.builds(
     links=mapping(st.builds(HandleLink, TEXT, TEXT, st.booleans())),
     requests=mapping(REQUEST),
     git=mapping(GIT),
+    pull_requests=mapping(st.builds(PullRequestStatus, st.none() | st.builds(PullRequest, COUNT, TEXT), TEXT, NUMBER)),
     away=st.booleans(),
     queues=mapping(st.builds(PromptQueue, st.tuples(st.builds(QueuedPrompt, TEXT, TEXT, NUMBER)), TEXT, TEXT, TEXT)),
     lock_cleared=st.none() | st.builds(LockCleared, TEXT, TEXT, NUMBER),
@@ -146,7 +148,7 @@ def test_fleet_when_a_field_is_new_then_it_is_drawn_here_too() -> None:
     drawn = {"home", "host", "operator", "revision", "agents", "mail", "registry", "lock", "faults", "live_secs"}
     drawn |= {"doubt_secs", "aside", "stance", "stance_why", "events", "rows", "unwoken", "sessions", "links"}
     drawn |= {"requests", "away", "lock_cleared", "queues"}
-    drawn |= {"git"}
+    drawn |= {"git", "pull_requests"}
     assert set(Fleet._fields) == drawn
 
 

@@ -8,6 +8,7 @@ from textual.content import Content
 
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import State
+from sot_tui.github import status_text as pull_request_text
 from sot_tui.screens import show
 from sot_tui.screens.widgets.lines import LineSpan
 from sot_tui.work import summary
@@ -63,16 +64,26 @@ def format_conflict_warning(fleet: Fleet, line: AgentListEntry, list_width: int)
 
 
 def format_list_suffix(fleet: Fleet, line: AgentListEntry) -> list[LineSpan]:
-    """Return the counts of added and removed lines that end an agent's list entry."""
+    """Return the pull request's number and the counts of added and removed lines that end an agent's list entry."""
     status = find_git_status(fleet, line)
-    return format_line_counts(status.totals.added, status.totals.removed) if status and status.totals else []
+    counts = format_line_counts(status.totals.added, status.totals.removed) if status and status.totals else []
+    if line.state is State.SHELL or rules.describe_pull_request_news(fleet, line.agent, line.state):
+        return counts  # the summary names the pull request already
+    badge = pull_request_text.format_badge(rules.find_pull_request_status(fleet, line.agent))
+    return [LineSpan(f" {show.sanitize(badge)}", "removed" if "✗" in badge else "dim"), *counts] if badge else counts
+
+
+def describe_pull_request(fleet: Fleet, line: AgentListEntry, now: float, *, detailed: bool = False) -> str:
+    """Describe an agent's pull request. `detailed` adds its failed checks, its link and any error from GitHub."""
+    return pull_request_text.describe_status(rules.find_pull_request_status(fleet, line.agent), now, detailed=detailed)
 
 
 def format_pane_summary(fleet: Fleet, line: AgentListEntry, now: float) -> list[str]:
     """Return the parts of the git summary above an agent's terminal, with any conflicts first."""
     status = find_git_status(fleet, line)
     conflicts = map(summary.describe_conflict, _conflicts_to_show(status, line))
-    return [*conflicts, *summary.summary_parts(status, now)] if status else []
+    pull_request = rules.find_pull_request_status(fleet, line.agent).error or describe_pull_request(fleet, line, now)
+    return [*conflicts, *summary.summary_parts(status, now, pull_request)] if status else []
 
 
 def format_details(fleet: Fleet, line: AgentListEntry, now: float) -> list[tuple[str, str]]:
@@ -81,7 +92,8 @@ def format_details(fleet: Fleet, line: AgentListEntry, now: float) -> list[tuple
         return []
     conflicts = [summary.describe_conflict(conflict) for conflict in _conflicts_to_show(status, line)]
     conflicts += [f"conflicts not known: {status.conflicts_error}"] * bool(status.conflicts_error)
-    return [("git", " · ".join(summary.summary_parts(status, now))), *(("merging", text) for text in conflicts)]
+    checks = ("checks", describe_pull_request(fleet, line, now, detailed=True))
+    return [("git", " · ".join(summary.summary_parts(status, now))), checks, *(("merging", text) for text in conflicts)]
 
 
 def render_changes_panel(fleet: Fleet, line: AgentListEntry, width: int, messages: Callable[[int], Content]) -> Content:

@@ -38,6 +38,7 @@ _DASHBOARD_SUMMARY_STATES = frozenset({State.SILENT, State.YOU, State.ELSEWHERE,
 _STATE_FOR_NEED = {
     NeedReason.CRASHED: State.ERROR,
     NeedReason.UNDELIVERED: State.ERROR,
+    NeedReason.FEEDBACK: State.ERROR,
     NeedReason.INTERRUPTED: State.INTERRUPTED,
 }
 """The state symbol to use for needs that an entry's own state does not show."""
@@ -82,6 +83,10 @@ def format_summary(fleet: Fleet, line: AgentListEntry, now: float, *, answered: 
     text = derived.summary
     if line.why is NeedReason.UNDELIVERED:
         text = "A prompt was not delivered"
+    elif line.why in {None, NeedReason.FEEDBACK, NeedReason.DONE} and (
+        news := rules.describe_pull_request_news(fleet, agent, state)
+    ):
+        text = news if line.why is NeedReason.FEEDBACK or state is State.ENDED else text
     elif state is State.INTERRUPTED:
         text = "Interrupted in the middle of a turn"
     elif state is State.ENDED:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import time
 
 from sot_tui.base import options
@@ -10,10 +9,11 @@ from sot_tui.base.errors import ExitCode, RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize
 from sot_tui.comm.home import current_home
+from sot_tui.github import status_text
 from sot_tui.verbs.shared import agent_lookup, fleet_snapshot
 from sot_tui.verbs.shared.console import print_json, report_failure, report_usage_error, write_stdout
 from sot_tui.work import changes, diff, summary
-from sot_tui.work.pull_requests import PullRequestCache
+from sot_tui.work.pulls.tracking import PullRequestTracker
 
 if TYPE_CHECKING:
     from typing import Any
@@ -45,18 +45,14 @@ def main(argv: list[str]) -> int:
     except RefusedError as refused:
         return report_failure(f"FAILED: {refused.message}")
     facts = changes.read_changes(folder)
-    pulls = (
-        PullRequestCache(home, os.environ).refresh(facts.work_tree, _GITHUB_TIMEOUT_S).get(facts.work_tree.common)
-        if facts.work_tree.base
-        else None
-    )
+    pull_request = PullRequestTracker(home).refresh_if_due(folder, facts.work_tree, _GITHUB_TIMEOUT_S)
     if args.has("--json"):
-        print_json(summary.as_json(facts, pulls))
+        print_json(summary.as_json(facts, pull_request))
     elif facts.files is not None:
         now = home.clock.now()
         lines = [
             " · ".join(summary.summary_parts(facts.summarize(), now)),
-            summary.describe_pull_request(facts, pulls, now, detailed=True),
+            status_text.describe_status(pull_request, now, detailed=True),
         ]
         for file in facts.files:
             (added, removed), about = (
@@ -73,12 +69,12 @@ def add_git_status(home: CommHome, agents: list[dict[str, Any]]) -> None:
     import threading  # noqa: PLC0415  (few verbs need it)
 
     folders = iter({agent["root"] for agent in agents if agent["here"] and agent["root"]})
-    deadline, pulls, by_folder = time.monotonic() + _LIST_TIMEOUT_S, PullRequestCache(home, os.environ).read(), {}
+    deadline, tracker, by_folder = time.monotonic() + _LIST_TIMEOUT_S, PullRequestTracker(home), {}
 
     def read() -> None:
         for folder in folders:
             facts = changes.read_changes(folder, deadline - time.monotonic())
-            by_folder[folder] = summary.as_json(facts, pulls.get(facts.work_tree.common))
+            by_folder[folder] = summary.as_json(facts, tracker.find_cached(facts.work_tree))
 
     threads = [threading.Thread(target=read, daemon=True) for _ in range(_THREADS)]
     for thread in threads:

@@ -1,0 +1,146 @@
+"""Follows the pull requests of this machine's agents, and publishes them as `Fleet.pull_requests` (decision 0074).
+
+A repository is asked once a minute while one of its agents has an open pull request. Otherwise it is asked only when a
+branch appears on a remote at a commit that has not been looked up, or an agent's answer mentions a pull request.
+Polling runs no git. Other processes write the same cache, so its file is checked for changes too.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from contextlib import suppress
+from functools import partial
+from typing import TYPE_CHECKING
+
+from sot_tui.base.errors import SotError
+from sot_tui.engine.executors import GrowingThreadPool
+from sot_tui.engine.service_supervisor import wait_for_event
+from sot_tui.fleet import state as rules
+from sot_tui.fleet.values import EngineRole
+from sot_tui.github.cache import CacheContents, CachedRepository
+from sot_tui.github.values import CLOSED
+from sot_tui.work import gh
+from sot_tui.work.pulls import matching, tracking
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sot_tui.engine.core import EngineCore
+    from sot_tui.engine.git.status import GitStatusService
+    from sot_tui.work.changes import GitSnapshot
+    from sot_tui.work.checkout import Checkout
+
+CHECK_SECS = 2.0
+"""How often to check whether the cache has changed or a request is due."""
+_THREADS = 4
+_MENTIONS_PULL_REQUEST = re.compile(r"(?i:pull request)|/pull/\d|\bPR\b")
+
+
+class PullRequestPoller:
+    """The engine's service for pull requests. A read-only engine only reads the cache."""
+
+    def __init__(self, core: EngineCore, git_status: GitStatusService) -> None:
+        self._core, self._git_status = core, git_status
+        self._tracker = tracking.PullRequestTracker(core.home, core.environ)
+        self._pool = GrowingThreadPool("pulls", _THREADS)
+        self._wake, self._publishing = asyncio.Event(), asyncio.Lock()
+        self._contents = CacheContents({}, {})
+        self._file_version: object = None
+        self._has_gh = False
+        self._to_examine: dict[str, Checkout] = {}
+        """The folders whose git status has just been read."""
+        self._to_look_up: dict[str, Checkout] = {}
+        """The folders whose branch is on a remote, but has no known pull request."""
+        self._looked_up: dict[str, object] = {}
+        """For each folder, what caused its last lookup, so that the same cause is not followed twice."""
+
+    async def run(self, mark_healthy: Callable[[], None]) -> None:
+        """Follow pull requests until cancelled."""
+        stop_listening = self._git_status.listen(self._queue_folder)
+        try:
+            async with asyncio.TaskGroup() as group:
+                request: asyncio.Task[None] | None = None
+                while True:
+                    self._wake.clear()
+                    if not self._has_gh and (self._to_examine or self._core.fleet.pull_requests):
+                        self._has_gh = await self._pool.run(gh.is_installed)
+                    await self._examine_folders()
+                    await self.publish_cache()
+                    if (request is None or request.done()) and (git_dir := self._find_due_clone()):
+                        request = group.create_task(self._poll_clone(git_dir))
+                    mark_healthy()
+                    await wait_for_event(self._wake, CHECK_SECS)
+        finally:
+            stop_listening()
+            self._pool.close()
+
+    async def publish_cache(self) -> None:
+        """Read the cache if its file has changed, and show its pull requests in the list."""
+        cache = self._tracker.cache
+        async with self._publishing:
+            if (version := await self._pool.run(cache.file_version)) != self._file_version:
+                self._contents, self._file_version = await self._pool.run(cache.read), version
+                self._core.update(pull_requests=self._contents.status_by_folder())
+
+    def _queue_folder(self, folder: str, snapshot: GitSnapshot) -> None:
+        if self._core.fleet.stance is EngineRole.HOST and snapshot.work_tree.top:
+            self._to_examine[folder] = snapshot.work_tree
+            self._wake.set()
+
+    async def _examine_folders(self) -> None:
+        """Link each newly read folder to its pull request, and queue a lookup if it may have an unknown one."""
+        if not self._has_gh:
+            self._to_examine.clear()
+        while self._to_examine:
+            folder, checkout = self._to_examine.popitem()
+            pushes = await self._pool.run(partial(self._link_and_describe_pushes, folder, checkout))
+            cause = (checkout.branch, pushes, self._last_mention_of_pull_request(folder))
+            if not pushes:
+                self._to_look_up.pop(folder, None)
+            elif self._looked_up.get(folder) != cause:
+                self._to_look_up[folder], self._looked_up[folder] = checkout, cause
+
+    def _link_and_describe_pushes(self, folder: str, checkout: Checkout) -> str:
+        """Return a text that changes with every push; empty if there was none, or the pull request is known."""
+        pull = self._tracker.link_folder(folder, checkout).pull
+        # An entry that an earlier version cached has no base, and its repository has no address to poll.
+        return "" if pull and pull.base and pull.state != CLOSED else matching.describe_pushes(checkout)
+
+    def _last_mention_of_pull_request(self, folder: str) -> float:
+        """Return when an agent in this folder ended a turn by mentioning a pull request, which it may have opened."""
+        sessions = (session for session in self._core.fleet.sessions.values() if session.folder == folder)
+        return max((item.finished for item in sessions if _MENTIONS_PULL_REQUEST.search(item.answer)), default=0.0)
+
+    def _find_due_clone(self) -> str:
+        """Return the git folder of the clone that has waited longest for a request, or "" if none is due."""
+        fleet, contents, now = self._core.fleet, self._contents, self._core.home.clock.now()
+        followed = {folder for folder, status in fleet.pull_requests.items() if status.pull and status.pull.is_open}
+        if fleet.stance is not EngineRole.HOST or not (followed or self._to_look_up) or not self._has_gh:
+            return ""
+        folders = {agent.root for agent in rules.list_agents(fleet) if rules.is_local(fleet, agent)}
+        self._to_look_up = {folder: checkout for folder, checkout in self._to_look_up.items() if folder in folders}
+        wanted = {contents.links[folder].git_dir for folder in followed & folders & contents.links.keys()}
+        wanted = {key for key in wanted if key in contents.repositories and contents.repositories[key].address.host}
+        wanted |= {checkout.common for checkout in self._to_look_up.values()}
+        cached = {git_dir: contents.repositories.get(git_dir, CachedRepository()) for git_dir in wanted}
+        due = (key for key in wanted if not tracking.seconds_until_next_poll(contents, cached[key].address, now))
+        return min(due, key=lambda git_dir: cached[git_dir].polled_at, default="")
+
+    async def _poll_clone(self, git_dir: str) -> None:
+        unlinked = {folder: checkout for folder, checkout in self._to_look_up.items() if checkout.common == git_dir}
+        was_asked = True
+        with suppress(SotError, OSError):  # the clone is not on GitHub, or the cache cannot be written
+            was_asked = await self._pool.run(partial(self._poll_and_link, git_dir, unlinked))
+        await self.publish_cache()
+        cached = self._contents.repositories.get(git_dir)
+        for folder in unlinked if was_asked else ():
+            self._to_look_up.pop(folder, None)
+            if cached and cached.error and cached.fetched_at < cached.polled_at:
+                self._looked_up.pop(folder, None)  # try again after the agent's next turn
+
+    def _poll_and_link(self, git_dir: str, unlinked: dict[str, Checkout]) -> bool:
+        was_asked = self._tracker.poll(git_dir, unlinked.values())
+        for folder, checkout in unlinked.items() if was_asked else ():
+            self._tracker.link_folder(folder, checkout)
+        return was_asked

@@ -1,0 +1,163 @@
+"""The file in which all processes share fetched pull requests, and the time of each repository's last request.
+
+Earlier versions kept `pulls.json`. It is read until the new file has been written, and never changed.
+"""
+
+from __future__ import annotations
+
+import os
+from contextlib import contextmanager
+
+from sot_tui.base import paths
+from sot_tui.base.json_file import JsonFile
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.github.values import GitHubRepository, PullRequest, PullRequestStatus
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping
+    from typing import Any, TypeVar
+
+    from sot_tui.comm.home import CommHome
+
+    _Record = TypeVar("_Record", bound=tuple[Any, ...])
+
+EXPIRY_S = 30 * 86400
+"""A repository is forgotten when nothing has been asked about it for this long."""
+
+
+class CachedRepository(NamedTuple):
+    """The known pull requests of one local clone, newest first."""
+
+    address: GitHubRepository = GitHubRepository()
+    polled_at: float = 0.0
+    """When the last automatic request was sent. Requests for a user's action do not count."""
+    fetched_at: float = 0.0
+    error: str = ""
+    """Why the last request failed or was incomplete."""
+    pulls: tuple[PullRequest, ...] = ()
+
+
+class FolderLink(NamedTuple):
+    """Records which pull request belongs to an agent's folder, so that readers need not run git."""
+
+    git_dir: str = ""
+    """The git folder that the clone's worktrees share."""
+    number: int = 0
+    """0 if the branch has been pushed but no pull request is known."""
+    head: str = ""
+
+
+class CacheContents(NamedTuple):
+    """The cached repositories by their git folder, and the links by agent folder."""
+
+    repositories: dict[str, CachedRepository]
+    links: dict[str, FolderLink]
+
+    def status_by_folder(self) -> dict[str, PullRequestStatus]:
+        """Return the status of each folder that has a pull request or an error, without the long lists of commits."""
+        statuses = {}
+        for folder, link in self.links.items():
+            cached = self.repositories.get(link.git_dir, CachedRepository())
+            pull = next((pull._replace(commits=()) for pull in cached.pulls if pull.number == link.number), None)
+            if pull or cached.error:
+                statuses[folder] = PullRequestStatus(pull, link.head, cached.fetched_at, cached.error)
+        return statuses
+
+
+class PullRequestCache:
+    """Reads and edits `tui/pull-requests.json`."""
+
+    def __init__(self, home: CommHome, environ: Mapping[str, str]) -> None:
+        folder = paths.tui_state_folder(environ)
+        self._clock = home.clock
+        self._file = JsonFile(home.disk, f"{folder}/pull-requests.json")
+        self._legacy_file = JsonFile(home.disk, f"{folder}/pulls.json")
+
+    def read(self) -> CacheContents:
+        """Return everything that is cached. A damaged file counts as empty."""
+        contents = self._file.read_or(_parse_contents, None)
+        return (
+            self._legacy_file.read_or(_parse_legacy_contents, CacheContents({}, {})) if contents is None else contents
+        )
+
+    def file_version(self) -> tuple[int, int] | None:
+        """Return a value that changes whenever the file is written, or None if there is no file."""
+        try:
+            status = os.stat(self._file.path)
+        except OSError:
+            return None
+        return status.st_ino, status.st_mtime_ns
+
+    @contextmanager
+    def editing(self) -> Iterator[CacheContents]:
+        """Lock the file and yield its contents, then write them back if they were changed. Raises OSError."""
+        with self._file.locked():
+            before = self.read()
+            contents = CacheContents(dict(before.repositories), dict(before.links))
+            yield contents
+            if contents != before:
+                self._write_without_expired(contents)
+
+    def mark_feedback_handled(self, folder: str, feedback_ids: tuple[str, ...]) -> None:
+        """Record that the user has sent or dismissed this feedback on a folder's pull request. Raises OSError."""
+        with self.editing() as contents:
+            if (link := contents.links.get(folder)) and (cached := contents.repositories.get(link.git_dir)):
+                pulls = (
+                    pull._replace(handled=tuple(item for item in pull.feedback if item in feedback_ids + pull.handled))
+                    if pull.number == link.number
+                    else pull
+                    for pull in cached.pulls
+                )
+                contents.repositories[link.git_dir] = cached._replace(pulls=tuple(pulls))
+
+    def _write_without_expired(self, contents: CacheContents) -> None:
+        now = self._clock.now()
+        repositories = {
+            git_dir: cached._asdict() | {"address": [*cached.address], "pulls": [*map(_encode_record, cached.pulls)]}
+            for git_dir, cached in contents.repositories.items()
+            if now - (max(cached.polled_at, cached.fetched_at) or now) < EXPIRY_S
+        }
+        links = {folder: _encode_record(link) for folder, link in contents.links.items() if os.path.isdir(folder)}
+        self._file.write({"repositories": repositories, "links": links})
+
+
+def _encode_record(record: PullRequest | FolderLink) -> dict[str, object]:
+    return {key: list(value) if isinstance(value, tuple) else value for key, value in record._asdict().items()}
+
+
+def _parse_record(empty: _Record, fields: dict[str, Any]) -> _Record:
+    """Build a record of the same class as `empty`, converting each field to the type that it has there."""
+    values = (
+        tuple(map(str, fields.get(key, ()))) if isinstance(default, tuple) else type(default)(fields.get(key, default))
+        for key, default in zip(empty._fields, empty, strict=True)  # type: ignore[attr-defined]
+    )
+    return type(empty)(*values)
+
+
+def _parse_contents(fields: dict[str, Any]) -> CacheContents | None:
+    repositories = {
+        git_dir: CachedRepository(
+            GitHubRepository(*map(str, cached["address"])),
+            float(cached["polled_at"]),
+            float(cached["fetched_at"]),
+            str(cached["error"]),
+            tuple(_parse_record(PullRequest(0), pull) for pull in cached["pulls"]),
+        )
+        for git_dir, cached in fields["repositories"].items()
+    }
+    links = {folder: _parse_record(FolderLink(), link) for folder, link in fields["links"].items()}
+    return CacheContents(repositories, links)
+
+
+def _parse_legacy_contents(fields: dict[str, Any]) -> CacheContents:
+    repositories = {
+        git_dir: CachedRepository(
+            GitHubRepository(),
+            float(polled_at),
+            float(fetched_at),
+            str(error),
+            tuple(_parse_record(PullRequest(0), dict(zip(PullRequest._fields, pull, strict=False))) for pull in pulls),
+        )
+        for git_dir, (polled_at, fetched_at, error, pulls, *_) in fields.items()
+    }
+    return CacheContents(repositories, {})

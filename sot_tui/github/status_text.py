@@ -1,0 +1,81 @@
+"""Formats a pull request's status as text and as JSON, for the dashboard and the commands. No I/O."""
+
+from __future__ import annotations
+
+from sot_tui.base.clock import format_age, format_timestamp
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.github.values import APPROVED, CHANGE_REQUEST, CHANGES_REQUESTED, COMMENT, FAILED_CHECK
+
+if TYPE_CHECKING:
+    from sot_tui.github.values import PullRequest, PullRequestStatus
+
+_RELEASED_JSON_KEYS = ("number", "url", "state", "branch", "head", "passed", "running")
+
+
+def describe_pull_request(pull: PullRequest, *, name_checks: bool = True, is_at_local_head: bool = True) -> str:
+    """Describe a pull request's state, checks and review, such as `PR #7 open, checks failed: lint`."""
+    if pull.is_ready_to_merge and is_at_local_head:
+        return f"PR #{pull.number} ready to merge"
+    checks = "failed" if pull.failed else "running" if pull.running else "passed" if pull.passed else ""
+    names = f": {', '.join(pull.failed)}" if name_checks and pull.failed else ""
+    review = {APPROVED: "approved", CHANGES_REQUESTED: "changes requested"}.get(pull.review, "")
+    parts = [f"PR #{pull.number} {pull.state}"]
+    if pull.is_open:
+        parts += [review, "conflicts" * (pull.merge_state == "dirty"), "auto-merge on" * pull.auto_merge]
+    parts.append(checks and f"checks {checks}{'' if is_at_local_head else ' on another commit'}{names}")
+    return ", ".join(filter(None, parts))
+
+
+def describe_status(status: PullRequestStatus, now: float, *, detailed: bool = False) -> str:
+    """Describe a folder's pull request, with its age once that is a minute or more. Empty if it has none.
+
+    `detailed` adds the names of failed checks, the link, and any error from GitHub.
+    """
+    error = status.error if detailed else ""
+    if status.pull is None:
+        return error and f"Pull request not known: {error}"
+    text = describe_pull_request(status.pull, name_checks=detailed, is_at_local_head=status.is_at_local_head)
+    if (age := now - status.fetched_at) >= 60:
+        text += f" ({format_age(age)} ago)"
+    elif detailed:
+        text += " (just now)"
+    return " · ".join(filter(None, (text, status.pull.url, error, status.pull.omitted))) if detailed else text
+
+
+def describe_new_feedback(pull: PullRequest) -> str:
+    """Summarize the feedback that awaits the user, such as `PR #7: lint failed, 2 new comments`."""
+    kinds = [item.partition(":")[0] for item in pull.new_feedback]
+    comments = kinds.count(COMMENT)
+    checks = pull.failed[0] if len(pull.failed) == 1 else f"{len(pull.failed)} checks"
+    parts = (
+        f"{checks} failed" * (FAILED_CHECK in kinds),
+        "changes requested" * (CHANGE_REQUEST in kinds),
+        f"{comments} new comment{'s' * (comments > 1)}" * bool(comments),
+    )
+    return f"PR #{pull.number}: {', '.join(filter(None, parts))}"
+
+
+def format_badge(status: PullRequestStatus) -> str:
+    """Return the number and a symbol for the checks, such as `#7✗`. `?` means that GitHub could not be asked."""
+    if (pull := status.pull) is None:
+        return ""
+    if not pull.is_open:
+        return f"#{pull.number} {pull.state}"
+    symbol = "✗" if pull.failed else "◌" if pull.running else "✓" if pull.passed else ""
+    return f"#{pull.number}{'?' if status.error else symbol * status.is_at_local_head}"
+
+
+def status_as_json(status: PullRequestStatus) -> dict[str, object] | None:
+    """Return a folder's pull request in the format of docs/reference/json.md, or None if it has none."""
+    if (pull := status.pull) is None:
+        return None
+    return {
+        **{key: getattr(pull, key) for key in _RELEASED_JSON_KEYS},
+        "failed": list(pull.failed),
+        "at": format_timestamp(status.fetched_at),
+        "review": pull.review or None,
+        "ready": pull.is_ready_to_merge and status.is_at_local_head,
+        "auto_merge": pull.auto_merge,
+        "new_feedback": len(pull.new_feedback),
+        "error": status.error or None,
+    }

@@ -1,0 +1,103 @@
+"""Immutable descriptions of GitHub repositories and pull requests. All text from GitHub is untrusted."""
+
+from __future__ import annotations
+
+from sot_tui.base.light_typing import NamedTuple
+
+OPEN, DRAFT, MERGED, CLOSED = "open", "draft", "merged", "closed"
+APPROVED, CHANGES_REQUESTED, REVIEW_REQUIRED = "approved", "changes_requested", "review_required"
+FAILED_CHECK, CHANGE_REQUEST, COMMENT = "check", "changes", "comment"
+"""The kinds of feedback. A feedback id is a kind, a colon and GitHub's id for the item."""
+
+
+class GitHubRepository(NamedTuple):
+    """The address of a repository on github.com or on a GitHub Enterprise server."""
+
+    host: str = ""
+    owner: str = ""
+    name: str = ""
+
+    @property
+    def full_name(self) -> str:
+        return f"{self.owner}/{self.name}"
+
+    @property
+    def gh_argument(self) -> str:
+        """The value for gh's `--repo` option."""
+        return f"{self.host}/{self.full_name}"
+
+    def is_same_as(self, other: GitHubRepository) -> bool:
+        """Compare two addresses as GitHub does, ignoring case."""
+        return self.gh_argument.lower() == other.gh_argument.lower()
+
+
+class PullRequest(NamedTuple):
+    """A pull request with the results of its checks and reviews."""
+
+    number: int
+    url: str = ""
+    state: str = OPEN
+    branch: str = ""
+    head: str = ""
+    passed: int = 0
+    running: int = 0
+    failed: tuple[str, ...] = ()
+    """The names of the failed checks."""
+    base: str = ""
+    head_owner: str = ""
+    """The owner of the fork that holds the branch; empty if the branch is in the pull request's own repository."""
+    commits: tuple[str, ...] = ()
+    """The ids of its newest commits."""
+    review: str = ""
+    """`approved`, `changes_requested`, `review_required`, or empty."""
+    merge_state: str = ""
+    """GitHub's `mergeStateStatus` in lower case, such as `clean`, `blocked` or `dirty`."""
+    auto_merge: bool = False
+    by_someone_else: bool = False
+    """It was not opened by the account that gh is signed in to."""
+    feedback: tuple[str, ...] = ()
+    """The ids of the failed checks, change requests and unresolved comments."""
+    handled: tuple[str, ...] = ()
+    """The feedback ids that the user has sent to the agent or dismissed."""
+    feedback_at: float = 0.0
+    """When the newest feedback was first fetched."""
+    omitted: str = ""
+    """A sentence about the checks or comments that did not fit in GitHub's reply, or empty."""
+
+    @property
+    def is_open(self) -> bool:
+        """Whether it is open, as a draft or not."""
+        return self.state in {OPEN, DRAFT}
+
+    @property
+    def new_feedback(self) -> tuple[str, ...]:
+        """The feedback ids that the user has not dealt with yet."""
+        return tuple(item for item in self.feedback if item not in self.handled) if self.is_open else ()
+
+    @property
+    def is_ready_to_merge(self) -> bool:
+        """Whether it is approved, every check has passed and GitHub reports no obstacle."""
+        return (
+            self.state == OPEN
+            and self.review == APPROVED
+            and not (self.failed or self.running)
+            and self.merge_state not in {"dirty", "blocked", "behind"}
+        )
+
+
+class PullRequestStatus(NamedTuple):
+    """The pull request of one agent's folder, as last fetched, and why it could not be refreshed."""
+
+    pull: PullRequest | None = None
+    local_head: str = ""
+    """The commit that is checked out in the folder."""
+    fetched_at: float = 0.0
+    error: str = ""
+
+    @property
+    def is_at_local_head(self) -> bool:
+        """Whether the pull request's checks ran on the commit that is checked out."""
+        return self.pull is not None and self.pull.head in {"", self.local_head}
+
+
+NO_PULL_REQUEST = PullRequestStatus()

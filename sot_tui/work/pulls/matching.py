@@ -1,0 +1,67 @@
+"""Decides which pull request belongs to a checkout. Branch names get reused, so the two must share a commit."""
+
+from __future__ import annotations
+
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.work import git
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from sot_tui.github.values import PullRequest
+    from sot_tui.work.checkout import Checkout
+
+_MAX_COMMITS = 2000
+
+
+def _read_upstream_name(checkout: Checkout) -> str:
+    """Return the name of the remote branch that the checkout's branch tracks, unless that is its base."""
+    name = git.output_or_empty(checkout.top, "config", f"branch.{checkout.branch}.merge").removeprefix("refs/heads/")
+    return "" if name == checkout.base else name
+
+
+def list_remote_names(checkout: Checkout) -> list[str]:
+    """Return the names under which a checkout's branch may be on a remote: its own, then its upstream's."""
+    return list(dict.fromkeys(filter(None, (checkout.branch, _read_upstream_name(checkout)))))
+
+
+def describe_pushes(checkout: Checkout) -> str:
+    """Return a text that changes whenever the branch is pushed from this clone. It is empty if it never was."""
+    if not (checkout.branch and checkout.base):
+        return ""
+    upstream = _read_upstream_name(checkout)  # a single-branch clone records nothing else about a push
+    patterns = [f"refs/remotes/*/{name}" for name in (checkout.branch, upstream) if name]
+    return upstream + git.output_or_empty(checkout.top, "for-each-ref", "--format=%(objectname)", *patterns)
+
+
+def list_former_tips(checkout: Checkout) -> list[str]:
+    """Return every commit that the branch has pointed at, as far as its reflog goes back."""
+    reflog = git.output_or_empty(checkout.top, "rev-list", "--walk-reflogs", f"refs/heads/{checkout.branch}", "--")
+    return list(dict.fromkeys([checkout.head, *reflog.split()]))
+
+
+def find_pull_request(checkout: Checkout, pulls: Sequence[PullRequest]) -> PullRequest | None:
+    """Return a checkout's pull request: an open one if there is one, otherwise the newest.
+
+    `pulls` must be from the clone's own repositories, newest first. One belongs to the checkout if it has the branch's
+    name and one of its commits, from before a rebase too; or, under any name, if it ends at the branch's own tip.
+    """
+    if not (pulls and checkout.branch and checkout.head and checkout.base):
+        return None
+    names = list_remote_names(checkout)
+    if not (candidates := [pull for pull in pulls if pull.branch in names or pull.head == checkout.head]):
+        return None
+    tips = "\n".join([*list_former_tips(checkout), f"^{checkout.base_ref or checkout.base}"]).encode()
+    own = set(git.run(checkout.top, "rev-list", f"-n{_MAX_COMMITS}", "--stdin", stdin_data=tips).out.decode().split())
+    matches = [
+        pull
+        for pull in candidates
+        if not own.isdisjoint((pull.head, *pull.commits))
+        or (pull.branch in names and holds_commit(pull, checkout.head))
+    ]
+    return min(matches, key=lambda pull: (not pull.is_open, pull.branch not in names), default=None)
+
+
+def holds_commit(pull: PullRequest, commit: str) -> bool:
+    """Return whether a commit is one of the pull request's own."""
+    return commit == pull.head or commit in pull.commits

@@ -1,0 +1,278 @@
+"""Asks GitHub about pull requests, with a single GraphQL request through `gh api`, and parses the reply.
+
+`gh pr list` would take one request for each page and knows nothing of review threads. Here no list is paged: what does
+not fit is reported in one sentence.
+"""
+
+from __future__ import annotations
+
+import json
+
+from sot_tui.base.errors import RefusedError
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.github.values import (
+    APPROVED,
+    CHANGE_REQUEST,
+    CHANGES_REQUESTED,
+    COMMENT,
+    DRAFT,
+    FAILED_CHECK,
+    OPEN,
+    PullRequest,
+)
+from sot_tui.work import gh
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Iterator
+    from typing import Any
+
+    from sot_tui.github.values import GitHubRepository
+
+MAX_PER_BRANCH = 10
+"""How many of the most recently updated pull requests with one branch name are read."""
+MAX_ITEMS = 100
+"""How many of a pull request's checks, review threads, reviews and comments are read: GitHub's page size."""
+MAX_THREAD_COMMENTS = 20
+UNREADABLE = "gh's answer could not be read"
+_PASSED, _RUNNING = {"SUCCESS", "NEUTRAL", "SKIPPED"}, {"", "PENDING", "EXPECTED"}
+_MERGE_METHODS = {"squash": "squashMergeAllowed", "merge": "mergeCommitAllowed", "rebase": "rebaseMergeAllowed"}
+_ORDER = "first: $limit, orderBy: {field: UPDATED_AT, direction: DESC}"
+_PAGE = "{ pageInfo { hasNextPage } nodes { ...pull } }"
+_FRAGMENT = """
+fragment pull on PullRequest {
+  number url state isDraft baseRefName headRefName headRefOid isCrossRepository headRepositoryOwner { login }
+  author { login } viewerDidAuthor reviewDecision mergeStateStatus autoMergeRequest { enabledAt }
+  commits(last: $items) { nodes { commit { oid } } }
+  statusCheckRollup: commits(last: 1) { nodes { commit { statusCheckRollup { state contexts(first: $items) {
+    pageInfo { hasNextPage }
+    nodes {
+      ... on CheckRun {
+        id name status conclusion startedAt checkSuite { workflowRun { event workflow { name } } }
+        detailsUrl @include(if: $text) title @include(if: $text) summary @include(if: $text)
+      }
+      ... on StatusContext { id context state targetUrl @include(if: $text) description @include(if: $text) }
+    }
+  } } } } }
+  reviews(last: $items) { pageInfo { hasPreviousPage } nodes { id state author { __typename login } body } }
+  comments(last: $items) {
+    pageInfo { hasPreviousPage } nodes { id isMinimized author { __typename login } body @include(if: $text) }
+  }
+  reviewThreads(last: $items) { pageInfo { hasPreviousPage } nodes {
+    isResolved isOutdated path line originalLine
+    comments(last: $replies) { totalCount nodes { id state author { login } body @include(if: $text) } }
+  } }
+}"""
+
+
+class FeedbackItem(NamedTuple):
+    """One failed check, review or comment thread. All of its text was written by other people."""
+
+    id: str
+    subject: str
+    """A check's name, a thread's file and line, or empty."""
+    messages: tuple[tuple[str, str], ...]
+    """(author, text) pairs, oldest first. A check has no author."""
+    url: str = ""
+
+    @property
+    def kind(self) -> str:
+        return self.id.partition(":")[0]
+
+
+class GitHubReply(NamedTuple):
+    """The pull requests that one request returned, with the repository's merge settings."""
+
+    pulls: tuple[PullRequest, ...]
+    feedback: dict[int, tuple[FeedbackItem, ...]]
+    """By pull request number. The items have their text only if it was asked for."""
+    login: str
+    default_branch: str
+    merge_methods: tuple[str, ...]
+    """The methods that the repository allows, the user's default first."""
+    allows_auto_merge: bool
+    omitted: str
+    """A sentence about pull requests that did not fit in the reply, or empty."""
+
+
+def fetch_pull_requests(
+    project: GitHubRepository,
+    branches: Collection[str],
+    numbers: Collection[int] = (),
+    *,
+    with_text: bool = False,
+    timeout: float = gh.TIMEOUT_S,
+) -> GitHubReply:
+    """Fetch the pull requests with these branch names or numbers. Raises RefusedError with a one-line reason.
+
+    Unless exactly one branch is named, the most recently updated pull requests are added, which finds new ones early.
+    """
+    only_branch = next(iter(branches)) if len(branches) == 1 else None
+    by_alias = {} if only_branch else {f"branch{index}": name for index, name in enumerate(branches)}
+    by_field = {"pullRequests": only_branch} if only_branch else by_alias
+    strings = {"query": build_query(by_alias, numbers), "owner": project.owner, "repo": project.name}
+    strings |= {"headBranch": only_branch} if only_branch else by_alias
+    replies = MAX_THREAD_COMMENTS if with_text else 1
+    typed = {"limit": MAX_PER_BRANCH, "items": MAX_ITEMS, "replies": replies, "text": json.dumps(with_text)}
+    fields = [f"--raw-field={name}={value}" for name, value in strings.items()]
+    fields += [f"--field={name}={value}" for name, value in typed.items()]
+    result = gh.run("/", "api", "graphql", "--hostname", project.host, *fields, timeout=timeout)
+    try:
+        reply = json.loads(result.out)
+        # A pull request that was deleted is reported as an error, beside the data of all the others.
+        if result.ok or (reply["data"]["repository"] and {error["type"] for error in reply["errors"]} == {"NOT_FOUND"}):
+            return _parse_reply(reply["data"], by_field)
+    except (ValueError, LookupError, TypeError, AttributeError, RecursionError):
+        pass
+    raise RefusedError(UNREADABLE if result.ok else result.error)
+
+
+def build_query(branch_variables: Collection[str], numbers: Collection[int]) -> str:
+    """Return the GraphQL query, with one extra field for each branch variable and each pull request number."""
+    declarations = "".join(f", ${name}: String!" for name in branch_variables)
+    fields = [f"{name}: pullRequests(headRefName: ${name}, {_ORDER}) {_PAGE}" for name in branch_variables]
+    fields += [f"number{number:d}: pullRequest(number: {number:d}) {{ ...pull }}" for number in sorted(numbers)]
+    return f"""query PullRequestList(
+  $owner: String!, $repo: String!, $headBranch: String, $limit: Int!, $items: Int!, $replies: Int!, $text: Boolean!
+  {declarations}
+) {{
+  viewer {{ login }}
+  repository(owner: $owner, name: $repo) {{
+    defaultBranchRef {{ name }} autoMergeAllowed viewerDefaultMergeMethod {" ".join(_MERGE_METHODS.values())}
+    pullRequests(headRefName: $headBranch, {_ORDER}) {_PAGE}
+    {" ".join(fields)}
+  }}
+}}{_FRAGMENT}"""
+
+
+def _lookup(data: Any, *keys: str) -> Any:
+    """Return the value at a path of keys, or None. GitHub sends null for deleted users, forks and so on."""
+    for key in keys:
+        data = data and data.get(key)
+    return data
+
+
+def _string(data: Any, *keys: str) -> str:
+    return str(_lookup(data, *keys) or "").encode(errors="replace").decode()
+
+
+def _nodes(data: Any, *keys: str) -> list[Any]:
+    return [node for node in _lookup(data, *keys, "nodes") or () if node]
+
+
+def _parse_reply(data: Any, branch_by_field: dict[str, Any]) -> GitHubReply:
+    repository = data["repository"]
+    nodes = [node for key, node in repository.items() if key.startswith("number") and node]
+    nodes += [node for key in {"pullRequests", *branch_by_field} for node in _nodes(repository, key)]
+    parsed = {int(node["number"]): _parse_pull_request(node) for node in nodes}
+    methods = [method for method, setting in _MERGE_METHODS.items() if repository.get(setting, True)]
+    methods.sort(key=lambda method: method != _string(repository, "viewerDefaultMergeMethod").lower())
+    crowded = [name for key, name in branch_by_field.items() if _lookup(repository, key, "pageInfo", "hasNextPage")]
+    return GitHubReply(
+        pulls=tuple(parsed[number][0] for number in sorted(parsed, reverse=True)),
+        feedback={number: items for number, (_, items) in parsed.items()},
+        login=_string(data, "viewer", "login"),
+        default_branch=_string(repository, "defaultBranchRef", "name"),
+        merge_methods=tuple(methods),
+        allows_auto_merge=bool(repository.get("autoMergeAllowed")),
+        omitted=f"Only the latest {MAX_PER_BRANCH} pull requests from {crowded[0]} were read" if crowded else "",
+    )
+
+
+def _parse_pull_request(node: Any) -> tuple[PullRequest, tuple[FeedbackItem, ...]]:
+    rollup = next((_lookup(item, "commit", "statusCheckRollup") for item in _nodes(node, "statusCheckRollup")), None)
+    head, state = _string(node, "headRefOid"), node["state"].lower()
+    passed, running, failed = _tally_checks(rollup, head)
+    verdicts = _latest_review_verdicts(node)
+    states = {_string(review, "state").lower() for review in verdicts}
+    decision = next((verdict for verdict in (CHANGES_REQUESTED, APPROVED) if verdict in states), "")
+    feedback = (*failed, *_list_review_feedback(node, verdicts), *_list_comment_feedback(node))
+    partial = ["checks"] * bool(_lookup(rollup, "contexts", "pageInfo", "hasNextPage"))
+    lists = {"reviews": "reviews", "reviewThreads": "review threads", "comments": "comments"}
+    partial += [noun for key, noun in lists.items() if _lookup(node, key, "pageInfo", "hasPreviousPage")]
+    pull = PullRequest(
+        number=int(node["number"]),
+        url=_string(node, "url"),
+        state=DRAFT if state == OPEN and node.get("isDraft") else state,
+        branch=_string(node, "headRefName"),
+        head=head,
+        passed=passed,
+        running=running,
+        failed=tuple(item.subject for item in failed),
+        base=_string(node, "baseRefName"),
+        head_owner=(_string(node, "headRepositoryOwner", "login") or "?") if node.get("isCrossRepository") else "",
+        commits=tuple(_string(item, "commit", "oid") for item in _nodes(node, "commits")),
+        review=_string(node, "reviewDecision").lower() or decision,  # GitHub decides only if reviews are required
+        merge_state=_string(node, "mergeStateStatus").lower(),
+        auto_merge=bool(node.get("autoMergeRequest")),
+        by_someone_else=node.get("viewerDidAuthor") is False,
+        feedback=tuple(item.id for item in feedback),
+        omitted=f"Only {MAX_ITEMS} of its {' and '.join(partial)} were read" if partial else "",
+    )
+    return pull, feedback
+
+
+def _tally_checks(rollup: Any, head: str) -> tuple[int, int, list[FeedbackItem]]:
+    """Return the numbers of passed and running checks, and the failed ones. A check that was rerun counts once."""
+    latest = {}
+    # Unfinished runs sort last, because a queued run has no start time.
+    for run in sorted(
+        _nodes(rollup, "contexts"),
+        key=lambda run: (run.get("status", "COMPLETED") != "COMPLETED", _string(run, "startedAt")),
+    ):
+        workflow_run = _lookup(run, "checkSuite", "workflowRun")
+        name = _string(run, "name") or _string(run, "context")
+        latest[_string(workflow_run, "workflow", "name"), _string(workflow_run, "event"), name] = run
+    passed, running, failed = 0, 0, []
+    for (_, _, name), run in latest.items():
+        result = _string(run, "conclusion") or _string(run, "state")
+        passed, running = passed + (result in _PASSED), running + (result in _RUNNING)
+        if result not in _PASSED | _RUNNING:
+            text = "\n".join(filter(None, (_string(run, key) for key in ("title", "summary", "description"))))
+            url = _string(run, "detailsUrl") or _string(run, "targetUrl")
+            failed.append(FeedbackItem(f"{FAILED_CHECK}:{run.get('id') or f'{head}:{name}'}", name, (("", text),), url))
+    if _lookup(rollup, "contexts", "pageInfo", "hasNextPage") and not failed:  # the total covers the unread checks too
+        total = _string(rollup, "state")
+        running = running or int(total in _RUNNING)
+        if total not in _PASSED | _RUNNING:
+            failed.append(FeedbackItem(f"{FAILED_CHECK}:{head}", f"a check after the first {MAX_ITEMS}", ()))
+    return passed, running, failed
+
+
+def _latest_review_verdicts(node: Any) -> list[Any]:
+    """Return each reviewer's last approval, change request or dismissed review. A mere comment replaces none."""
+    reviews = (review for review in _nodes(node, "reviews") if review.get("state") not in {"COMMENTED", "PENDING"})
+    return list({_string(review, "author", "login"): review for review in reviews}.values())
+
+
+def _to_message(comment: Any) -> tuple[str, str]:
+    return _string(comment, "author", "login") or "a deleted user", _string(comment, "body")
+
+
+def _is_from_another_person(comment: Any, node: Any) -> bool:
+    """Return whether a comment is neither by a bot nor by the pull request's author."""
+    author = _lookup(comment, "author")
+    return _string(author, "__typename") != "Bot" and _string(author, "login") != _string(node, "author", "login")
+
+
+def _list_review_feedback(node: Any, verdicts: list[Any]) -> Iterator[FeedbackItem]:
+    for review in _nodes(node, "reviews"):
+        if review in verdicts and review["state"] == "CHANGES_REQUESTED":
+            yield FeedbackItem(f"{CHANGE_REQUEST}:{_string(review, 'id')}", "", (_to_message(review),))
+        elif review.get("state") == "COMMENTED" and review.get("body") and _is_from_another_person(review, node):
+            yield FeedbackItem(f"{COMMENT}:{_string(review, 'id')}", "", (_to_message(review),))
+
+
+def _list_comment_feedback(node: Any) -> Iterator[FeedbackItem]:
+    """Yield the unresolved threads that await an answer, then other people's general comments."""
+    for thread in _nodes(node, "reviewThreads"):
+        comments = _nodes(thread, "comments")
+        if thread.get("isResolved") or not comments or comments[-1].get("state") == "PENDING":
+            continue
+        is_reply = (_lookup(thread, "comments", "totalCount") or len(comments)) > 1
+        if not (is_reply and _string(comments[-1], "author", "login") == _string(node, "author", "login")):
+            line = _string(thread, "line") or _string(thread, "originalLine")
+            place = _string(thread, "path") + (line and f":{line}") + " (outdated)" * bool(thread.get("isOutdated"))
+            yield FeedbackItem(f"{COMMENT}:{_string(comments[-1], 'id')}", place, tuple(map(_to_message, comments)))
+    for comment in _nodes(node, "comments"):
+        if _is_from_another_person(comment, node) and not comment.get("isMinimized"):
+            yield FeedbackItem(f"{COMMENT}:{_string(comment, 'id')}", "", (_to_message(comment),))

@@ -1,0 +1,140 @@
+"""Works out from a clone's remotes where its pull requests are opened, and where a branch is pushed.
+
+The order of preference is gh's: `gh repo set-default`, then the remotes `upstream`, `github` and `origin`. A host
+counts as GitHub only if it is github.com, `GH_HOST` or one that gh is signed in to, so no other server gets a token.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+
+from sot_tui.base import runner
+from sot_tui.base.errors import RefusedError
+from sot_tui.base.light_typing import NamedTuple
+from sot_tui.github.values import GitHubRepository
+from sot_tui.work import gh, git
+
+NOT_ON_GITHUB = "None of the repository's remotes is on a GitHub host that gh is signed in to"
+_PREFERRED_NAMES = ("upstream", "github", "origin")
+_URL = re.compile(
+    r"(?:(?P<scheme>[\w+]+)://)?(?:[^@/]+@)?(?P<host>\w[\w.-]*)(?(scheme)(?::\d+)?/|:/?)"
+    r"(?P<owner>\w[\w.-]*)/(?P<name>[\w.-]+?)(?:\.git)?/*"
+)
+_SSH_CONFIG_TIMEOUT_S = 5
+
+
+class Remote(NamedTuple):
+    """A git remote, with the GitHub repositories behind its fetch and push URLs."""
+
+    name: str
+    fetch_url: str
+    push_urls: tuple[str, ...]
+    fetches_from: GitHubRepository | None
+    pushes_to: GitHubRepository | None
+
+
+class RemoteLayout(NamedTuple):
+    """A clone's remotes, and the repository in which its pull requests are opened."""
+
+    remotes: tuple[Remote, ...]
+    project: GitHubRepository
+    project_url: str
+    """The URL from which git can fetch `project`."""
+    settings: dict[str, str]
+    """The clone's git config."""
+
+    @property
+    def push_owners(self) -> set[str]:
+        """The owners, in lower case, of the repositories that the clone pushes to."""
+        return {remote.pushes_to.owner.lower() for remote in self.remotes if remote.pushes_to}
+
+    def upstream_branch_name(self, branch: str) -> str:
+        """Return the name of the remote branch that a local branch tracks, or an empty string."""
+        return self.settings.get(f"branch.{branch}.merge", "").removeprefix("refs/heads/")
+
+    def choose_push_remote(self, branch: str, login: str, owner: str = "") -> Remote:
+        """Return the remote to push a branch to. Raises RefusedError if there is none on GitHub.
+
+        `login` is the user's GitHub account, whose fork is preferred. `owner` restricts the choice to one repository.
+        """
+        usable = {
+            remote.name: remote
+            for remote in self.remotes
+            if remote.pushes_to and owner.lower() in {"", remote.pushes_to.owner.lower()}
+        }
+        configured = self.settings.get(f"branch.{branch}.pushremote") or self.settings.get("remote.pushdefault", "")
+        if configured and not owner and configured not in usable:
+            raise RefusedError(f"git is set to push {branch} to {configured}, which is not on GitHub")
+        tracked = self.settings.get(f"branch.{branch}.remote") if self.upstream_branch_name(branch) == branch else ""
+        own_forks = (
+            name
+            for name, remote in usable.items()
+            if remote.pushes_to and remote.pushes_to.owner.lower() == login.lower()
+        )
+        name = next((name for name in (configured, tracked, *own_forks, "fork", "origin") if name in usable), "")
+        if not name and len(usable) != 1:
+            raise RefusedError("It is not clear which remote to push to. Set one with git config remote.pushDefault")
+        remote = usable[name or next(iter(usable))]
+        if len(remote.push_urls) > 1:
+            raise RefusedError(f"{remote.name} pushes to several addresses, so push {branch} yourself")
+        return remote
+
+
+def read_remote_layout(folder: str) -> RemoteLayout:
+    """Read a clone's remotes, without using the network. Raises RefusedError if none is on GitHub."""
+    urls: dict[str, dict[str, list[str]]] = {}
+    for name, url, use in re.findall(r"(?m)^(\S+)\t(.*?) \((fetch|push)\)", git.output(folder, "remote", "-v")):
+        urls.setdefault(name, {"fetch": [], "push": []})[use].append(url)
+    addresses = {
+        url: _parse_github_url(folder, url) for url in {u for by in urls.values() for u in by["fetch"] + by["push"]}
+    }
+    remotes = [
+        Remote(name, by["fetch"][0], tuple(by["push"]), addresses[by["fetch"][0]], addresses[by["push"][0]])
+        for name, by in urls.items()
+        if by["fetch"] and by["push"]
+    ]
+    if not any(remote.fetches_from for remote in remotes):
+        raise RefusedError(NOT_ON_GITHUB)
+    entries = (entry.partition("\n") for entry in git.output_entries(folder, "config", "-z", "--list"))
+    settings = {key: value for key, _, value in entries}
+    remotes.sort(
+        key=lambda remote: (
+            remote.fetches_from is None,
+            f"remote.{remote.name}.gh-resolved" not in settings,
+            (*_PREFERRED_NAMES, remote.name).index(remote.name),
+        )
+    )
+    project, url = remotes[0].fetches_from or GitHubRepository(), remotes[0].fetch_url
+    if chosen := re.search(r"(\w[\w.-]*)/([\w.-]+)$", settings.get(f"remote.{remotes[0].name}.gh-resolved", "")):
+        url = chosen[0].join(url.rsplit(project.full_name, 1))  # a default repository that has no remote of its own
+        project = GitHubRepository(project.host, *chosen.groups())
+    return RemoteLayout(tuple(remotes), project, url, settings)
+
+
+def _parse_github_url(folder: str, url: str) -> GitHubRepository | None:
+    if not (match := _URL.fullmatch(url)):
+        return None
+    host = _normalize_host(match["host"])
+    if not _is_github_host(folder, host):
+        host = _normalize_host(_resolve_ssh_alias(match["host"])) if "ssh" in (match["scheme"] or "ssh") else ""
+        if not (host and _is_github_host(folder, host)):
+            return None
+    return GitHubRepository(host, match["owner"], match["name"])
+
+
+def _normalize_host(host: str) -> str:
+    return "github.com" if host.lower() in {"ssh.github.com", "www.github.com"} else host.lower()
+
+
+def _is_github_host(folder: str, host: str) -> bool:
+    if host in {"github.com", os.environ.get("GH_HOST", "").lower()}:
+        return True
+    user = gh.run(folder, "config", "get", "--host", host, "user")
+    return user.ok and bool(user.out.strip())
+
+
+def _resolve_ssh_alias(alias: str) -> str:
+    """Return the host name that the user's ssh config gives an alias. `ssh -G` makes no connection."""
+    match = re.search(r"(?m)^hostname (\S+)", runner.capture_output(["ssh", "-G", alias], _SSH_CONFIG_TIMEOUT_S))
+    return match[1] if match and match[1] != alias.lower() else ""

@@ -1,0 +1,184 @@
+"""Keeps the cache of pull requests up to date, and links agents' folders to their pull requests.
+
+Automatic requests for one repository are at least a minute apart, whichever process sends them: the time is written
+under a lock before GitHub is contacted. A lookup for something that the user asked for is sent at once.
+"""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+
+from sot_tui.base.errors import RefusedError, SotError
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.github.cache import CachedRepository, FolderLink, PullRequestCache
+from sot_tui.github.values import MERGED, NO_PULL_REQUEST, PullRequestStatus
+from sot_tui.work import gh
+from sot_tui.work.pulls import matching, query, remotes
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Mapping
+
+    from sot_tui.comm.home import CommHome
+    from sot_tui.github.cache import CacheContents
+    from sot_tui.github.values import GitHubRepository, PullRequest
+    from sot_tui.work.checkout import Checkout
+
+POLL_INTERVAL_S, RATE_LIMITED_INTERVAL_S = 60, 900
+_MAX_UNLINKED_PULLS = 100
+
+
+def seconds_until_next_poll(contents: CacheContents, address: GitHubRepository, now: float) -> float:
+    """Return how long automatic requests for a repository must still wait. Its clones share the allowance."""
+    waits = (
+        (RATE_LIMITED_INTERVAL_S if cached.error == gh.RATE_LIMITED else POLL_INTERVAL_S) - abs(now - cached.polled_at)
+        for cached in contents.repositories.values()
+        if cached.address.is_same_as(address)
+    )
+    return max([0.0, *waits])
+
+
+class PullRequestTracker:
+    """Fetches pull requests into the shared cache. Its methods block on git and the network."""
+
+    def __init__(self, home: CommHome, environ: Mapping[str, str] = os.environ) -> None:
+        self.cache, self._clock = PullRequestCache(home, environ), home.clock
+
+    def find_cached(self, checkout: Checkout) -> PullRequestStatus:
+        """Return a checkout's pull request from the cache, without contacting GitHub or writing anything."""
+        if (cached := self.cache.read().repositories.get(checkout.common)) is None:
+            return NO_PULL_REQUEST
+        pull = matching.find_pull_request(checkout, cached.pulls)
+        if pull and not (pull.is_open or matching.holds_commit(pull, checkout.head)):
+            pull = None  # the branch has moved on since
+        return PullRequestStatus(pull, checkout.head, cached.fetched_at, cached.error)
+
+    def link_folder(self, folder: str, checkout: Checkout) -> PullRequestStatus:
+        """Record which cached pull request belongs to an agent's folder, and return it."""
+        status = self.find_cached(checkout)
+        is_followed = status.pull or (status.error and matching.describe_pushes(checkout))
+        link = FolderLink(checkout.common, status.pull.number if status.pull else 0, checkout.head)
+        if self.cache.read().links.get(folder) != (link if is_followed else None):
+            with suppress(OSError), self.cache.editing() as contents:
+                contents.links.pop(folder, None)
+                contents.links.update({folder: link} if is_followed else {})
+        return status
+
+    def look_up(
+        self, checkout: Checkout, layout: remotes.RemoteLayout, *, with_text: bool = False
+    ) -> tuple[PullRequest | None, query.GitHubReply]:
+        """Ask GitHub for a checkout's pull request now. Raises RefusedError if there is no answer."""
+        known = self.cache.read().repositories.get(checkout.common, CachedRepository(layout.project))
+        pull = matching.find_pull_request(checkout, known.pulls) if known.address == layout.project else None
+        reply = query.fetch_pull_requests(
+            layout.project, matching.list_remote_names(checkout), [pull.number] if pull else [], with_text=with_text
+        )
+        pulls = self._store_reply(
+            checkout.common, layout.project, reply, layout.push_owners, {pull.number} if pull else ()
+        )
+        return matching.find_pull_request(checkout, pulls), reply
+
+    def refresh_now(self, folder: str, checkout: Checkout) -> PullRequestStatus:
+        """Look a checkout's pull request up now if it may have an open one. If that fails, return the cached one."""
+        if not _may_be_open(status := self.find_cached(checkout), checkout):
+            return status
+        try:
+            self.look_up(checkout, remotes.read_remote_layout(checkout.top))
+        except SotError as error:
+            return status if error.message == remotes.NOT_ON_GITHUB else status._replace(error=error.message)
+        return self.link_folder(folder, checkout)
+
+    def refresh_if_due(self, folder: str, checkout: Checkout, timeout: float = gh.TIMEOUT_S) -> PullRequestStatus:
+        """Like `refresh_now`, but as an automatic request: the cache answers if the last one was too recent."""
+        if not _may_be_open(status := self.find_cached(checkout), checkout):
+            return status
+        with suppress(SotError, OSError):  # the clone is not on GitHub, or the cache cannot be written
+            self.poll(checkout.common, [checkout], timeout)
+        return self.link_folder(folder, checkout)
+
+    def poll(self, git_dir: str, unlinked: Collection[Checkout] = (), timeout: float = gh.TIMEOUT_S) -> bool:
+        """Refresh a clone's open pull requests and look for those of `unlinked`, in one request.
+
+        Returns False if it is too early for that. A failed request is recorded in the cache. Without `unlinked`, git
+        is not run. Raises RefusedError if the clone is not on GitHub, and OSError if the cache cannot be written.
+        """
+        layout = remotes.read_remote_layout(next(iter(unlinked)).top) if unlinked else None
+        now = self._clock.now()
+        with self.cache.editing() as contents:
+            cached = contents.repositories.get(git_dir, CachedRepository())
+            address = layout.project if layout else cached.address
+            cached = contents.repositories[git_dir] = _with_address(cached, address)
+            if seconds_until_next_poll(contents, address, now):
+                return False
+            cached = contents.repositories[git_dir] = cached._replace(polled_at=now)
+        linked = {link.number for link in contents.links.values() if link.git_dir == git_dir}
+        numbers = {pull.number for pull in cached.pulls if pull.is_open and pull.number in linked}
+        branches = list(dict.fromkeys(name for checkout in unlinked for name in matching.list_remote_names(checkout)))
+        try:
+            reply = query.fetch_pull_requests(address, branches, numbers, timeout=timeout)
+        except RefusedError as error:
+            with self.cache.editing() as contents:
+                contents.repositories[git_dir] = contents.repositories.get(git_dir, cached)._replace(
+                    error=error.message
+                )
+        else:
+            owners = layout.push_owners if layout else {pull.head_owner.lower() for pull in cached.pulls}
+            self._store_reply(git_dir, address, reply, owners, numbers)
+        return True
+
+    def store_own_change(self, folder: str, checkout: Checkout, project: GitHubRepository, pull: PullRequest) -> None:
+        """Cache a pull request that has just been opened or pushed to, and link the agent's folder to it."""
+        with suppress(OSError), self.cache.editing() as contents:
+            cached = _with_address(contents.repositories.get(checkout.common, CachedRepository()), project)
+            others = (other for other in cached.pulls if other.number != pull.number)
+            contents.repositories[checkout.common] = cached._replace(
+                pulls=(pull, *others), fetched_at=self._clock.now()
+            )
+            contents.links[folder] = FolderLink(checkout.common, pull.number, checkout.head)
+
+    def _store_reply(
+        self,
+        git_dir: str,
+        address: GitHubRepository,
+        reply: query.GitHubReply,
+        owners: set[str],
+        asked: Collection[int],
+    ) -> tuple[PullRequest, ...]:
+        """Merge a reply into the cache, and return its pull requests except those from other people's forks."""
+        now, fetched = (
+            self._clock.now(),
+            [pull for pull in reply.pulls if pull.head_owner.lower() in {"", "?", *owners}],
+        )
+        with suppress(OSError), self.cache.editing() as contents:
+            cached = _with_address(contents.repositories.get(git_dir, CachedRepository()), address)
+            known = {pull.number: pull for pull in cached.pulls}
+            fetched = [_carry_over_marks(pull, known.get(pull.number), now) for pull in fetched]
+            kept = {number: pull for number, pull in known.items() if number not in asked}
+            pulls = sorted((kept | {pull.number: pull for pull in fetched}).values(), reverse=True)
+            linked = {link.number for link in contents.links.values() if link.git_dir == git_dir}
+            linked |= {pull.number for pull in (*fetched, *pulls[:_MAX_UNLINKED_PULLS])}
+            contents.repositories[git_dir] = cached._replace(
+                fetched_at=now, error=reply.omitted, pulls=tuple(pull for pull in pulls if pull.number in linked)
+            )
+        return tuple(fetched)
+
+
+def _may_be_open(status: PullRequestStatus, checkout: Checkout) -> bool:
+    return gh.is_installed() and bool(
+        status.pull.state != MERGED if status.pull else matching.describe_pushes(checkout)
+    )
+
+
+def _with_address(cached: CachedRepository, address: GitHubRepository) -> CachedRepository:
+    """Set a cache entry's repository, dropping its pull requests if they were another repository's."""
+    is_same = not cached.address.host or cached.address.is_same_as(address)
+    return cached._replace(address=address) if is_same else CachedRepository(address)
+
+
+def _carry_over_marks(pull: PullRequest, previous: PullRequest | None, now: float) -> PullRequest:
+    """Keep what the user has handled, and note the time if there is feedback that was not there before."""
+    if previous is None:
+        return pull._replace(feedback_at=now)
+    has_news = not set(pull.feedback) <= set(previous.feedback)
+    handled = tuple(item for item in previous.handled if item in pull.feedback)
+    return pull._replace(handled=handled, feedback_at=now if has_news else previous.feedback_at)

@@ -1,0 +1,218 @@
+"""Finding and following pull requests, with the real gh and a local GitHub."""
+
+import json
+import os
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from sot_tui.base import paths
+from sot_tui.base.disk import Disk
+from sot_tui.github import status_text
+from sot_tui.work import checkout
+from sot_tui.work.pulls import query, remotes
+from sot_tui.work.pulls.tracking import PullRequestTracker
+from tests.machine import until
+from tests.pulls.local_github import HOST, ServerPull, let_a_minute_pass
+
+BEGAN = int(time.time())
+
+
+def tracker_at(seconds):
+    return PullRequestTracker(SimpleNamespace(disk=Disk(), clock=SimpleNamespace(now=lambda: BEGAN + seconds)))
+
+
+def describe(tree, after=0, timeout=100):
+    """Return what `sot-tui changes` says about a worktree's pull request, some seconds into the test."""
+    status = tracker_at(after).refresh_if_due(str(tree), checkout.find_checkout(str(tree)), timeout)
+    return status_text.describe_status(status, BEGAN + after, detailed=True)
+
+
+def push(project, name):
+    tree = project.agent(name)
+    project.git("push", "-q", "origin", "HEAD", at=tree)
+    return tree
+
+
+def run(name, conclusion, started="1"):
+    return {
+        "name": name,
+        "conclusion": conclusion,
+        "status": "COMPLETED" if conclusion else "QUEUED",
+        "startedAt": started,
+    }
+
+
+def parse(github, pull, items=100):
+    pull.commits, pull.state = ["abc"], "CLOSED"  # so that the server does not look for its branch
+    return query._parse_pull_request(github._describe(pull, items, 1) | {"state": "OPEN"})[0]
+
+
+@pytest.mark.parametrize(
+    ("checks", "words"),
+    [
+        ([run("lint", "SUCCESS", "2"), run("lint", "FAILURE")], "PR #7 open, checks passed"),
+        ([run("lint", "FAILURE")], "PR #7 open, checks failed: lint"),
+        ([run("lint", None, None), run("lint", "SUCCESS")], "PR #7 open, checks running"),
+        ([run("lint", "SKIPPED"), run("", "") | {"context": "ci", "state": "ERROR"}],
+         "PR #7 open, checks failed: ci"),
+        ([run("a", "SUCCESS"), run("b", "SUCCESS"), run("c", "FAILURE")],
+         "PR #7 open, checks failed: a check after the first 100"),
+    ],
+)  # fmt: skip
+def test_checks_when_rerun_queued_or_beyond_the_page_then_they_are_summed_up(github, checks, words):
+    pull = parse(github, ServerPull(7, "acme", "work", checks={"abc": checks}), items=2)
+    assert status_text.describe_pull_request(pull) == words
+    assert pull.omitted == "Only 100 of its checks were read" * (len(checks) > 2)
+
+
+def test_feedback_when_resolved_answered_or_by_a_bot_then_it_does_not_count(github):
+    pull = ServerPull(7, "acme", "work")
+    github.start_thread(pull, "bob", "a.py", 1, "Open")
+    github.start_thread(pull, "ann", "a.py", 2, "The user's own note for the agent")
+    github.start_thread(pull, "bob", "a.py", 3, "Resolved")["isResolved"] = True
+    github.start_thread(pull, "bob", "a.py", 4, "Answered")["comments"].append(github.message("ann", "Done"))
+    for author in ("bob", "ann", "coverage-bot"):
+        github.comment(pull, author, "Hello")
+    github.review(pull, "bob", "CHANGES_REQUESTED")
+    github.review(pull, "bob", "COMMENTED")
+    assert status_text.describe_new_feedback(parse(github, pull)) == "PR #7: changes requested, 3 new comments"
+    github.review(pull, "bob", "APPROVED")
+    assert status_text.describe_pull_request(parse(github, pull)) == "PR #7 ready to merge"
+    github.review(pull, "eve", "CHANGES_REQUESTED")
+    assert not parse(github, pull).is_ready_to_merge
+
+
+def test_pull_request_when_only_its_branch_name_matches_then_it_is_not_the_agents(shop, github):
+    tree = push(shop, "a")
+    pull = github.open_pull("wt/a", author="bob")
+    github.report_check(pull, "lint", "SUCCESS")
+    assert describe(tree).startswith("PR #1 open, checks passed (")
+    shop.git("commit", "--amend", "-qm", "Reworded", at=tree)
+    assert describe(tree).startswith("PR #1 open, checks passed on another commit")
+    shop.git("branch", "-qu", "origin/wt/a", at=tree)
+    shop.git("branch", "-m", "renamed", at=tree)
+    assert describe(tree).startswith("PR #1 open")
+    shop.git("switch", "-qc", "wt/a", "main", at=tree)
+    shop.save(tree, {"other": "work\n"})
+    assert not describe(tree, 60)
+
+
+def test_pull_request_when_a_stranger_opens_one_with_the_same_commits_then_it_is_ignored(shop, github):
+    tree = push(shop, "a")
+    shop.git("clone", "-q", "--bare", str(github.repository()), str(github.repository("eve")))
+    github.open_pull("wt/a", "eve")
+    assert not describe(tree)
+    for _ in range(query.MAX_PER_BRANCH):
+        github.open_pull("wt/a", "eve")
+    assert describe(tree, 60) == "Pull request not known: Only the latest 10 pull requests from wt/a were read"
+
+
+def test_github_when_many_ask_then_it_gets_one_request_a_minute_and_none_for_unpushed_work(shop, github):
+    assert not describe(shop.agent("private"))
+    assert not github.exchanges
+    trees = [push(shop, name) for name in "ab"]
+    for name in "ab":
+        github.open_pull(f"wt/{name}")
+    with ThreadPoolExecutor(4) as windows:
+        list(windows.map(describe, trees * 2))
+    describe(trees[0], 59)
+    assert len(github.exchanges) == 1
+    assert tracker_at(60).poll(f"{shop.work}/.git", [checkout.find_checkout(str(tree)) for tree in trees])
+    assert [describe(tree, 60)[:10] for tree in trees] == ["PR #1 open", "PR #2 open"]
+    assert len(github.exchanges) == 2
+
+
+def test_gh_when_it_fails_then_the_last_answer_stays_with_its_age_and_one_line(shop, github, monkeypatch):
+    def error_after(seconds, timeout=100):
+        first, _, error = describe(tree, seconds, timeout).split(" · ")
+        assert first == f"PR #1 open ({seconds // 60}m ago)"
+        return error
+
+    tree = push(shop, "a")
+    github.open_pull("wt/a")
+    describe(tree)
+    github.http_failure = 401, {"message": "Bad credentials"}
+    assert error_after(60) == "gh is not signed in (run: gh auth login)"
+    github.http_failure = 200, {"data": {"repository": [1]}}
+    assert error_after(120) == "gh's answer could not be read"
+    with monkeypatch.context() as patch:
+        patch.setenv("PATH", shop.program("gh", "exec sleep 1000"))
+        assert error_after(180, 0.1) == "GitHub gave no answer within 0.1 s"
+    config = Path(os.environ["GH_CONFIG_DIR"], "config.yml")
+    config.write_text((working := config.read_text()).replace("/api", "/nothing"))
+    assert error_after(240) == "GitHub cannot be reached"
+    config.write_text(working)
+    github.http_failure = (
+        200,
+        {"errors": [{"type": "RATE_LIMITED", "message": "API rate limit exceeded for user ID 1."}]},
+    )
+    assert error_after(300) == "GitHub's rate limit is used up"
+    github.http_failure = None
+    assert error_after(1199) == "GitHub's rate limit is used up"
+    assert "(just now)" in describe(tree, 1200)
+
+
+def test_gh_when_it_is_missing_then_nothing_is_said_or_written(shop, monkeypatch):
+    tree = push(shop, "a")
+    monkeypatch.setenv("PATH", shop.before_git("").partition(":")[0])
+    assert not describe(tree)
+    assert not list(Path(paths.tui_state_folder(os.environ)).glob("pull*"))
+
+
+@pytest.mark.usefixtures("github")
+def test_remotes_when_there_are_several_then_the_project_and_the_fork_are_told_apart(project):
+    def choose():
+        layout = remotes.read_remote_layout(str(project.work))
+        return layout.project.full_name, layout.choose_push_remote("work", "ann").pushes_to.full_name
+
+    project.git("remote", "add", "deploy", "https://other.localhost/acme/site.git")
+    with pytest.raises(remotes.RefusedError, match="None of the repository's remotes"):
+        choose()
+    project.git("remote", "add", "origin", f"https://token@{HOST}/acme/shop.git")
+    assert choose() == ("acme/shop", "acme/shop")
+    project.git("remote", "add", "mine", f"ssh://git@{HOST}:22/Ann/shop")
+    assert choose() == ("acme/shop", "Ann/shop")
+    project.git("config", "remote.pushDefault", "origin")
+    project.git("config", "remote.origin.pushurl", f"git@{HOST}:team/shop.git")
+    project.git("config", "remote.mine.gh-resolved", "parent/shop")
+    assert choose() == ("parent/shop", "team/shop")
+    project.git("config", "--add", "remote.origin.pushurl", f"git@{HOST}:mirror/shop.git")
+    with pytest.raises(remotes.RefusedError, match="several addresses"):
+        choose()
+
+
+def test_daemon_when_a_check_fails_then_it_is_a_need_and_after_the_merge_github_is_left_alone(shop, github, machine):
+    def line():
+        return machine.ask("tui.fleet")["agents"][0]
+
+    tree = push(shop, "a")
+    shop.report("a")
+    pull = github.open_pull("wt/a")
+    describe(tree)
+    machine.start()
+    github.report_check(pull, "lint", "FAILURE")
+    let_a_minute_pass()
+    until(lambda: line()["needs_you"] == "feedback", line)
+    (need,) = json.loads(machine.run("needs", "--json"))["needs"]
+    assert (need["kind"], need["title"]) == ("feedback", "PR #1: lint failed")
+    (listed,) = machine.listed()["agents"]
+    assert (listed["needs_you"], listed["git"]["pull_request"]["new_feedback"]) == ("feedback", 1)
+    shop.report("a", state="working")
+    until(lambda: line()["needs_you"] is None, line)
+
+    shop.report("a")
+    github.squash(pull)
+    let_a_minute_pass()
+    until(lambda: line()["summary"] == "PR #1 merged", line)
+    asked = len(github.exchanges)
+    let_a_minute_pass()
+    with tracker_at(0).cache.editing() as contents:  # the daemon shows this after it has decided whether to ask
+        for key, cached in contents.repositories.items():
+            contents.repositories[key] = cached._replace(pulls=(cached.pulls[0]._replace(state="closed"),))
+    until(lambda: not line()["summary"], line)
+    assert "closed" in machine.listed()["agents"][0]["git"]["pull_request"]["state"]
+    assert len(github.exchanges) == asked
