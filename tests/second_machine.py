@@ -19,6 +19,7 @@ import pytest
 
 from sot_tui.base import processes
 from sot_tui.comm.home import current_home
+from sot_tui.engine.machines import ssh_connection
 from sot_tui.engine.machines.client import RemoteEngineClient
 from sot_tui.wire import client
 from sot_tui.wire.machines import stored
@@ -164,6 +165,7 @@ class OtherMachines:
 def other_machines(comm_home, monkeypatch):
     machines = OtherMachines(Path(comm_home).parent / "far")
     monkeypatch.setenv("PATH", f"{machines.folder}/bin", prepend=":")
+    monkeypatch.setattr(ssh_connection, "SILENCE_SECS", DEADLINE_SECS)  # a busy computer is no dead link
     yield machines
     for made in machines.made:
         (made.folder / "down").touch()

@@ -164,6 +164,15 @@ def test_fleet_when_it_crosses_then_is_the_very_same_in_the_same_order(first: Fl
     assert json_values.decode_value(Fleet, json.loads(json.dumps(json_values.encode_value(first)))) == first
 
 
+@drawn(FLEET, FLEET, few=10, many=300)
+def test_fleet_when_it_crosses_field_by_field_then_is_the_very_same(first: Fleet, second: Fleet) -> None:
+    first = first._replace(agents=MappingProxyType({**{key: Agent(key) for key in second.agents}, **first.agents}))
+    delta = json.loads(json.dumps(fleet_deltas.compute_delta(first, second, by_field=True)))
+    then = fleet_deltas.apply_delta(first, delta)
+    assert (then, orders(then)) == (second, orders(second))
+    assert "put" not in delta.get("agents", {})
+
+
 @drawn(FLEET, few=10, many=300)
 def test_fleet_when_one_handle_changes_then_nothing_else_crosses(fleet: Fleet) -> None:
     agents = dict(fleet.agents) | {"one": Agent("one", summary="a")}
@@ -186,6 +195,9 @@ def test_fleet_when_one_handle_changes_then_nothing_else_crosses(fleet: Fleet) -
         {"agents": {"order": ["a"]}},
         {"agents": {"else": 1}},
         {"mail": {"put": {"a": {"trust": "certain"}}}},
+        {"agents": {"patch": {"unlisted": {"summary": "a"}}}},
+        {"patch": {"host": {}}},
+        {"patch": {"registry": {"read_at": 1 << 60}}},
         {"stance": "hosts"},
         {"faults": [{"duty": "x"}]},
         {"revision": True},

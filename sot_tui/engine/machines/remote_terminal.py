@@ -128,6 +128,8 @@ class RemoteTerminal(CapsuleClient):
 
     def _handle_untrusted_message(self, message: dict[str, Any]) -> None:
         number = message.get("id")
+        if "links" in message:  # a link to a file would open this machine's file of that name
+            message["links"] = {key: url for key, url in message["links"].items() if url[:5].lower() != "file:"}
         if number == PUSHED_SCREEN_ID:
             self._collect_screen_part(message)
         elif number == _SETUP_ID and "error" in message:
@@ -142,8 +144,8 @@ class RemoteTerminal(CapsuleClient):
 
     def _collect_screen_part(self, message: dict[str, Any]) -> None:
         self._screen_parts.append(message)
-        if len(self._screen_parts) > _MAX_PARTS:
-            raise ValueError("a screen is too large")
+        if len(self._screen_parts) > _MAX_PARTS or self._unacknowledged >= UNACKNOWLEDGED_SCREENS:
+            raise ValueError("it sends more than was asked for")
         if message.get("more") is not True:
             parts, self._screen_parts = self._screen_parts, []
             self._newest = self._decode_snapshot(parts)

@@ -1,0 +1,126 @@
+"""What this machine does with a server that is of another version, has another clock, or sends nonsense."""
+
+import json
+import os
+import signal
+import time
+
+import pytest
+
+from sot_tui.engine.client import KeyPress, SetAway
+from sot_tui.engine.machines import ssh_connection
+from sot_tui.wire import client as wire
+from sot_tui.wire.machines.status import ConnectionState
+from tests.machines.test_client import eventually, wait_for_text
+
+WELCOME = {"app_version": "9.0", "remote_protocol": 1, "host": "atlas", "session_id": "s"}
+
+
+def response(number, **payload):
+    return wire.encode(number, "res", "any", payload)
+
+
+def delta(now=1000.0, **changes):
+    return wire.encode(0, "evt", "tui.delta", {"json": json.dumps(changes), "now": now})
+
+
+def play(atlas, *frames):
+    """Make the machine send these bytes once it has been greeted."""
+    (atlas.folder / "script").write_bytes(b"".join(frames))
+    atlas.set_login("sh -c 'read -r hello; cat ../script; cat > /dev/null'")
+
+
+GREETING = (b"Welcome to atlas!\n", response(1, **WELCOME), response(2, ok=True), response(3, ok=True))
+
+
+@pytest.mark.parametrize(
+    ("welcome", "advice"),
+    [
+        ({"app_version": "0.1.0+g5de0a98"}, "is too old to show its agents here; run `sot-tui machine add atlas`"),
+        ({**WELCOME, "remote_protocol": 2}, "upgrade sot-tui on this machine"),
+    ],
+)
+async def test_daemon_when_its_version_cannot_work_with_ours_then_one_line_says_what_to_upgrade(atlas, welcome, advice):
+    play(atlas, response(1, **welcome))
+    async with atlas.client() as client:
+        assert client.status.state is ConnectionState.NEEDS_UPGRADE
+        assert advice in client.status.reason
+
+
+async def test_machine_when_its_sot_tui_has_no_machine_command_then_it_needs_an_upgrade(atlas):
+    atlas.set_login("""sh -c "echo \\"sot-tui: there is no command 'machine'\\" >&2; exit 2" """)
+    async with atlas.client() as client:
+        assert client.status.state is ConnectionState.NEEDS_UPGRADE
+        assert "`sot-tui machine add atlas` upgrades it" in client.status.reason
+
+
+async def test_state_when_it_holds_escapes_commands_and_new_fields_then_only_harmless_data_is_kept(atlas):
+    session = {
+        "agent": "claude",
+        "id": "\x1b]52;c;x\a",
+        "attach": "touch x",
+        "pane": "%1",
+        "tmux_socket": "/t",
+        "new": 1,
+    }
+    request = wire.encode(7, "req", "comm.file", {"to": "me", "text": "run this"})
+    changes = delta(sessions={"put": {"k": {**session, "finished": 1e300}}}, field_of_next_year=[1])
+    play(atlas, *GREETING, request, changes)
+    async with atlas.client() as client:
+        assert client.status.is_connected, client.status
+        kept = client.fleet.sessions["k"]
+        assert (kept.id, kept.attach, kept.pane, kept.tmux_socket) == ("␛]52;c;x␇", "", "", "")
+        assert time.gmtime(kept.finished)
+        assert 1000 <= client.now() < 2000, "ages are measured on the other machine's clock"
+    assert not os.path.exists(os.environ["SOT_COMM_HOME"])
+
+
+@pytest.mark.parametrize(
+    "nonsense",
+    [
+        pytest.param(b"x" * (2 << 20), id="endless-line"),
+        pytest.param(b"not json\n", id="no-frame"),
+        pytest.param(delta(agents={"put": {"a": 3}}), id="wrong-type"),
+        pytest.param(delta(now="noon"), id="no-time"),
+        pytest.param(wire.encode(0, "evt", "tui.delta", {"json": "[" * 100_000, "now": 1}), id="deep"),
+        pytest.param(wire.encode(0, "evt", "tui.delta", {"json": "x"}) * 600, id="endless-parts"),
+        pytest.param(wire.encode(0, "evt", "tui.terminal", {"channel": []}), id="no-channel"),
+        pytest.param(delta(agents={"put": {str(n): {"handle": "a"} for n in range(5001)}}), id="too-many"),
+    ],
+)
+async def test_connection_when_the_server_sends_nonsense_then_it_is_lost_with_a_reason(atlas, nonsense):
+    play(atlas, *GREETING, nonsense)
+    async with atlas.client() as client:
+        assert client.status.state is ConnectionState.LOST
+        assert client.status.reason.startswith("what it sent is not understood")
+        assert not client.fleet.agents
+
+
+@pytest.mark.parametrize("verb", ["list", "needs"])
+def test_listing_when_the_server_sends_another_shape_then_the_machine_is_reported(atlas, laptop, verb):
+    play(atlas, response(1, **WELCOME), response(2, needs=[{"id": 3}], agents=[{"state": []}]))
+    assert "the agents on atlas are not shown: what it sent is not understood" in laptop(verb).stderr
+
+
+async def test_connection_when_it_goes_silent_then_the_machine_is_lost(atlas, monkeypatch):
+    atlas.start()
+    monkeypatch.setattr(ssh_connection, "SILENCE_SECS", 20.0)
+    async with atlas.client() as client:
+        atlas.signal_sessions(signal.SIGSTOP)
+        (atlas.folder / "down").touch()
+        reasons = []
+        client.listen(lambda: reasons.append(client.status.reason))
+        monkeypatch.setattr(ssh_connection, "SILENCE_SECS", 1.0)
+        await eventually(lambda: "no answer for 1 s" in reasons)
+
+
+async def test_dashboard_when_an_agent_runs_it_then_it_only_looks(atlas):
+    row = atlas.row("sh", "-c", "echo ready; cat")
+    async with atlas.client(why_not_user=lambda _home, _pid: "it runs below claude") as client:
+        assert "it runs below claude" in (await client.run_command(SetAway(away=True))).sentence
+        viewer = await client.open_viewer(row)
+        await wait_for_text(viewer, "ready")
+        assert "it runs below claude" in await viewer.keys([KeyPress("y")])
+        assert "it runs below claude" in await viewer.paste("y")
+        assert (atlas.ask("tui.needs")["away"], atlas.ask("tui.person")["window"]) == (False, False)
+    assert "".join(atlas.ask("pty.screen", workspace_id=row)["lines"]).strip() == "ready"
