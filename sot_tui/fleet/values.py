@@ -8,7 +8,7 @@ from types import MappingProxyType
 from sot_tui.agents.report import NO_REPORT, StatusReport
 from sot_tui.agents.sessions.handle_links import HandleLink  # noqa: TC001  (as below)
 from sot_tui.agents.sessions.session import Session  # noqa: TC001  (decoding a fleet uses its annotations)
-from sot_tui.base.git_status import GitStatus  # noqa: TC001  (as above)
+from sot_tui.base.git.status import GitStatus  # noqa: TC001  (as above)
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.registry import LIVE_SECS
 from sot_tui.github.values import PullRequestStatus  # noqa: TC001  (as above)

@@ -12,7 +12,7 @@ import stat
 import time
 
 from sot_tui.base.errors import RefusedError, UnreadableError, describe_error
-from sot_tui.base.git_status import ChangedFile, GitStatus, sum_changes
+from sot_tui.base.git.status import ChangedFile, GitStatus, sum_changes
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import short_hash
 from sot_tui.work import checkout, git, tree_edits

@@ -10,7 +10,7 @@ import os
 from itertools import combinations
 
 from sot_tui.base.errors import UnreadableError, describe_error
-from sot_tui.base.git_status import PredictedConflict
+from sot_tui.base.git.status import PredictedConflict
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import changes, tree_merge
 from sot_tui.work.timed_process import GitReader

@@ -14,7 +14,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.base.git_status import ChangedFile
+    from sot_tui.base.git.status import ChangedFile
     from sot_tui.work.timed_process import GitReader
 
 ADDED, REMOVED, SAME, FOLD, NOTE = "+", "-", " ", "fold", "\\"

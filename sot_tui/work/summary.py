@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from sot_tui.base.clock import format_age as format_duration, format_timestamp
-from sot_tui.base.git_status import sum_changes
+from sot_tui.base.git.status import sum_changes
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.github.status_text import status_as_json
 
 if TYPE_CHECKING:
-    from sot_tui.base.git_status import ChangedFile, ChangeTotals, GitStatus, PredictedConflict
+    from sot_tui.base.git.status import ChangedFile, ChangeTotals, GitStatus, PredictedConflict
     from sot_tui.github.values import PullRequestStatus
     from sot_tui.work.changes import GitSnapshot
 

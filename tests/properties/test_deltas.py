@@ -13,7 +13,7 @@ from sot_tui.agents.report import BackgroundTask, StatusReport
 from sot_tui.agents.sessions.handle_links import HandleLink
 from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.sessions.usage import RateLimitWindow, SessionUsage
-from sot_tui.base.git_status import ChangedFile, ChangeTotals, GitStatus, PredictedConflict
+from sot_tui.base.git.status import ChangedFile, ChangeTotals, GitStatus, PredictedConflict
 from sot_tui.engine.ops import fleet_deltas, json_values
 from sot_tui.fleet.values import (
     Agent,

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sot_tui.base.git_status import GitStatus
+from sot_tui.base.git.status import GitStatus
 from sot_tui.engine.command_types.command import READS, WRITES, Command, CommandOutcome, ResultWithError
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.work.review.values import DiffRange, ReviewComment, ReviewDiff, ReviewedVersion

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
     from rich.style import Style
 
-    from sot_tui.base.git_status import ChangedFile
+    from sot_tui.base.git.status import ChangedFile
     from sot_tui.work.review.values import ReviewComment
 
 _HIGHLIGHT_BATCH, _MAX_LINE_CHARS, _MAX_HIGHLIGHT_CHARS = 600, 4000, 400

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.base.errors import UnreadableError
-from sot_tui.base.git_status import GitStatus
+from sot_tui.base.git.status import GitStatus
 from sot_tui.engine.client import ReadDiff, ReadFileLines
 from sot_tui.screens.changes.threads import run_in_daemon_thread
 from sot_tui.work import diff

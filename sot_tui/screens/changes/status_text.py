@@ -16,7 +16,7 @@ from sot_tui.work import summary
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.base.git_status import ChangedFile, GitStatus, PredictedConflict
+    from sot_tui.base.git.status import ChangedFile, GitStatus, PredictedConflict
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.fleet.values import Fleet
 

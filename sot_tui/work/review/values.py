@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from enum import Enum
 
-from sot_tui.base.git_status import ChangedFile  # noqa: TC001  (decoding from JSON uses the annotations)
+from sot_tui.base.git.status import ChangedFile  # noqa: TC001  (decoding from JSON uses the annotations)
 from sot_tui.base.light_typing import NamedTuple
 
 

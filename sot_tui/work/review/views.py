@@ -16,7 +16,7 @@ from sot_tui.work.review.generated_files import classify_generated_files
 from sot_tui.work.review.values import DiffRange, FileDiff, ReviewDiff
 
 if TYPE_CHECKING:
-    from sot_tui.base.git_status import ChangedFile
+    from sot_tui.base.git.status import ChangedFile
     from sot_tui.work.changes import GitSnapshot
     from sot_tui.work.review.values import ReviewedVersion
     from sot_tui.work.timed_process import GitReader
