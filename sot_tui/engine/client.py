@@ -20,6 +20,7 @@ from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.limits import *  # noqa: F403
 from sot_tui.engine.command_types.locks import *  # noqa: F403
 from sot_tui.engine.command_types.mail import *  # noqa: F403
+from sot_tui.engine.command_types.merges import *  # noqa: F403
 from sot_tui.engine.command_types.needs import *  # noqa: F403
 from sot_tui.engine.command_types.prompts import *  # noqa: F403
 from sot_tui.engine.command_types.reviews import *  # noqa: F403

@@ -15,6 +15,7 @@ from sot_tui.engine import event_log
 from sot_tui.engine.client import IN_PROCESS, Command, CommandOrigin, EventTopic
 from sot_tui.engine.fleet_events import LogEvent
 from sot_tui.engine.limits.continuing import UsageLimitHandler
+from sot_tui.engine.merges.queue import MergeQueue
 from sot_tui.engine.prompts.first_task import FirstTaskSender
 from sot_tui.engine.remote_rows import RemoteRowClient
 from sot_tui.fleet.values import EngineRole
@@ -108,6 +109,7 @@ class CommandContext:
         self.dialogs = running.dialogs
         self.limits = UsageLimitHandler(core, running.prompts(), work)
         self.first_tasks = FirstTaskSender(core, self.run_command, running.prompts())
+        self.merges = MergeQueue(core, self.run_command, work)
         self.opening_shell = asyncio.Lock()
 
     def close(self) -> None:

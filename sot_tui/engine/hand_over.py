@@ -17,6 +17,7 @@ from sot_tui.base import paths
 from sot_tui.engine.maintenance import restart
 from sot_tui.engine.rows.row import RowPhase
 from sot_tui.fleet import state
+from sot_tui.fleet.merges import count_pending_merges
 from sot_tui.setup import services
 from sot_tui.wire import daemon_lock, endpoints
 
@@ -59,8 +60,8 @@ def count_dependent_agents(fleet: Fleet, now: float) -> int:
 
 
 def needs_daemon(fleet: Fleet, now: float) -> bool:
-    """Return whether a daemon must run after the window closes: for agents, or for phone pushes in away mode."""
-    return fleet.away or count_dependent_agents(fleet, now) > 0
+    """Return whether a daemon must run after the window closes: for agents, merges or pushes in away mode."""
+    return fleet.away or count_dependent_agents(fleet, now) > 0 or count_pending_merges(fleet.merges) > 0
 
 
 def _describe_running_agents(rows: int) -> str:
@@ -86,13 +87,17 @@ class DaemonHandover:
     async def start_daemon_if_needed(self, fleet: Fleet, on_leave: str) -> None:
         """Start a daemon if the `on_leave` setting says so.
 
-        Its value `rows` means: if an agent depends on it or the user is away.
+        Its value `rows` means: if an agent depends on it, a merge is queued or the user is away.
         """
         now = self._home.clock.now()
         running = count_dependent_agents(fleet, now)
         self._status_text = "Away mode stays on" if fleet.away and not running else _describe_running_agents(running)
+        if merges := count_pending_merges(fleet.merges):
+            self._status_text = f"{self._status_text}. " * bool(running) + "The merge queue continues"
         if on_leave == "never" or (on_leave == "rows" and not needs_daemon(fleet, now)):
-            if fleet.away:
+            if merges:
+                self.exit_message = 'The merge queue is paused until you open sot-tui again, as on_leave is "never"'
+            elif fleet.away:
                 self.exit_message = (
                     f'{self._status_text}, but on_leave is "never": no push has buttons until you open sot-tui again'
                 )

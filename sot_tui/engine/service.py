@@ -37,6 +37,7 @@ from sot_tui.engine.maintenance import commands as upkeep_commands, free_memory,
 from sot_tui.engine.maintenance.comm_home import CommHomeInitializer
 from sot_tui.engine.maintenance.heartbeats import RegistryHeartbeats
 from sot_tui.engine.maintenance.notifications import NotificationServices
+from sot_tui.engine.merges import commands as merge_commands
 from sot_tui.engine.prompts import commands as prompt_commands
 from sot_tui.engine.pulls.polling import PullRequestPoller
 from sot_tui.engine.refusal_log import RefusalLog
@@ -71,6 +72,7 @@ HANDLER_MODULES = (
     git_commands,
     limit_commands,
     mail_commands,
+    merge_commands,
     prompt_commands,
     row_commands,
     upkeep_commands,
@@ -98,6 +100,7 @@ _INHERITED_FIELDS = (
     "links",
     "queues",
     "pull_requests",
+    "merges",
 )
 """The fleet fields that a new engine copies from the previous one."""
 WAKE_THREADS = 4
@@ -145,7 +148,7 @@ class Engine:
         self._wakes: WakeService | None = None
         self.rows: RowManager | None = None
         """The row supervisor, while its service runs."""
-        self._rows_loaded = asyncio.Event()
+        self._rows_loaded, self._rows_begun = asyncio.Event(), asyncio.Event()
         self.server: ControlServer | None = None
         """The control socket server, while its service runs."""
         self.serving = asyncio.Event()
@@ -300,6 +303,7 @@ class Engine:
             self._services.start("containers", self._track_container_conversations)
             self._services.start("doors", self._serve_hook_requests)
             self._services.start("prompts", self._deliver_prompts)
+            self._services.start("merges", self._run_merge_queue)
             self._services.start("notices", self._announce_mail)
             if any(map(self.config.get_str, config.ON_CHANGE)):
                 self._services.start("your commands", self._run_on_change_commands)
@@ -470,6 +474,7 @@ class Engine:
                 self.server.replace_row_supervisor(rows)
             await rows.begin()
             self._publish_row_states(evidence.get_row_states())
+            self._rows_begun.set()
             await self._stamps.send_agent_heartbeats(rows, mark_healthy)
         finally:
             self.rows = None
@@ -556,6 +561,13 @@ class Engine:
         if self.rows is None:
             raise UnreadableError("the agents are not known yet")
         await self._get_prompt_dispatcher().run(self.rows, mark_healthy)
+
+    async def _run_merge_queue(self, mark_healthy: Callable[[], None]) -> None:
+        """Run the queued merges, once it is known which agents are working: a merge must not disturb them."""
+        await self._commands.merges.load()
+        await self._rows_begun.wait()
+        await self._sessions.rescan_and_wait()
+        await self._commands.merges.run(mark_healthy)
 
     def _forget_turn(self, row: str) -> None:
         if self._evidence is not None:

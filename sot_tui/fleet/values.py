@@ -11,6 +11,7 @@ from sot_tui.agents.sessions.session import Session  # noqa: TC001  (decoding a 
 from sot_tui.base.git.status import GitStatus  # noqa: TC001  (as above)
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.registry import LIVE_SECS
+from sot_tui.fleet.merges import MergeProgress  # noqa: TC001  (as above)
 from sot_tui.github.values import PullRequestStatus  # noqa: TC001  (as above)
 
 if TYPE_CHECKING:
@@ -416,6 +417,8 @@ class Fleet(NamedTuple):
     """Who cleared the last dead lock that this engine saw."""
     queues: Mapping[str, PromptQueue] = MappingProxyType({})
     """The non-empty prompt queues, by `fleet.prompts.queue_key`."""
+    merges: Mapping[str, MergeProgress] = MappingProxyType({})
+    """The waiting, running and recently finished merges by id, in queue order."""
     git: Mapping[str, GitStatus] = MappingProxyType({})
     """The git status of the folders of this machine's agents. Empty while no dashboard is open."""
     pull_requests: Mapping[str, PullRequestStatus] = MappingProxyType({})

@@ -35,6 +35,8 @@ class KeyContext(Enum):
     CONFIRM = "when you are asked to confirm"
     SPAWN = "when you start an agent"
     MERGE = "when you merge"
+    PICK_TARGET = "while you choose a branch to merge into"
+    MERGE_QUEUE = "in the merge queue"
     RECOVER = "when you clear a lock"
     LOCKS = "in the list of locks"
     EVENTS = "in the event log"
@@ -113,8 +115,14 @@ _ACTIONS = (
     UserAction(KeyContext.NAV, "next_need", ("space",), "next need", "Go to the next agent who needs you."),
     UserAction(KeyContext.NAV, "changes", ("f",), "changes", "Show what this agent has changed, and comment on it."),
     UserAction(
-        KeyContext.NAV, "merge", ("M",), "merge", "Merge its branch, and clean up. Shows the plan first.", writes=True
+        KeyContext.NAV,
+        "merge",
+        ("M",),
+        "merge",
+        "Merge its branch, or those of all marked agents. Shows the plan first.",
+        writes=True,
     ),
+    UserAction(KeyContext.NAV, "merge_queue", ("L",), "", "Show the merge queue: follow, cancel, hand back or undo."),
     UserAction(KeyContext.NAV, "new", ("n",), "new agent", "Start an agent.", writes=True),
     UserAction(
         KeyContext.NAV,
@@ -417,7 +425,13 @@ _ACTIONS = (
     UserAction(KeyContext.MERGE, "start", ("ctrl+s",), "confirm", "Do what the dialog says.", writes=True),
     UserAction(KeyContext.MERGE, "reply", ("r",), "ask agent", "Ask the agent to resolve, fix or commit.", writes=True),
     UserAction(KeyContext.MERGE, "back", ("escape",), "cancel", "Close, and stop a running check."),
-    UserAction(KeyContext.MERGE, "merge", ("M",), "method", "Switch between merge, squash and pull request."),
+    UserAction(KeyContext.MERGE, "aside", ("z",), "background", "Go back to the list while the merge continues."),
+    UserAction(KeyContext.MERGE, "merge", ("M",), "method", "Switch between merge, squash, rebase and pull request."),
+    UserAction(KeyContext.MERGE, "commit", ("S",), "commit", "Commit the uncommitted work first, or leave it out."),
+    UserAction(KeyContext.MERGE, "target", ("B",), "target", "Choose the branch to merge into."),
+    UserAction(
+        KeyContext.MERGE, "undo", ("backspace",), "undo", "Undo the project's last merge. Asks first.", writes=True
+    ),
     UserAction(KeyContext.MERGE, "reload", ("R",), "refresh", "Look at both branches again."),
     UserAction(KeyContext.MERGE, "other", ("left",), "", "Go to the button or choice on the left."),
     UserAction(KeyContext.MERGE, "other_next", ("right",), "", "Go to the button or choice on the right."),
@@ -426,6 +440,20 @@ _ACTIONS = (
     UserAction(KeyContext.MERGE, "page_up", ("pageup",), "", "One page up."),
     UserAction(KeyContext.MERGE, "page_down", ("pagedown",), "", "One page down."),
     UserAction(KeyContext.MERGE, "keys", ("question_mark",), "help", _KEYS_HELP),
+    UserAction(KeyContext.PICK_TARGET, "keep", ("enter",), "choose", "Plan the merge into this branch."),
+    UserAction(KeyContext.PICK_TARGET, "back", ("escape",), "cancel", "Close; the target stays."),
+    UserAction(KeyContext.PICK_TARGET, "up", ("up",), "", "Select the branch above."),
+    UserAction(KeyContext.PICK_TARGET, "down", ("down",), "", "Select the branch below."),
+    UserAction(KeyContext.MERGE_QUEUE, "reply", ("r",), "ask agent", "Send the agent the prompt that is shown."),
+    UserAction(KeyContext.MERGE_QUEUE, "end", ("x",), "cancel", "Cancel this merge, and stop its check."),
+    UserAction(KeyContext.MERGE_QUEUE, "cancel_all", ("X",), "cancel all", "Cancel every unfinished merge."),
+    UserAction(KeyContext.MERGE_QUEUE, "merge", ("M",), "try again", "Plan this merge again."),
+    UserAction(
+        KeyContext.MERGE_QUEUE, "undo", ("backspace",), "undo", "Undo this merge if it was the last. Asks first."
+    ),
+    UserAction(KeyContext.MERGE_QUEUE, "delete", ("delete", "D"), "dismiss", "Take a finished merge off the list."),
+    UserAction(KeyContext.MERGE_QUEUE, "back", ("escape",), "close", "Close; the merges continue."),
+    UserAction(KeyContext.MERGE_QUEUE, "keys", ("question_mark",), "help", _KEYS_HELP),
     UserAction(KeyContext.RECOVER, "back", ("escape",), "close", "Close; nothing changes."),
     UserAction(
         KeyContext.RECOVER,
@@ -468,6 +496,8 @@ DIALOGS = frozenset(
         KeyContext.CONFIRM,
         KeyContext.SPAWN,
         KeyContext.MERGE,
+        KeyContext.PICK_TARGET,
+        KeyContext.MERGE_QUEUE,
         KeyContext.RECOVER,
         KeyContext.HELP,
         KeyContext.OWN_WORDS,

@@ -21,6 +21,7 @@ from sot_tui.fleet.overview import Overview
 from sot_tui.fleet.user_marks import MarksFile, UserMarks
 from sot_tui.fleet.values import EngineRole, State
 from sot_tui.screens.list.overview_cache import OverviewCache
+from sot_tui.screens.merging.progress_text import format_queue_status
 from sot_tui.screens.messages.drafts import DraftStore
 from sot_tui.screens.prompts.sending import PromptSender
 from sot_tui.screens.requests.ticks import TickedOptions
@@ -51,6 +52,7 @@ _SERVICE_ADVICE = {
     "mail": "message counts may be out of date; run sot-tui doctor",
     "home": "run sot-tui doctor",
     "log": "events are shown here but not saved",
+    "merges": "queued merges wait until this is fixed",
     "operator": "you cannot send or receive messages for now",
     "socket": "other windows are read-only for now",
 }
@@ -324,7 +326,7 @@ class WindowState(_PerMachineState):
         self.show_outcome(CommandOutcome(good=False, sentence=reason))
 
     def current_status_message(self, *, in_list: bool) -> CommandOutcome | None:
-        """Return the status message to show: a recent command result, else an engine error, else a setup hint."""
+        """Return the status message to show: a recent result, an engine error, the merge queue or a setup hint."""
         if self.last_outcome is not None and 0 <= self.clock() - self.last_outcome_at < MESSAGE_SECS:
             return self.last_outcome
         if self.fleet.faults:
@@ -334,6 +336,9 @@ class WindowState(_PerMachineState):
             return CommandOutcome(
                 good=False, sentence=f"{failure.duty}: {failure.sentence}{f' · {advice}' if advice else ''}{more}"
             )
+        for machine in self.machines.values() if in_list else ():
+            if machine.fleet.merges and (status := format_queue_status(machine.fleet, machine.now())):
+                return status
         if in_list and self.setup_hints and self.last_outcome is None and not self.has_no_agents:
             return CommandOutcome(good=True, sentence=self.setup_hint_text)
         return None

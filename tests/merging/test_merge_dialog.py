@@ -37,7 +37,7 @@ async def test_dialog_when_a_check_is_cancelled_fails_and_passes_then_only_the_l
         assert lines_of(comm_home, "a")[0]["msg"].endswith("> 99\n> 100")
         assert project.tip("main") == before
 
-        await opens("git config sot-tui.check 'echo other'; echo broken; false")
+        await opens(f"git -C {project.work} config sot-tui.check 'echo other'; echo broken; false")
         await opened.pilot.press("ctrl+s")
         await opened.until(lambda: "Check echo other" in " ".join(opened.screen_text().split()))
         await opened.pilot.press("escape")

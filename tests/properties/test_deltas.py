@@ -15,6 +15,7 @@ from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.sessions.usage import RateLimitWindow, SessionUsage
 from sot_tui.base.git.status import ChangedFile, ChangeTotals, GitStatus, PredictedConflict
 from sot_tui.engine.ops import fleet_deltas, json_values
+from sot_tui.fleet.merges import MergeProgress, MergeState
 from sot_tui.fleet.values import (
     Agent,
     EngineRole,
@@ -131,6 +132,9 @@ FLEET = st.builds(
     git=mapping(GIT),
     pull_requests=mapping(st.builds(PullRequestStatus, st.none() | st.builds(PullRequest, COUNT, TEXT), TEXT, NUMBER)),
     away=st.booleans(),
+    merges=mapping(
+        st.builds(MergeProgress, TEXT, TEXT, TEXT, TEXT, TEXT, state=st.sampled_from(MergeState), since=NUMBER)
+    ),
     queues=mapping(st.builds(PromptQueue, st.tuples(st.builds(QueuedPrompt, TEXT, TEXT, NUMBER)), TEXT, TEXT, TEXT)),
     lock_cleared=st.none() | st.builds(LockCleared, TEXT, TEXT, NUMBER),
 )
@@ -148,7 +152,7 @@ def test_fleet_when_a_field_is_new_then_it_is_drawn_here_too() -> None:
     drawn = {"home", "host", "operator", "revision", "agents", "mail", "registry", "lock", "faults", "live_secs"}
     drawn |= {"doubt_secs", "aside", "stance", "stance_why", "events", "rows", "unwoken", "sessions", "links"}
     drawn |= {"requests", "away", "lock_cleared", "queues"}
-    drawn |= {"git", "pull_requests"}
+    drawn |= {"git", "pull_requests", "merges"}
     assert set(Fleet._fields) == drawn
 
 

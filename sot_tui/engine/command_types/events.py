@@ -28,6 +28,8 @@ class EventTopic(Enum):
     """A need was snoozed, or its snooze ended."""
     ROW = "row"
     """A row was created, adopted, resumed, abandoned or ended, or its `last_seen` could not be updated."""
+    MERGE = "merge"
+    """A merge was queued, landed, failed, cancelled or undone, and who asked for it."""
     ANSWER = "answer"
     """An agent's request was answered."""
     WAKE = "wake"

@@ -29,7 +29,7 @@ from sot_tui.screens.changes.loading import DiffLoader, LoadedDiff, placeholder_
 from sot_tui.screens.changes.search import DiffSearchLine
 from sot_tui.screens.changes.threads import run_in_daemon_thread
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
-from sot_tui.screens.dialogs.merge import MergeDialog
+from sot_tui.screens.merging.opening import open_merge_dialog
 from sot_tui.screens.messages import editor
 from sot_tui.screens.prompts.field import SubmitField
 from sot_tui.screens.prompts.recipients import recipient_for_agent
@@ -424,7 +424,8 @@ class ChangesScreen(BaseScreen[None]):
         self.action_reload(by_user=False)
 
     def action_merge(self) -> None:
-        self.app.push_screen(MergeDialog(self.window_state, self._key))
+        if line := self.window_state.find_entry(self._key):
+            open_merge_dialog(self.app, self.window_state, [line])
 
     # -- comments ------------------------------------------------------------------------------------------------------
 

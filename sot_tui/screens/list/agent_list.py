@@ -22,6 +22,7 @@ from sot_tui.screens.changes import status_text
 from sot_tui.screens.list import columns, layout, wording
 from sot_tui.screens.list.columns import EntryHeading, EntryHeight
 from sot_tui.screens.list.layout import ListRow, ListRowKind
+from sot_tui.screens.merging import progress_text
 from sot_tui.screens.prompts.wording import format_queue_count
 from sot_tui.screens.widgets.lines import LineList, LineSpan
 
@@ -237,7 +238,8 @@ class AgentList(LineList):
     def _summary_text(self, line: AgentListEntry) -> str:
         machine = self._window_state.for_entry(line)
         answered = machine.answered_at(line.agent.handle) is not None
-        return show.sanitize(wording.format_summary(machine.fleet, line, machine.now(), answered=answered))
+        merge = progress_text.format_list_summary(machine.fleet, line, machine.now())
+        return show.sanitize(merge or wording.format_summary(machine.fleet, line, machine.now(), answered=answered))
 
     def _render_diff_stat(self, line: AgentListEntry) -> list[LineSpan]:
         """Render the number of lines that an agent has added and removed."""
@@ -254,7 +256,8 @@ class AgentList(LineList):
         mail, since = fleet.get_mail(line.agent.handle), rules.display_status(fleet, line.agent, now).since
         context = usage.format_context_usage_if_high(rules.find_session(fleet, line.agent), short=narrow)
         tail = [LineSpan(context, "strong")] if context else []
-        tail += status_text.format_conflict_warning(fleet, line, self.size.width)
+        badge = progress_text.format_list_badge(fleet, line)
+        tail += [LineSpan(*badge)] if badge else status_text.format_conflict_warning(fleet, line, self.size.width)
         if (queue := get_prompt_queue(fleet, line.agent)).prompts:
             tail.append(
                 LineSpan(f" {format_queue_count(queue, narrow=narrow)}", "strong" if queue.paused else "second")

@@ -41,6 +41,7 @@ ON_SELECTED_MACHINE = frozenset(
 """Actions that are about a machine rather than an agent. They apply to the selected agent's machine."""
 _READING = frozenset({"look", "to_terminal", "zoom", "switch_view"})
 _NEED_TERMINAL = frozenset({"end", "run_again", "type"}) | _READING
+_FOR_MARKED = frozenset({"reply", "merge"})
 _NEED_ADDRESS = frozenset({"open_mail", "copy"})
 _NEED_AGENT = _NEED_TERMINAL | {"reply", "queue", "shell", "mark", "rename", "pin", "changes", "merge", "clear_done"}
 _NEED_LINE = _NEED_AGENT | _NEED_ADDRESS | {"open", "aside", "answer", "details"}
@@ -62,7 +63,7 @@ class ActionAvailability:
     def refusal_reason(self, name: str) -> str:
         """Return why an action is refused. Empty if it is possible."""
         window_state, selection, line = self._selection.machine, self._selection, self._selection.line
-        if window_state.outage and name in _NEED_CONNECTION and not (name == "reply" and selection.marked):
+        if window_state.outage and name in _NEED_CONNECTION and not (name in _FOR_MARKED and selection.marked):
             return f"{window_state.outage.explain(window_state.clock())}. Nothing was sent"
         if name in {"go_on", "account"}:
             return self._usage_limit_refusal_reason(name)
@@ -88,7 +89,7 @@ class ActionAvailability:
                 if unreachable
                 else ""
             )
-        if name not in _NEED_LINE:
+        if name not in _NEED_LINE or (name in _FOR_MARKED and selection.marked):
             return ""
         if line is None or (line.state is State.YOU and name in _NEED_AGENT):
             return "Select an agent first"

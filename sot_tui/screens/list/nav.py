@@ -529,9 +529,15 @@ class NavScreen(BaseScreen[None]):
         self.app.push_screen(ChangesScreen(self.selection.machine, self.selection.identity, line.name, line.agent.root))
 
     def action_merge(self) -> None:
-        from sot_tui.screens.dialogs.merge import MergeDialog
+        from sot_tui.screens.merging.opening import open_merge_dialog
 
-        self.app.push_screen(MergeDialog(self.selection.machine, self.selection.identity))
+        marked = sorted(self.selection.marked, key=lambda line: line.sort_key)
+        open_merge_dialog(self.app, self.window_state, marked or [self.selection.require_entry()])
+
+    def action_merge_queue(self) -> None:
+        from sot_tui.screens.merging.queue_dialog import MergeQueueDialog
+
+        self.app.push_screen(MergeQueueDialog(self.window_state))
 
     def action_details(self) -> None:
         from sot_tui.screens.dialogs.details import AgentDetailsDialog

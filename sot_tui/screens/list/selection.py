@@ -89,7 +89,9 @@ class AgentSelection:
         self.lines.repaint()
         count = len(self._window_state.marked)
         self._window_state.show_success(
-            f"{count} marked: r writes to them, w shows them, esc unmarks" if count else "Nothing is marked"
+            f"{count} marked: r writes to them, w shows them, M merges them, esc unmarks"
+            if count
+            else "Nothing is marked"
         )
 
     def clear_filter_or_marks(self) -> None:

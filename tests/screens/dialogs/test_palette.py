@@ -217,7 +217,7 @@ def _meaning(action: actions.UserAction) -> str:
         "to_terminal": "beside", "to_list": "beside", "left": "beside", "right": "beside", "copy_text": "copy",
         "comment": "compose", "fold": "go in", "to_files": "beside", "to_diff": "beside",
         "take_up": "go in", "edit": "go in", "pause": "aside", "threads": "conversation",
-        "switch_view": "conversation",
+        "switch_view": "conversation", "unclear": "undo",
     }  # fmt: skip
     return about.get(action.name, action.name)
 

@@ -1,0 +1,177 @@
+"""Commands that plan, queue, cancel and undo merges. All text in their results is untrusted."""
+
+from __future__ import annotations
+
+from sot_tui.engine.command_types.command import READS, USER_ONLY, Command, CommandOutcome, ResultWithError
+from sot_tui.engine.command_types.frozen_dataclass import frozen
+from sot_tui.engine.command_types.rows import UsesCallerEnvironment
+
+
+@frozen
+class ShownMerge:
+    """The facts of a plan that the user confirms. A merge is refused if one of them has changed by its turn."""
+
+    agent: str
+    name: str
+    folder: str
+    repository: str
+    branch: str
+    head: str
+    target: str
+    commit_count: int = 0
+    check: str = ""
+    setup: str = ""
+    uncommitted: str = ""
+    """A fingerprint of the uncommitted work; empty if there is none."""
+    rows: tuple[str, ...] = ()
+    """The agent terminals that the clean-up may end."""
+
+
+@frozen
+class MergeChoices:
+    """How the user wants one branch merged."""
+
+    method: str
+    clean: bool = True
+    """Afterwards end the agent, and remove its worktree and branch."""
+    commit_message: str = ""
+    """Commit the uncommitted work with this message first. If empty, that work is left out."""
+    message: str = ""
+    """The message of the merge or squash commit, instead of the default."""
+    removal_shown: bool = False
+    """The plan said that the worktree would be removed. Otherwise it stays, even if it could go by then."""
+
+
+@frozen
+class MergeDescription:
+    """What a merge would do under one combination of choices."""
+
+    method: str
+    clean: bool
+    commits_leftovers: bool
+    title: str
+    facts: tuple[tuple[str, str], ...] = ()
+    """Labels and their texts."""
+    has_commits: bool = True
+    removes_worktree: bool = False
+    blocker: str = ""
+    """Why the merge cannot go ahead."""
+    fix_prompt: str = ""
+    """A prompt that asks the agent to resolve the conflicts or commit its work."""
+    has_conflicts: bool = False
+
+
+@frozen
+class MergePreview:
+    """The plan for one agent's branch under every combination of choices, or the reason why there is none."""
+
+    agent: str
+    name: str
+    folder: str = ""
+    shown: ShownMerge | None = None
+    error: str = ""
+    descriptions: tuple[MergeDescription, ...] = ()
+    default_method: str = ""
+    commit_message: str = ""
+    """A suggested message for the uncommitted work."""
+    branches: tuple[str, ...] = ()
+    """The local branches that could be the target, most recently changed first."""
+    can_open_pull_request: bool = False
+    unsent_comments: int = 0
+    warning: str = ""
+    """A conflict that only arises after the branches before it in the queue have landed."""
+
+
+@frozen
+class MergePreviews(ResultWithError):
+    """The plans for several agents, in the order in which they would be merged."""
+
+    previews: tuple[MergePreview, ...] = ()
+    fault: str = ""
+
+
+@frozen
+class PlanMerges(UsesCallerEnvironment, Command[MergePreviews], name="plan_merges", access=USER_ONLY, if_refused=""):
+    """Work out what merging these agents' branches, one after the other, would do. No file or branch changes."""
+
+    agents: tuple[str, ...]
+    """Keys of list entries."""
+    into: str = ""
+    """The target branch; by default each branch's base."""
+
+
+@frozen
+class MergeRequest:
+    """One confirmed merge: the plan that was shown, and the user's choices."""
+
+    shown: ShownMerge
+    choices: MergeChoices
+
+
+@frozen
+class QueueMerges(UsesCallerEnvironment, Command[CommandOutcome], name="queue_merges", if_refused="nothing was merged"):
+    """Add confirmed merges to the queue. It returns once they are stored; the fleet's `merges` shows their progress."""
+
+    batch: str
+    """Chosen by the sender, so that repeating a command whose reply was lost queues nothing twice."""
+    requests: tuple[MergeRequest, ...]
+
+
+@frozen
+class CancelMerges(Command[CommandOutcome], name="cancel_merges", access=USER_ONLY, if_refused="nothing was cancelled"):
+    """Cancel waiting merges and stop running ones. A merge whose target is already moving is completed."""
+
+    ids: tuple[str, ...]
+
+
+@frozen
+class DismissMerge(Command[CommandOutcome], name="dismiss_merge", access=USER_ONLY):
+    """Remove a finished merge from the queue's list."""
+
+    id: str
+    handed_back: bool = False
+    """Keep it listed instead, as a failure that its agent has been asked to fix."""
+
+
+@frozen
+class MergeOutput(ResultWithError):
+    """The end of what a merge's hooks, set-up and check have printed."""
+
+    lines: tuple[str, ...] = ()
+    fix_prompt: str = ""
+    """After a failure, a prompt that asks the agent to fix it. The engine never sends it by itself."""
+    fault: str = ""
+
+
+@frozen
+class ReadMergeOutput(Command[MergeOutput], name="read_merge_output", access=READS):
+    """Return the output of a running or finished merge."""
+
+    id: str
+
+
+@frozen
+class MergeUndoPreview(ResultWithError):
+    """What undoing the last merge would do; `fault` says why it cannot be undone."""
+
+    title: str = ""
+    facts: tuple[tuple[str, str], ...] = ()
+    repository: str = ""
+    commit: str = ""
+    """The commit that the merge moved the target to."""
+    fault: str = ""
+
+
+@frozen
+class PlanMergeUndo(UsesCallerEnvironment, Command[MergeUndoPreview], name="plan_merge_undo", if_refused=""):
+    """Work out whether the last merge in a folder's repository can be undone. No file or branch changes."""
+
+    folder: str
+
+
+@frozen
+class UndoMerge(UsesCallerEnvironment, Command[CommandOutcome], name="undo_merge", if_refused="nothing was undone"):
+    """Take back the last merge in a repository, if it landed this commit, is not pushed and has nothing built on it."""
+
+    repository: str
+    commit: str

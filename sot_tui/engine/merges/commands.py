@@ -1,0 +1,103 @@
+"""Handlers of the commands that plan, queue, cancel and undo merges."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from sot_tui.base.errors import RefusedError
+from sot_tui.engine import event_log
+from sot_tui.engine.client import (
+    CancelMerges,
+    CommandOutcome,
+    DismissMerge,
+    EventTopic,
+    MergeOutput,
+    MergePreview,
+    MergePreviews,
+    MergeUndoPreview,
+    PlanMerges,
+    PlanMergeUndo,
+    QueueMerges,
+    ReadMergeOutput,
+    UndoMerge,
+)
+from sot_tui.engine.commands import CommandContext, handles
+from sot_tui.engine.merges.worker_process import run_worker
+from sot_tui.engine.ops import json_values
+from sot_tui.fleet import labels, state as rules
+from sot_tui.fleet.merges import MergeState
+
+if TYPE_CHECKING:
+    from sot_tui.fleet.values import Fleet
+
+
+async def _ask_worker(context: CommandContext, caller_pid: int, **task: object) -> Any:
+    environ, handlers = (
+        await context.merges.resolve_environment(caller_pid),
+        {"occupants": context.merges.list_occupants},
+    )
+    return await run_worker(context.in_thread, environ, {"home": context.home.path, **task}, handlers)
+
+
+@handles(PlanMerges, rescan=False)
+async def _plan_merges(context: CommandContext, command: PlanMerges) -> MergePreviews:
+    agents = [_locate_agent(context.core.fleet, key) for key in command.agents]
+    previews = await _ask_worker(context, command.asker, task="plan", agents=agents, into=command.into)
+    return MergePreviews(json_values.decode_value(tuple[MergePreview, ...], previews))
+
+
+def _locate_agent(fleet: Fleet, key: str) -> tuple[str, str, str]:
+    """Return an agent's stable key, its name, and its folder on this machine or an empty string."""
+    agent = rules.find_agent(fleet, key)
+    if agent is None:
+        return key, key, ""
+    folder = agent.root if rules.is_local(fleet, agent) else ""
+    return labels.stable_agent_key(fleet, agent), labels.display_name(fleet, agent), folder
+
+
+@handles(QueueMerges, log=EventTopic.MERGE, rescan=False)
+async def _queue_merges(context: CommandContext, command: QueueMerges) -> CommandOutcome:
+    if not command.batch or not command.requests:
+        raise RefusedError("Name a batch and at least one merge")
+    asked_by = f"the user {event_log.describe_command_origin(context.origin)}"
+    await context.merges.add(command.batch, command.requests, asked_by, command.asker)
+    merges = ", ".join(f"{item.shown.branch} at {item.shown.head[:12]}" for item in command.requests)
+    return CommandOutcome(good=True, sentence=f"Queued for merging: {merges}")
+
+
+@handles(CancelMerges, log=EventTopic.MERGE, rescan=False)
+async def _cancel_merges(context: CommandContext, command: CancelMerges) -> CommandOutcome:
+    if not (cancelled := await context.merges.cancel(command.ids)):
+        raise RefusedError("Too late to cancel: that merge has finished")
+    verb = "Stopping" if any(merge.state is MergeState.RUNNING for merge in cancelled) else "Cancelled"
+    return CommandOutcome(good=True, sentence=f"{verb} the merge of {', '.join(merge.branch for merge in cancelled)}")
+
+
+@handles(DismissMerge, rescan=False)
+async def _dismiss_merge(context: CommandContext, command: DismissMerge) -> CommandOutcome:
+    await context.merges.dismiss(command.id, handed_back=command.handed_back)
+    return CommandOutcome(good=True)
+
+
+@handles(ReadMergeOutput, rescan=False)
+async def _read_merge_output(context: CommandContext, command: ReadMergeOutput) -> MergeOutput:
+    job = context.merges.get_job(command.id)
+    return MergeOutput(job.output, job.fix_prompt)
+
+
+@handles(PlanMergeUndo, rescan=False)
+async def _plan_merge_undo(context: CommandContext, command: PlanMergeUndo) -> MergeUndoPreview:
+    preview: MergeUndoPreview = json_values.decode_value(
+        MergeUndoPreview, await _ask_worker(context, command.asker, task="plan undo", folder=command.folder)
+    )
+    return preview
+
+
+@handles(UndoMerge, log=EventTopic.MERGE, rescan=False)
+async def _undo_merge(context: CommandContext, command: UndoMerge) -> CommandOutcome:
+    queue = context.merges
+    if queue.has_pending_merge(command.repository):
+        raise RefusedError("Other merges are queued in this project. Wait for them, or cancel them first")
+    message = await _ask_worker(context, command.asker, task="undo", command=command)
+    await queue.record_undo(command.commit, message)
+    return CommandOutcome(good=True, sentence=message)

@@ -1,0 +1,156 @@
+"""Runs one confirmed merge or undo in the worker process.
+
+A merge is planned again at its turn, and runs only if the new plan still has the facts that the user was shown. Running
+it a second time is safe: it picks up after its own commit of the leftovers, and never lands twice.
+"""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from sot_tui.base.errors import RefusedError, SotError
+from sot_tui.engine.merges.previews import summarize_plan
+from sot_tui.work import git
+from sot_tui.work.merge import locking, plan as plans, records, steps, uncommitted, undo, wording
+from sot_tui.work.merge.context import MergeFailure, MergeResult, MergeStoppedError
+from sot_tui.work.worktrees import Worktree
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sot_tui.engine.command_types.merges import UndoMerge
+    from sot_tui.engine.merges.store import MergeJob
+    from sot_tui.work.merge.context import MergeContext
+    from sot_tui.work.merge.plan import MergePlan
+
+MAX_ATTEMPTS = 3
+"""How often a merge is built and checked if its target keeps moving during the check."""
+_PAST_TENSE = {plans.SQUASH: "Squashed", plans.REBASE: "Rebased"}
+
+
+class ConfirmedMerge:
+    """One run of a queued merge. `store_leftovers_tree` must have stored its argument durably when it returns."""
+
+    def __init__(self, context: MergeContext, job: MergeJob, store_leftovers_tree: Callable[[str], None]) -> None:
+        self._context, self._job, self._store_leftovers_tree = context, job, store_leftovers_tree
+        self._shown, self._choices = job.request.shown, job.request.choices
+        self._leftovers_tree = job.leftovers_tree
+
+    def run(self) -> MergeResult:
+        """Merge and clean up. Raises SotError if the plan no longer holds."""
+        if self._job.has_started and (result := self._finish_earlier_run()):
+            return result
+        for _ in range(MAX_ATTEMPTS):
+            plan, options = self._plan_again()
+            result = steps.execute_plan(self._context, plan, options)
+            if result.failure is not MergeFailure.TARGET_MOVED:
+                break
+        return result
+
+    def _plan_within_consent(self) -> MergePlan:
+        """Plan on the current target, ending and removing nothing that the user was not shown."""
+        context, shown = self._context, self._shown
+        removes = self._choices.clean and self._choices.removal_shown
+        plan = plans.plan_merge(
+            context.home, shown.folder, context.list_occupants(), shown.target, clean=self._choices.clean
+        )
+        plan = plan._replace(rows=tuple(occupant for occupant in plan.rows if occupant.row in shown.rows))
+        reason = "" if removes else "the plan said that it would stay"
+        return plan._replace(
+            keep_reason=plan.keep_reason or reason, keep_reason_if_committed=plan.keep_reason_if_committed or reason
+        )
+
+    def _plan_again(self) -> tuple[MergePlan, plans.MergeOptions]:
+        shown, choices = self._shown, self._choices
+        own_commit = self._find_own_commit()
+        plan = self._plan_within_consent()
+        current = summarize_plan(plan, shown.agent, shown.name)
+        commit_message = "" if own_commit else choices.commit_message
+        if (current.branch, current.head) != (shown.branch, own_commit or shown.head):
+            raise RefusedError(f"{shown.branch} has changed since you looked. Look again")
+        if commit_message and current.uncommitted != shown.uncommitted:
+            raise RefusedError(f"The uncommitted files in {shown.branch} have changed since you looked. Look again")
+        if (current.check, current.setup) != (shown.check, shown.setup):
+            raise RefusedError("The project's commands have changed. Look again")
+        if current.commit_count > shown.commit_count + bool(own_commit):
+            raise RefusedError(f"{shown.branch} would now bring commits that were not in the plan. Look again")
+        options = plans.MergeOptions(
+            choices.method, choices.clean, message=choices.message, commit_message=commit_message, merge_id=self._job.id
+        )
+        if plan.will_commit(options):
+            self._remember_leftovers(plan)
+        return plan, options
+
+    def _remember_leftovers(self, plan: MergePlan) -> None:
+        tree = _read_tree_with_leftovers(plan.source)
+        if uncommitted.read_uncommitted_files(plan.source.path).fingerprint == self._shown.uncommitted:
+            self._store_leftovers_tree(tree)
+            self._leftovers_tree = tree
+
+    def _find_own_commit(self) -> str:
+        """Return the branch's head if it is the commit of the leftovers that an earlier attempt made, else ""."""
+        if not self._leftovers_tree:
+            return ""
+        folder = self._shown.folder
+        head, *rest = git.output(folder, "rev-parse", "HEAD", "HEAD^{tree}", "HEAD^@").split()
+        if rest != [self._leftovers_tree, self._shown.head]:
+            return ""
+        if _read_tree_with_leftovers(Worktree(folder, head=head)) == self._leftovers_tree:
+            git.output(folder, "reset", "--quiet")  # that attempt may have been killed before it updated the index
+        return head
+
+    def _finish_earlier_run(self) -> MergeResult | None:
+        """If a worker of an earlier engine landed this merge, do what is left and return the result."""
+        context, shown = self._context, self._shown
+        common = records.find_common_folder(shown.repository)
+        with suppress(MergeStoppedError), locking.lock_repository(context, common):
+            pass  # that worker may still be running
+        record = records.find_landed_merge(context.home, shown.repository, self._job.id)
+        if record is None:
+            self._refuse_if_taken_back(common)
+            return None
+        summary = f"{_PAST_TENSE.get(record.method, 'Merged')} {shown.branch} into {shown.target}"
+        message = f"{summary}. {self._clean_up_after(record)}" if self._choices.clean else summary
+        return MergeResult(ok=True, message=message, commit=record.new)
+
+    def _refuse_if_taken_back(self, common: str) -> None:
+        shown = self._shown
+        if commits := {
+            item.new for item in records.read_records(self._context.home, common) if item.id == self._job.id
+        }:
+            reflog = git.output(shown.repository, "rev-list", "--walk-reflogs", git.as_ref(shown.target), "--")
+            if commits.intersection(reflog.split()):
+                raise RefusedError(f"{shown.branch} was merged, but {shown.target} has been moved back since")
+
+    def _clean_up_after(self, record: records.MergeRecord) -> str:
+        shown = self._shown
+        if not os.path.lexists(shown.folder):
+            has_branch = plans.read_branch_tip(shown.repository, shown.branch)
+            return "Removed its worktree; the branch stays" if has_branch else "Removed its worktree and branch"
+        try:
+            plan = self._plan_within_consent()
+        except SotError as error:
+            return f"Its folder stays: {error.message}"
+        if plan.subjects or plan.source.head != record.tip:
+            return f"Its folder stays: {shown.branch} has changed since"
+        options = plans.MergeOptions(record.method)
+        result = steps.execute_plan(self._context._replace(is_cancelled=lambda: False), plan, options)
+        if not result.ok:
+            return f"Its folder stays: {plan.keep_reason or result.message}"
+        return result.message.removeprefix(f"{wording.format_title(plan, options)}. ")
+
+
+def _read_tree_with_leftovers(worktree: Worktree) -> str:
+    return git.output(worktree.path, "rev-parse", f"{uncommitted.preview_commit(worktree, 'Leftovers')}^{{tree}}")
+
+
+def undo_shown_merge(context: MergeContext, command: UndoMerge) -> str:
+    """Undo the merge that the user confirmed, and return the message for them. Raises SotError."""
+    plan = undo.plan_undo(context.home, command.repository, context.list_occupants())
+    if plan.record.new != command.commit:
+        raise RefusedError("The last merge is another one now. Look again")
+    if not (result := undo.execute_undo(context, plan)).ok:
+        raise RefusedError(result.message)
+    return result.message

@@ -1,0 +1,171 @@
+"""Plans merges and undos in the worker process, and turns the plans into values that a dashboard can show."""
+
+from __future__ import annotations
+
+import os
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from dataclasses import replace
+from itertools import product
+from typing import TYPE_CHECKING, NamedTuple
+
+from sot_tui.base.errors import SotError
+from sot_tui.engine.command_types.merges import MergeDescription, MergePreview, MergeUndoPreview, ShownMerge
+from sot_tui.work import gh, git
+from sot_tui.work.merge import dry_run, messages, plan as plans, undo, wording
+from sot_tui.work.review.store import ReviewStore
+from sot_tui.work.worktrees import join_truncated
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from sot_tui.agents.occupant import FolderOccupant
+    from sot_tui.comm.home import CommHome
+    from sot_tui.work.merge.plan import MergePlan
+
+_PLANNING_THREADS = 4
+_TRIAL_IDENTITY = ("-c", "user.name=sot-tui", "-c", "user.email=sot-tui@localhost")
+
+
+class AgentFolder(NamedTuple):
+    """An agent to plan a merge for. Its folder is empty if it has none on this machine."""
+
+    key: str
+    name: str
+    folder: str
+
+
+def preview_merges(
+    home: CommHome, agents: Sequence[AgentFolder], occupants: Sequence[FolderOccupant], into: str
+) -> list[MergePreview]:
+    """Plan each agent's merge, and return the plans in merge order: as given, but a stacked branch after its parent."""
+
+    def plan_or_explain(agent: AgentFolder) -> MergePlan | str:
+        try:
+            if agent.folder:
+                return plans.plan_merge(home, agent.folder, occupants, into)
+        except SotError as error:
+            return error.message
+        return "That agent has no folder on this machine"
+
+    planned: dict[AgentFolder, MergePlan] = {}
+    unplanned: list[MergePreview] = []
+    with ThreadPoolExecutor(_PLANNING_THREADS) as pool:
+        for agent, plan in zip(agents, pool.map(plan_or_explain, agents), strict=True):
+            if isinstance(plan, str):
+                unplanned.append(_preview_without_plan(agent, plan))
+            elif twins := [other for other, item in planned.items() if item.source.path == plan.source.path]:
+                unplanned.append(MergePreview(*agent, error=f"It works on the same branch as {twins[0].name}"))
+            else:
+                planned[agent] = plan
+        planned = planned if into else _order_stacked_branches(planned)
+        previews = pool.map(_build_preview, planned, planned.values())
+        warnings = _predict_conflicts_in_queue(planned) if len(planned) > 1 else {}
+        return [*(replace(preview, warning=warnings.get(preview.agent, "")) for preview in previews), *unplanned]
+
+
+def _order_stacked_branches(planned: dict[AgentFolder, MergePlan]) -> dict[AgentFolder, MergePlan]:
+    """Put each branch whose base is also being merged after that base, and give it the base's target."""
+    owners = {(plan.common, plan.source.branch): agent for agent, plan in planned.items()}
+    ordered: dict[AgentFolder, MergePlan] = {}
+
+    def place(agent: AgentFolder, descendants: frozenset[AgentFolder]) -> MergePlan:
+        if agent not in ordered:
+            plan = planned[agent]
+            if (owner := owners.get((plan.common, plan.target))) and owner not in descendants:
+                base = place(owner, descendants | {agent})
+                plan = plan._replace(
+                    target=base.target, target_folder=base.target_folder, target_blocker=base.target_blocker
+                )
+            ordered[agent] = plan
+        return ordered[agent]
+
+    for agent in planned:
+        place(agent, frozenset())
+    return ordered
+
+
+def _predict_conflicts_in_queue(planned: dict[AgentFolder, MergePlan]) -> dict[str, str]:
+    """Merge each branch on top of the ones before it, without moving any ref. Return a warning for each conflict."""
+    tips: dict[tuple[str, str], str] = {}
+    changed_by: dict[tuple[str, str], str] = {}
+    warnings: dict[str, str] = {}
+    for agent, plan in planned.items():
+        if not plan.subjects or not plan.result.tree:
+            continue
+        target, head = (plan.common, plan.target), plan.source.head
+        with suppress(SotError):  # the merge itself reports a failing git
+            onto = tips.get(target, plan.onto)
+            result = dry_run.try_merge(plan.checkout, onto, head, list(plan.earlier_tips))
+            if result.tree:
+                commit = ("commit-tree", "-m", "Trial merge", "-p", onto, "-p", head, result.tree)
+                tips[target] = git.output(plan.checkout, *_TRIAL_IDENTITY, *commit)
+                changed_by |= {(plan.common, change.name): agent.name for change in plan.changes}
+            else:
+                names = (changed_by.get((plan.common, path), "the others") for path in result.conflicts)
+                culprits = join_truncated(list(dict.fromkeys(names)), 3) or "the others"
+                warnings[agent.key] = f"Will conflict after {culprits}: {join_truncated(result.conflicts, 3)}"
+    return warnings
+
+
+def summarize_plan(plan: MergePlan, agent: str, name: str) -> ShownMerge:
+    """Return the facts of a plan that must still hold when it is executed."""
+    source, settings = plan.source, plan.settings
+    return ShownMerge(
+        agent, name, source.path, plan.repo.main.path, source.branch, source.head, plan.target,
+        commit_count=len(plan.subjects), check=settings.check, setup=settings.setup,
+        uncommitted=plan.uncommitted_fingerprint if plan.uncommitted_files else "",
+        rows=tuple(occupant.row for occupant in plan.rows),
+    )  # fmt: skip
+
+
+def _build_preview(agent: AgentFolder, plan: MergePlan) -> MergePreview:
+    commit_message = messages.suggest_commit_message(plan) if plan.uncommitted_files else ""
+    all_options = (
+        plans.MergeOptions(method, clean, commit_message=message)
+        for method, clean, message in product(
+            (plans.MERGE, plans.SQUASH, plans.REBASE), (True, False), dict.fromkeys(("", commit_message))
+        )
+    )
+    try:
+        return MergePreview(
+            *agent,
+            shown=summarize_plan(plan, agent.key, agent.name),
+            descriptions=tuple(_describe_merge(plan, options) for options in all_options),
+            default_method=plan.default_method,
+            commit_message=commit_message,
+            branches=tuple(plans.list_targets(plan)),
+            can_open_pull_request=gh.is_installed() and bool(git.output_or_empty(plan.source.path, "remote")),
+            unsent_comments=ReviewStore(os.environ, agent.folder).count_unsent_comments(),
+        )
+    except SotError as error:
+        return MergePreview(*agent, error=error.message)
+
+
+def _preview_without_plan(agent: AgentFolder, error: str) -> MergePreview:
+    """Return the reason why there is no plan, with the branches: choosing another target may help."""
+    command = ("for-each-ref", "--sort=-committerdate", "--count=200", "--format=%(refname:lstrip=2)", "refs/heads")
+    branches = git.output_or_empty(agent.folder, *command).split() if agent.folder else []
+    return MergePreview(*agent, error=error, branches=tuple(branches) if branches[1:] else ())
+
+
+def _describe_merge(plan: MergePlan, options: plans.MergeOptions) -> MergeDescription:
+    return MergeDescription(
+        options.method,
+        options.clean,
+        plan.will_commit(options),
+        wording.format_title(plan, options),
+        tuple(wording.describe_plan(plan, options)),
+        has_commits=wording.has_work(plan, options),
+        removes_worktree=wording.will_remove_worktree(plan, options),
+        blocker=wording.merge_blocked_reason(plan, options),
+        fix_prompt=wording.prompt_to_unblock_merge(plan, options),
+        has_conflicts=not plan.result.tree or any(plan.defects),
+    )
+
+
+def preview_undo(home: CommHome, folder: str, occupants: Sequence[FolderOccupant]) -> MergeUndoPreview:
+    """Describe undoing the last merge in a folder's repository. Raises SotError if there is none."""
+    plan = undo.plan_undo(home, folder, occupants)
+    title, facts = f"{undo.format_undo_title(plan)}?", tuple(undo.describe_undo(plan))
+    return MergeUndoPreview(title, facts, plan.repo.main.path, plan.record.new, plan.blocker)

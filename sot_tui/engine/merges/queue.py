@@ -1,0 +1,260 @@
+"""The merge queue: runs confirmed merges one at a time in each repository, and publishes their progress.
+
+A merge is stored before its command returns. After a restart every unfinished merge runs again, and its id in the
+repository's list of merges tells whether it has already landed. A failure never stops the merges behind it, and nothing
+is sent to an agent from here.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+from sot_tui.base.errors import RefusedError, SotError
+from sot_tui.engine.client import EndRow, EventTopic, MarkTurnSeen
+from sot_tui.engine.fleet_events import LogEvent
+from sot_tui.engine.merges.store import MergeJob, MergeJobFile
+from sot_tui.engine.merges.worker_process import WorkerDiedError, run_worker
+from sot_tui.engine.rows import environment_origin
+from sot_tui.engine.service_supervisor import cancel_and_wait
+from sot_tui.fleet import labels, occupants, state as rules
+from sot_tui.fleet.merges import MergeProgress, MergeState
+from sot_tui.fleet.values import RegistryReadStatus
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+
+    from sot_tui.agents.occupant import FolderOccupant
+    from sot_tui.engine.client import Command, MergeRequest
+    from sot_tui.engine.core import EngineCore
+    from sot_tui.engine.executors import ThreadRunner
+
+MAX_FINISHED_MERGES = 50
+"""How many finished merges stay listed. Failures that the user has not dealt with are kept in addition."""
+CANCELLED = "Cancelled. Nothing was merged"
+
+
+class MergeQueue:
+    """Holds an engine's merges. `run` is its background service; the other methods serve commands."""
+
+    def __init__(
+        self, core: EngineCore, run_command: Callable[[Command[Any]], Awaitable[Any]], in_thread: ThreadRunner
+    ) -> None:
+        self._core, self._run_command, self._in_thread = core, run_command, in_thread
+        self._file = MergeJobFile(core.home.disk, core.environ)
+        self._jobs: dict[str, MergeJob] = {}
+        self._environments: dict[str, Mapping[str, str]] = {}
+        """The environment of the dashboard that queued each batch. It holds secrets, so it is never stored."""
+        self._is_loaded, self._has_work = False, asyncio.Event()
+        self._saving = asyncio.Lock()
+
+    # -- commands ------------------------------------------------------------------------------------------------------
+
+    async def add(self, batch: str, requests: Sequence[MergeRequest], asked_by: str, caller_pid: int) -> None:
+        """Store merges at the end of the queue, all or none. Raises SotError."""
+        await self._load_once()
+        environ, now = await self.resolve_environment(caller_pid), self._core.home.clock.now()
+        async with self._saving:
+            if any(job.progress.batch == batch for job in self._jobs.values()):
+                return
+            jobs = dict(self._jobs)
+            for number, request in enumerate(requests, 1):
+                shown = request.shown
+                for job in [job for job in jobs.values() if job.request.shown.folder == shown.folder]:
+                    if job.progress.is_pending:
+                        raise RefusedError(f"{shown.branch} is already in the merge queue")
+                    if job.progress.state not in {MergeState.MERGED, MergeState.UNDONE}:
+                        del jobs[job.id]  # the new attempt replaces an unsuccessful one
+                names = (shown.agent, shown.name, shown.branch, shown.target, shown.repository)
+                progress = MergeProgress(f"{batch}-{number}", *names, batch, since=now)
+                jobs[progress.id] = MergeJob(progress, request, asked_by, now)
+            settled = [key for key, job in jobs.items() if not job.progress.is_unresolved]
+            for key in settled[:-MAX_FINISHED_MERGES]:
+                del jobs[key]
+            await self._write_file(jobs.values())
+            # Running merges have made progress during the write, so their entries are taken afresh.
+            self._jobs = {key: self._jobs.get(key, job) for key, job in jobs.items()}
+        self._environments[batch] = environ
+        self._publish()
+        self._has_work.set()
+
+    async def cancel(self, ids: Iterable[str]) -> list[MergeProgress]:
+        """Cancel those of the merges that are unfinished, and return them. A running one stops within moments."""
+        await self._load_once()
+        jobs = [self._jobs[key] for key in ids if key in self._jobs and self._jobs[key].progress.is_pending]
+        for job in jobs:
+            self._update_job(job.id, cancel_requested=True)
+            if job.progress.state is MergeState.WAITING and not job.has_started:
+                self._set_state(job.id, MergeState.CANCELLED, CANCELLED)
+        await self._save()
+        return [job.progress for job in jobs]
+
+    async def dismiss(self, job_id: str, *, handed_back: bool) -> None:
+        """Remove a finished merge from the list, or record that its agent was asked to fix it."""
+        progress = self.get_job(job_id).progress
+        if progress.is_pending:
+            raise RefusedError(f"{progress.branch} is still in the merge queue")
+        if not handed_back:
+            del self._jobs[job_id]
+            self._publish()
+        elif progress.state is MergeState.FAILED:
+            self._set_state(job_id, MergeState.HANDED_BACK, progress.text)
+        await self._save()
+
+    async def record_undo(self, commit: str, message: str) -> None:
+        """Mark the merge that landed this commit as undone."""
+        for job in list(self._jobs.values()):
+            if job.progress.commit == commit and job.progress.state is MergeState.MERGED:
+                self._set_state(job.id, MergeState.UNDONE, message)
+                await self._save()
+
+    def get_job(self, job_id: str) -> MergeJob:
+        """Return a listed merge. Raises RefusedError if there is none with this id."""
+        if job_id not in self._jobs:
+            raise RefusedError("That merge is no longer listed")
+        return self._jobs[job_id]
+
+    def has_pending_merge(self, repository: str) -> bool:
+        return self._next_job(repository) is not None
+
+    async def resolve_environment(self, caller_pid: int) -> Mapping[str, str]:
+        """Return the environment for git and the project's commands: that of the dashboard that asks."""
+        core = self._core
+        return await self._in_thread(
+            partial(environment_origin.resolve_environment, core.home, core.environ, caller_pid)
+        )
+
+    async def list_occupants(self, _: object = None) -> list[FolderOccupant]:
+        """Return who works in which folder. Raises RefusedError if that is not known."""
+        fleet = self._core.fleet
+        if fleet.registry.reading is not RegistryReadStatus.PRESENT:
+            raise RefusedError("The address book could not be read, so it is not known who is working")
+        return occupants.list_occupants(fleet, self._core.home.clock.now(), labels.display_names(fleet))
+
+    # -- the service ---------------------------------------------------------------------------------------------------
+
+    async def load(self) -> None:
+        """Publish the stored queue, in which nothing is running now. Raises RefusedError."""
+        await self._load_once()
+        for job in list(self._jobs.values()):
+            if job.progress.state is MergeState.RUNNING:
+                self._set_state(job.id, MergeState.WAITING, "")
+        self._publish()
+
+    async def run(self, mark_healthy: Callable[[], None]) -> None:
+        """Run the queued merges until cancelled, with one task for each repository that has any."""
+        tasks: dict[str, asyncio.Task[None]] = {}
+        try:
+            while True:
+                self._has_work.clear()
+                for repository in [name for name, task in tasks.items() if task.done()]:
+                    tasks.pop(repository).result()
+                for job in self._jobs.values():
+                    if job.progress.is_pending and (repository := job.progress.repository) not in tasks:
+                        tasks[repository] = asyncio.create_task(self._merge_all_in_repository(repository))
+                        tasks[repository].add_done_callback(lambda _: self._has_work.set())
+                mark_healthy()
+                await self._has_work.wait()
+        finally:
+            await cancel_and_wait(*tasks.values())
+
+    async def _merge_all_in_repository(self, repository: str) -> None:
+        while job := self._next_job(repository):
+            self._set_state(job.id, MergeState.RUNNING, "Starting")
+            try:
+                try:
+                    result = await self._run_in_worker(job.id)
+                except WorkerDiedError:  # a second worker finds out whether the first one landed the merge
+                    result = await self._run_in_worker(job.id)
+            except SotError as error:
+                result = {"ok": False, "message": error.message, "fix_prompt": "", "commit": ""}
+            await self._record_result(self._jobs[job.id], **result)
+        pending = {job.progress.batch for job in self._jobs.values() if job.progress.is_pending}
+        self._environments = {batch: environ for batch, environ in self._environments.items() if batch in pending}
+
+    def _next_job(self, repository: str) -> MergeJob | None:
+        pending = (job for job in self._jobs.values() if job.progress.is_pending)
+        return next((job for job in pending if job.progress.repository == repository), None)
+
+    async def _run_in_worker(self, job_id: str) -> Any:
+        async def show_progress(report: Mapping[str, Any]) -> None:
+            if report["output"] is not None:
+                self._update_job(job_id, output=tuple(report["output"]))
+            if report["step"] != self._jobs[job_id].progress.text:
+                self._set_state(job_id, MergeState.RUNNING, report["step"])
+            if self._jobs[job_id].cancel_requested:
+                raise RefusedError(CANCELLED)
+
+        async def end_agent(row: str) -> None:
+            if not (outcome := await self._run_command(EndRow(row, remove=True))).good:
+                raise RefusedError(outcome.sentence)
+
+        async def store_leftovers_tree(tree: str) -> None:
+            self._update_job(job_id, leftovers_tree=tree)
+            await self._save()
+
+        job = self._jobs[job_id]
+        self._update_job(job_id, has_started=True)
+        await self._save()
+        return await run_worker(
+            self._in_thread,
+            self._environments.get(job.progress.batch) or await self.resolve_environment(0),
+            {"task": "merge", "home": self._core.home.path, "job": job},
+            {
+                "progress": show_progress,
+                "leftovers": store_leftovers_tree,
+                "end": end_agent,
+                "occupants": self.list_occupants,
+            },
+        )
+
+    async def _record_result(self, job: MergeJob, *, ok: bool, message: str, fix_prompt: str, commit: str) -> None:
+        state = MergeState.MERGED if ok else MergeState.CANCELLED if job.cancel_requested else MergeState.FAILED
+        fix_prompt = fix_prompt if state is MergeState.FAILED else ""
+        progress = job.progress._replace(has_fix_prompt=bool(fix_prompt), commit=commit)
+        summary = message if ok else f"{progress.branch} was not merged into {progress.target}: {message}"
+        moved = f" ({progress.target} is at {commit[:12]})" if commit else ""
+        line = f"asked by {job.asked_by}, in {progress.repository}: {summary}{moved}"
+        self._core.apply_event(LogEvent(EventTopic.MERGE, line, ok))
+        self._update_job(job.id, progress=progress, fix_prompt=fix_prompt)
+        self._set_state(job.id, state, CANCELLED if state is MergeState.CANCELLED else message)
+        await self._save()
+        if ok:
+            await self._mark_turn_seen(job)
+
+    async def _mark_turn_seen(self, job: MergeJob) -> None:
+        """Mark the merged work as seen, unless the agent has finished another turn since the user confirmed."""
+        fleet, now = self._core.fleet, self._core.home.clock.now()
+        agent = rules.find_agent(fleet, job.progress.agent)
+        if agent is None or not rules.has_unseen_result(fleet, agent, now):
+            return
+        if (rules.get_state_with_source(fleet, agent, now).since or 0.0) <= job.queued_at:
+            await self._run_command(MarkTurnSeen(agent.handle))
+
+    # -- state ---------------------------------------------------------------------------------------------------------
+
+    async def _load_once(self) -> None:
+        async with self._saving:
+            if not self._is_loaded:
+                self._jobs = {job.id: job for job in await self._in_thread(self._file.load)}
+                self._is_loaded = True
+
+    def _update_job(self, job_id: str, **fields: Any) -> None:
+        self._jobs[job_id] = self._jobs[job_id]._replace(**fields)
+
+    def _set_state(self, job_id: str, state: MergeState, text: str) -> None:
+        progress = self._jobs[job_id].progress
+        self._update_job(job_id, progress=progress._replace(state=state, text=text, since=self._core.home.clock.now()))
+        self._publish()
+
+    def _publish(self) -> None:
+        self._core.update(merges={key: job.progress for key, job in self._jobs.items()})
+
+    async def _save(self) -> None:
+        async with self._saving:
+            await self._write_file(self._jobs.values())
+
+    async def _write_file(self, jobs: Iterable[MergeJob]) -> None:
+        # One thread, which a stopping engine waits for: a late write must not overwrite the next engine's.
+        await self._core.run_in_thread("desk", partial(self._file.save, tuple(jobs)))

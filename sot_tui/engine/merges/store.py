@@ -1,0 +1,74 @@
+"""The merge queue's entries, and the file that keeps them across restarts (`tui/merges.json`)."""
+
+from __future__ import annotations
+
+import json
+from contextlib import contextmanager
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from sot_tui.base import paths
+from sot_tui.base.errors import RefusedError, UnreadableError
+from sot_tui.base.json_file import JsonFile
+from sot_tui.engine.command_types.merges import MergeRequest  # noqa: TC001  (decoding uses the annotations)
+from sot_tui.engine.ops import json_values
+from sot_tui.fleet.merges import MergeProgress  # noqa: TC001  (as above)
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator, Mapping
+
+    from sot_tui.base.disk import Disk
+
+_MAX_FILE_BYTES = 1 << 26
+
+
+class MergeJob(NamedTuple):
+    """One merge in the queue, with everything that is needed to continue it after a restart."""
+
+    progress: MergeProgress
+    request: MergeRequest
+    asked_by: str
+    """Who confirmed it and where, for the event log."""
+    queued_at: float = 0.0
+    has_started: bool = False
+    """A worker has been started for it, so it may have landed even if no result was recorded."""
+    leftovers_tree: str = ""
+    """The tree that committing the leftovers will make, by which a later attempt recognises that commit."""
+    cancel_requested: bool = False
+    output: tuple[str, ...] = ()
+    fix_prompt: str = ""
+
+    @property
+    def id(self) -> str:
+        return self.progress.id
+
+
+class MergeJobFile:
+    """Reads and writes the stored merge queue. Both raise RefusedError; a damaged file is never overwritten."""
+
+    def __init__(self, disk: Disk, environ: Mapping[str, str]) -> None:
+        self._file = JsonFile(disk, f"{paths.tui_state_folder(environ)}/merges.json", _MAX_FILE_BYTES)
+
+    def load(self) -> tuple[MergeJob, ...]:
+        with _as_refusal():
+            return self._file.load(_parse_jobs, ())
+
+    def save(self, jobs: Iterable[MergeJob]) -> None:
+        # Each entry is ASCII JSON text, because a path or branch name that is not UTF-8 has no form in strict JSON.
+        with _as_refusal():
+            self._file.save({"merges": [json.dumps(json_values.encode_value(job)) for job in jobs]})
+
+
+@contextmanager
+def _as_refusal() -> Iterator[None]:
+    """Raise disk errors as RefusedError, which becomes the failed result of the command that met them."""
+    try:
+        yield
+    except UnreadableError as error:
+        raise RefusedError(error.message) from error
+
+
+def _parse_jobs(fields: dict[str, Any]) -> tuple[MergeJob, ...]:
+    try:
+        return tuple(json_values.decode_value(MergeJob, json.loads(text), lenient=True) for text in fields["merges"])
+    except json_values.JsonDecodingError as error:
+        raise ValueError(error) from error

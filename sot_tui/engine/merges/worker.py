@@ -1,0 +1,138 @@
+"""The merge worker: a process that runs one plan, merge or undo for the engine, and exits.
+
+Its standard input is a socket to the engine (`worker_process.py`). If the engine goes away, a merge that has not begun
+to move its target stops, check included, and one that has is completed. The next engine runs it again either way.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import signal
+import socket
+import time
+from contextlib import suppress
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+from sot_tui.agents.occupant import FolderOccupant
+from sot_tui.base.errors import RefusedError, describe_error
+from sot_tui.comm.home import CommHome
+from sot_tui.engine.command_types.merges import UndoMerge
+from sot_tui.engine.merges import execution, previews
+from sot_tui.engine.merges.store import MergeJob
+from sot_tui.engine.ops.json_values import decode_value, encode_value
+from sot_tui.work import project
+from sot_tui.work.merge.context import MergeContext
+
+if TYPE_CHECKING:
+    from sot_tui.work.merge.context import MergeStage
+
+OUTPUT_LINES, _OUTPUT_BYTES = 500, 1 << 16
+"""How much of the end of a merge's output is kept."""
+_REPORT_SECS = 0.1
+
+
+class EngineLink:
+    """The worker's end of the socket. Every call waits for the engine's reply."""
+
+    def __init__(self, connection: socket.socket) -> None:
+        self._connection, self._replies = connection, connection.makefile("rb")
+
+    def send(self, message: dict[str, object]) -> None:
+        with suppress(OSError):  # the next read finds out that the engine is gone
+            self._connection.sendall(f"{json.dumps(encode_value(message))}\n".encode())
+
+    def receive(self) -> Any:
+        """Return the engine's next message. Raises RefusedError if the engine is gone."""
+        try:
+            return json.loads(self._replies.readline())
+        except (OSError, ValueError) as error:
+            raise RefusedError("the engine has stopped") from error
+
+    def call(self, name: str, value: object = None) -> Any:
+        self.send({"call": name, "value": value})
+        reply = self.receive()
+        if "error" in reply:
+            raise RefusedError(reply["error"])
+        return reply["value"]
+
+    def list_occupants(self) -> tuple[FolderOccupant, ...]:
+        return tuple(decode_value(FolderOccupant, item, lenient=True) for item in self.call("occupants"))
+
+    def hang_up(self, *_: object) -> None:
+        """Behave from now on as if the engine were gone."""
+        with suppress(OSError):
+            self._connection.shutdown(socket.SHUT_RDWR)
+
+
+class ProgressReporter:
+    """Sends a merge's step and output to the engine, whose reply says whether to stop."""
+
+    def __init__(self, engine: EngineLink) -> None:
+        self._engine = engine
+        self._step, self._output = "Starting", b""
+        self._is_output_new = self._is_cancelled = False
+        self._reported_at = float("-inf")
+
+    def add_output(self, data: bytes) -> None:
+        if data:
+            self._output, self._is_output_new = (self._output + data)[-_OUTPUT_BYTES:], True
+
+    def set_stage(self, stage: MergeStage) -> None:
+        self._step = stage.value.capitalize()
+        self.report()
+
+    def is_cancelled(self) -> bool:
+        if time.monotonic() - self._reported_at >= _REPORT_SECS:
+            self.report()
+        return self._is_cancelled
+
+    def report(self) -> None:
+        lines = project.output_lines(self._output)[-OUTPUT_LINES:] if self._is_output_new else None
+        self._is_output_new, self._reported_at = False, time.monotonic()
+        try:
+            self._engine.call("progress", {"step": self._step, "output": lines})
+        except RefusedError:
+            self._is_cancelled = True
+
+
+def _run_task(engine: EngineLink, task: dict[str, Any]) -> object:
+    home = CommHome(task["home"])
+    # The engine logs the result, with who asked for it.
+    context = MergeContext(
+        home, engine.list_occupants, partial(engine.call, "end"), lambda _: None, log=lambda *_: None
+    )
+    match task["task"]:
+        case "plan":
+            agents = [previews.AgentFolder(*agent) for agent in task["agents"]]
+            return previews.preview_merges(home, agents, engine.list_occupants(), task["into"])
+        case "plan undo":
+            return previews.preview_undo(home, task["folder"], engine.list_occupants())
+        case "undo":
+            return execution.undo_shown_merge(context, decode_value(UndoMerge, task["command"], lenient=True))
+    job, reporter = decode_value(MergeJob, task["job"], lenient=True), ProgressReporter(engine)
+    context = context._replace(
+        on_output=reporter.add_output,
+        on_stage=reporter.set_stage,
+        is_cancelled=reporter.is_cancelled,
+        requester=job.asked_by,
+    )
+    result = execution.ConfirmedMerge(context, job, partial(engine.call, "leftovers")).run()
+    reporter.report()
+    return {"ok": result.ok, "message": result.message, "fix_prompt": result.fix_prompt, "commit": result.commit}
+
+
+def main() -> None:
+    engine = EngineLink(socket.socket(fileno=os.dup(0)))
+    os.dup2(os.open(os.devnull, os.O_RDONLY), 0)  # git and the check must not inherit the socket
+    # A service manager stops the check together with us, and that must not be reported as the branch's failure.
+    signal.signal(signal.SIGTERM, engine.hang_up)
+    try:
+        engine.send({"value": _run_task(engine, engine.receive())})
+    except Exception as error:  # noqa: BLE001  (any error is shown to the user)
+        engine.send({"error": describe_error(error)})
+
+
+if __name__ == "__main__":
+    main()

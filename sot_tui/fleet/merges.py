@@ -1,0 +1,65 @@
+"""The state of queued, running and finished merges, as dashboards see it. No I/O."""
+
+from __future__ import annotations
+
+from enum import Enum
+
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+
+class MergeState(Enum):
+    """How far a merge in the queue has come."""
+
+    WAITING = "waiting"
+    RUNNING = "running"
+    MERGED = "merged"
+    FAILED = "failed"
+    HANDED_BACK = "handed back"
+    """It failed, and the user has asked the agent to fix that."""
+    CANCELLED = "cancelled"
+    UNDONE = "undone"
+
+
+class MergeProgress(NamedTuple):
+    """One entry of the merge queue. Its names and text are untrusted."""
+
+    id: str
+    agent: str
+    """The agent's stable key. The agent may be gone, so `name` is kept too."""
+    name: str
+    branch: str
+    target: str
+    repository: str = ""
+    """The project's main folder. Merges in one repository run one after the other."""
+    batch: str = ""
+    """Shared by the merges that the user confirmed together."""
+    state: MergeState = MergeState.WAITING
+    text: str = ""
+    """The current step of a running merge, or the result of a finished one."""
+    since: float = 0.0
+    """When it entered this state."""
+    has_fix_prompt: bool = False
+    """It failed for a reason that the agent can fix."""
+    commit: str = ""
+    """The commit that it moved the target to."""
+
+    @property
+    def is_pending(self) -> bool:
+        return self.state in {MergeState.WAITING, MergeState.RUNNING}
+
+    @property
+    def is_unresolved(self) -> bool:
+        """Whether it is pending, or has failed and the user has not dealt with that."""
+        return self.is_pending or self.state is MergeState.FAILED
+
+
+def count_pending_merges(merges: Mapping[str, MergeProgress]) -> int:
+    return sum(merge.is_pending for merge in merges.values())
+
+
+def find_unresolved_merge(merges: Mapping[str, MergeProgress], agent: str) -> MergeProgress | None:
+    """Return an agent's merge if it is waiting, running, or has failed and not been dealt with."""
+    return next((merge for merge in merges.values() if merge.agent == agent and merge.is_unresolved), None)

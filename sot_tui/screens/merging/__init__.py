@@ -1,0 +1,1 @@
+"""The dialogs that plan merges and follow the merge queue."""

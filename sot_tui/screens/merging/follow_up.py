@@ -1,0 +1,56 @@
+"""What the user can do after a merge, from either dialog: hand a failure back to its agent, or undo a success."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from sot_tui.engine.client import CommandOutcome, DismissMerge, MarkTurnSeen, PlanMergeUndo, UndoMerge
+from sot_tui.fleet import overview, state as rules
+from sot_tui.fleet.merges import find_unresolved_merge
+from sot_tui.screens.dialogs.confirm import ConfirmDialog
+from sot_tui.screens.prompts.recipients import recipient_for_agent
+from sot_tui.screens.prompts.sending import AGENT_REMOVED_MESSAGE, describe_successful_send, send_text
+
+if TYPE_CHECKING:
+    from sot_tui.screens.base_screen import BaseScreen
+    from sot_tui.screens.window_state import WindowState
+
+
+def can_receive_prompt(machine: WindowState, agent: str) -> bool:
+    line = machine.find_entry(agent)
+    return bool(line and recipient_for_agent(machine.fleet, line))
+
+
+async def send_fix_prompt(machine: WindowState, agent: str, prompt: str, source: str) -> CommandOutcome:
+    """Send an agent the prompt that asks it to fix its branch. The same `source` never sends the prompt twice."""
+    line = machine.find_entry(agent)
+    if line is None:
+        return CommandOutcome.failure(f"Not sent: {AGENT_REMOVED_MESSAGE}")
+    if rules.has_unseen_result(machine.fleet, line.agent, machine.now()):
+        # Before sending, because the agent may finish again immediately.
+        await machine.client.run_command(MarkTurnSeen(line.agent.handle))
+    sent = await send_text(machine, recipient_for_agent(machine.fleet, line), prompt, source)
+    if not sent.good:
+        return CommandOutcome.failure(f"Not sent: {sent.sentence}")
+    failure = find_unresolved_merge(machine.fleet.merges, overview.identity(machine.fleet, line.agent))
+    if failure and not failure.is_pending:
+        await machine.client.run_command(DismissMerge(failure.id, handed_back=True))
+    message = f"{describe_successful_send(sent, 'the task', line.name)}. Press M again when it has finished"
+    return CommandOutcome(good=True, sentence=message)
+
+
+async def confirm_and_undo(
+    screen: BaseScreen[Any], machine: WindowState, folder: str, commit: str = ""
+) -> CommandOutcome | None:
+    """Offer to undo the last merge in a folder's repository, if it landed `commit` or none is given.
+
+    Return None if the user declines. Call it in a worker.
+    """
+    plan = await machine.client.run_command(PlanMergeUndo(folder))
+    if plan.fault:
+        return CommandOutcome.failure(plan.fault)
+    if commit and commit != plan.commit:
+        return CommandOutcome.failure("Only the last merge in a project can be undone")
+    if not await screen.push_and_wait(ConfirmDialog(machine, plan.title, plan.facts, "Undo")):
+        return None
+    return await machine.client.run_command(UndoMerge(plan.repository, plan.commit))

@@ -1,0 +1,136 @@
+"""The fields of the merge dialog: method, target, uncommitted work, messages and clean-up."""
+
+from __future__ import annotations
+
+from itertools import pairwise
+from typing import TYPE_CHECKING
+
+from textual import on
+from textual.containers import Horizontal, Vertical, VerticalScroll
+from textual.content import Content
+from textual.widgets import Button, Input
+
+from sot_tui.screens import show
+from sot_tui.screens.merging.proposal import LABEL_CELLS, VERBS
+from sot_tui.screens.widgets.field import TextField
+from sot_tui.screens.widgets.radio_choice import RadioGroup, RadioOption
+from sot_tui.work.merge.plan import MERGE, PULL_REQUEST, REBASE, SQUASH
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from textual.app import ComposeResult
+    from textual.widget import Widget
+
+    from sot_tui.screens.merging.proposal import MergeProposal
+
+_METHODS = [RadioOption(method, VERBS[method].lower()) for method in (MERGE, SQUASH, REBASE, PULL_REQUEST)]
+_LEFTOVERS = (RadioOption("leave", "leave out"), RadioOption("commit", "commit first"))
+_CLEAN_UP = (RadioOption("clean", "clean up"), RadioOption("keep", "keep working"))
+_MAX_MESSAGE_ROWS = 3
+"""Must match the style sheet."""
+
+
+def _labelled_line(label: str, field: Widget) -> Horizontal:
+    label_text = show.SafeText(show.safe_content(label), classes="merge-label")
+    return Horizontal(label_text, field, classes="merge-line")
+
+
+class MergeForm(Vertical):
+    """Edits a proposal's choices in place, and calls `changed` after each edit."""
+
+    def __init__(self, proposal: MergeProposal, changed: Callable[[], None]) -> None:
+        super().__init__(id="merge-form")
+        self._proposal, self._changed = proposal, changed
+        self._method = RadioGroup(_METHODS[:-1], MERGE, self._set_method, self._focus_next, id="merge-how")
+        self._leftovers = RadioGroup(_LEFTOVERS, "leave", self._set_leftovers, self._focus_next, id="merge-work")
+        self._clean_up = RadioGroup(_CLEAN_UP, "clean", self._set_clean_up, self._focus_next, id="merge-then")
+        self._target = Button(Content(""), id="merge-target", compact=True)
+        self._message = TextField(placeholder="made from the commits' messages", id="merge-message", compact=True)
+        self._commit_messages = VerticalScroll(id="merge-commit-messages", can_focus=False)
+        self._commit_lines: dict[str, Horizontal] = {}
+        self._lines = {
+            field: _labelled_line(label, field)
+            for label, field in (
+                ("How", self._method),
+                ("Message", self._message),
+                ("Into", self._target),
+                ("Then", self._clean_up),
+                ("Leftovers", self._leftovers),
+            )
+        }
+
+    def compose(self) -> ComposeResult:
+        yield from self._lines.values()
+        yield self._commit_messages
+
+    def show_choices(self, width: int) -> int:
+        """Show the fields that apply to the current plans, and return the number of lines that they take."""
+        proposal = self._proposal
+        is_local = proposal.method != PULL_REQUEST
+        methods = self._offered_methods()
+        self._method.add_options(methods)
+        self._method.set_selected(proposal.method)
+        self._leftovers.set_selected("commit" if proposal.commits_leftovers else "leave")
+        self._clean_up.set_selected("clean" if proposal.clean else "keep")
+        if (target := show.sanitize(proposal.targets) or "choose …") != str(self._target.label):
+            self._target.label = Content(target)
+            self._target.refresh(layout=True)
+        visible = {
+            self._method: proposal.has_commits,
+            self._message: proposal.has_commits and proposal.is_single and proposal.method == SQUASH,
+            self._target: any(preview.branches for preview in proposal.previews),
+            self._clean_up: is_local and proposal.has_commits and proposal.can_clean_up,
+            self._leftovers: is_local and bool(proposal.with_leftovers),
+        }
+        for field, line in self._lines.items():
+            line.display = visible[field]
+        method_cells = sum(len(option.label) + 5 for option in methods) - 3
+        wraps = proposal.has_commits and method_cells > width - LABEL_CELLS
+        return sum(visible.values()) + wraps + self._show_commit_messages()
+
+    def _show_commit_messages(self) -> int:
+        proposal = self._proposal
+        wanted = proposal.with_leftovers if proposal.commits_leftovers and proposal.method != PULL_REQUEST else []
+        for preview in wanted:
+            if preview.agent not in self._commit_lines:
+                text = show.sanitize(proposal.commit_messages[preview.agent])
+                field = TextField(text, name=preview.agent, compact=True)
+                line = _labelled_line("Commit as" if proposal.is_single else preview.name, field)
+                self._commit_messages.mount(self._commit_lines.setdefault(preview.agent, line))
+        for agent, line in self._commit_lines.items():
+            line.display = any(preview.agent == agent for preview in wanted)
+        self._commit_messages.set_class(not proposal.is_single, "several")
+        self._commit_messages.display = bool(wanted)
+        return min(len(wanted), _MAX_MESSAGE_ROWS)
+
+    def _offered_methods(self) -> list[RadioOption]:
+        return _METHODS if self._proposal.offers_pull_request else _METHODS[:-1]
+
+    def select_next_method(self) -> None:
+        methods = [option.key for option in self._offered_methods()]
+        self._set_method(dict(pairwise(methods)).get(self._proposal.method, MERGE))
+
+    def _set_method(self, method: str) -> None:
+        self._proposal.method = method
+        self._changed()
+
+    def _set_leftovers(self, key: str) -> None:
+        self._proposal.commits_leftovers = key == "commit"
+        self._changed()
+
+    def _set_clean_up(self, key: str) -> None:
+        self._proposal.clean = key == "clean"
+        self._changed()
+
+    @on(Input.Changed)
+    def _store_message(self, event: Input.Changed) -> None:
+        if event.input.name:
+            self._proposal.commit_messages[event.input.name] = event.value
+        else:
+            self._proposal.message = event.value
+        self._changed()
+
+    @on(Input.Submitted)
+    def _focus_next(self) -> None:
+        self.screen.focus_next()

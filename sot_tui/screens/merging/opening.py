@@ -1,0 +1,42 @@
+"""Decides which dialog `M` opens for the selected or marked agents."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sot_tui.fleet import overview
+from sot_tui.fleet.merges import find_unresolved_merge
+from sot_tui.screens.merging.plan_dialog import MergeDialog
+from sot_tui.screens.merging.queue_dialog import MergeQueueDialog
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from textual.app import App
+
+    from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.screens.window_state import WindowState
+
+
+def open_merge_dialog(app: App[None], window_state: WindowState, entries: Sequence[AgentListEntry]) -> None:
+    """Show the plan for these agents, one machine at a time. If all are already queued, show the queue."""
+    by_machine: dict[str, list[AgentListEntry]] = {}
+    for entry in entries:
+        fleet = window_state.for_entry(entry).fleet
+        merge = find_unresolved_merge(fleet.merges, overview.identity(fleet, entry.agent))
+        if not (merge and merge.is_pending):
+            by_machine.setdefault(entry.machine, []).append(entry)
+    if not by_machine:
+        app.push_screen(MergeQueueDialog(window_state))
+        return
+    first, *others = by_machine.values()
+    identities = [entry.identity for entry in first]
+
+    def continue_with_next_machine(was_queued: bool | None) -> None:
+        if was_queued:
+            window_state.marked.difference_update(identities)
+            window_state.last_outcome = None  # it still explains the marks
+            open_merge_dialog(app, window_state, [entry for group in others for entry in group])
+
+    dialog = MergeDialog(window_state.for_entry(first[0]), *identities, follow=len(entries) == 1)
+    app.push_screen(dialog, continue_with_next_machine)

@@ -1,0 +1,350 @@
+"""The merge dialog: shows the plan for one agent's branch or for several, and hands them to the engine's merge queue.
+
+Cancel has focus at first. The dialog stays open during a single merge, to show its output and result: `Esc` cancels it,
+and `z` leaves it running. Several merges are followed in the queue's own dialog.
+"""
+
+from __future__ import annotations
+
+import os
+from typing import TYPE_CHECKING
+
+from textual import on, work
+from textual.containers import Horizontal, Vertical, VerticalScroll
+from textual.content import Content
+from textual.widgets import Button, Input
+
+from sot_tui.engine.client import CancelMerges, CommandOutcome, MergeOutput, PlanMerges, QueueMerges, ReadMergeOutput
+from sot_tui.fleet.merges import MergeState
+from sot_tui.screens import show
+from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.base_screen import OPENING, Dialog
+from sot_tui.screens.merging import follow_up
+from sot_tui.screens.merging.form import MergeForm
+from sot_tui.screens.merging.proposal import VERBS, MergeProposal
+from sot_tui.screens.merging.target_picker import TargetPicker
+from sot_tui.screens.widgets.status_lines import KeyLine
+from sot_tui.work.merge.plan import PULL_REQUEST
+
+if TYPE_CHECKING:
+    from textual.app import ComposeResult
+
+    from sot_tui.fleet.merges import MergeProgress
+    from sot_tui.screens.window_state import WindowState
+
+OUTPUT_POLL_SECS = 0.25
+_MAX_WIDTH, _MAX_STATUS_LINES = 100, 6
+_FRAME_ROWS, _GAP_ROWS, _GAPS_FROM = 6, 5, 30
+"""Lines of the top bar, border, title, buttons and key hints; the blank lines between them; the height that has those.
+"""
+_PLANNING = "Trying the merge …"
+_CHANGES_PLAN = frozenset({"start", "reply", "merge", "reload", "target", "commit", "undo"})
+
+
+class MergeDialog(Dialog[bool]):
+    """Plans the merge of one or several agents' branches on one machine. Returns True if it left them to the queue."""
+
+    WHERE = KeyContext.MERGE
+    AUTO_FOCUS = "#merge-back"
+    OFFERS = True
+
+    def __init__(self, window_state: WindowState, *keys: str, follow: bool = True) -> None:
+        """`keys` are the keys or identities of the agents' list entries, in merge order.
+
+        With `follow`, the dialog stays open until its single merge has finished.
+        """
+        super().__init__(window_state)
+        self._follows_merge = follow
+        self._agents = tuple(window_state.resolve_key(key)[1] for key in keys)
+        self._into = ""
+        self._proposal = MergeProposal()
+        self._form = MergeForm(self._proposal, self._handle_choice_changed)
+        self._busy_text = _PLANNING
+        self._error = ""
+        self._running_batch = ""
+        """The batch of the single merge that this dialog is following."""
+        self._output = MergeOutput()
+        self._plan_rows = 0
+        self._source = os.urandom(8).hex()
+        """Idempotency key: a retry from this dialog counts as the same prompt."""
+
+    def compose(self) -> ComposeResult:
+        with Vertical(classes="frame"):
+            yield show.SafeText(id="merge-title")
+            yield self._form
+            with VerticalScroll(id="merge-body", can_focus=False):
+                yield show.SafeText(id="merge-facts")
+            yield show.SafeText(id="merge-result")
+            with Horizontal(id="merge-buttons"):
+                yield Button(Content("Cancel"), id="merge-back", compact=True)
+                yield Button(Content("Merge"), id="merge-start", variant="primary", compact=True)
+                yield Button(Content("Ask agent"), id="merge-reply", compact=True)
+                yield Button(Content("Run in background"), id="merge-aside", compact=True)
+            yield KeyLine(KeyContext.MERGE)
+
+    def on_mount(self) -> None:
+        self.action_reload()
+        self.set_interval(OUTPUT_POLL_SECS, self._poll_running_merge)
+
+    # -- planning ------------------------------------------------------------------------------------------------------
+
+    def action_reload(self) -> None:
+        """Recompute the merge plan."""
+        self._busy_text = _PLANNING
+        self._handle_choice_changed()
+        self._fetch_plans()
+
+    @work(group="plan", exclusive=True, exit_on_error=False)
+    async def _fetch_plans(self) -> None:
+        result = await self.window_state.client.run_command(PlanMerges(self._agents, self._into))
+        if [item.shown for item in result.previews] != [item.shown for item in self._proposal.previews]:
+            self._output = MergeOutput()  # a failed check's output must not hide a new plan
+        self._proposal.set_previews(result.previews)
+        self._busy_text, self._error = "", self._error or result.fault
+        self._update_display()
+
+    def _handle_choice_changed(self) -> None:
+        if not self._running_batch:
+            self._error, self._output = "", MergeOutput()
+        self._update_display()
+
+    def action_merge(self) -> None:
+        """Cycle to the next merge method."""
+        self._form.select_next_method()
+
+    def action_commit(self) -> None:
+        """Switch between committing the uncommitted work first and leaving it out."""
+        self._proposal.commits_leftovers = not self._proposal.commits_leftovers
+        self._handle_choice_changed()
+
+    def action_target(self) -> None:
+        def plan_again(branch: str | None) -> None:
+            if branch:
+                self._into = branch
+                self.action_reload()
+
+        branches = dict.fromkeys(branch for preview in self._proposal.previews for branch in preview.branches)
+        self.app.push_screen(TargetPicker(self.window_state, list(branches)), plan_again)
+
+    def action_other(self) -> None:
+        """Focus the previous button."""
+        self.focus_previous("#merge-buttons Button")
+
+    def action_other_next(self) -> None:
+        """Focus the next button."""
+        self.focus_next("#merge-buttons Button")
+
+    def action_up(self) -> None:
+        self.focus_previous()
+
+    def action_down(self) -> None:
+        self.focus_next()
+
+    def action_page_up(self) -> None:
+        self.get_cached_child("merge-body", VerticalScroll).scroll_page_up(animate=False)
+
+    def action_page_down(self) -> None:
+        self.get_cached_child("merge-body", VerticalScroll).scroll_page_down(animate=False)
+
+    # -- what is possible ----------------------------------------------------------------------------------------------
+
+    @property
+    def _fix_prompt(self) -> str:
+        merges = self._proposal.merges if self._proposal.is_single else []
+        return self._output.fix_prompt or (merges[0].description.fix_prompt if merges else "")
+
+    @property
+    def _text_width(self) -> int:
+        return self.usable_width(_MAX_WIDTH) - 1
+
+    def refusal_reason(self, name: str) -> str:
+        if name == "aside":
+            return "" if self._running_batch else "No merge is running"
+        if name not in _CHANGES_PLAN:
+            return ""
+        if reason := super().refusal_reason(name) or self._busy_text:
+            return reason
+        proposal = self._proposal
+        if name == "start":
+            has_effect = proposal.method == PULL_REQUEST or proposal.build_requests()
+            return self._why_cannot_start() or ("" if has_effect else "There is nothing to merge")
+        is_possible, reason = {
+            "reload": (True, ""),
+            "merge": (proposal.has_commits, "There is nothing to merge"),
+            "commit": (bool(proposal.with_leftovers), "Everything is committed"),
+            "target": (any(item.branches for item in proposal.previews), "There is no other branch"),
+            "undo": (proposal.is_single and bool(proposal.previews[0].folder), "Select one agent to undo a merge"),
+            "reply": (
+                bool(self._fix_prompt) and follow_up.can_receive_prompt(self.window_state, self._agents[0]),
+                "There is no task that the agent could be sent",
+            ),
+        }[name]
+        return "" if is_possible else reason
+
+    def should_show_key(self, name: str) -> bool:
+        """Hide the letter keys while a text field would take them."""
+        is_typing = isinstance(self.focused, Input) and name not in {"start", "back"}
+        return not is_typing and super().should_show_key(name)
+
+    def _why_cannot_start(self) -> str:
+        """An agent can edit the set-up and check commands, so all of them must be visible before they run."""
+        proposal = self._proposal
+        fits = proposal.method == PULL_REQUEST or proposal.commands_fit(self._text_width, max(2, self._plan_rows - 1))
+        return proposal.blocker or "The check is too long to show here. Use sot-tui merge" * (not fits)
+
+    # -- display -------------------------------------------------------------------------------------------------------
+
+    def _update_display(self) -> None:
+        if not self.is_open:
+            return
+        proposal, width, height = self._proposal, self._text_width, self.app.size.height
+        self.set_class(height < _GAPS_FROM, "-tight")
+        self.set_text("merge-title", show.safe_content(proposal.title, "b"))
+        form_rows = self._form.show_choices(width + 1)
+        self._form.display = bool(form_rows) and not self._running_batch
+        self._form.disabled = bool(self._busy_text)
+        title_wraps = show.cell_width(proposal.title) > width
+        self._plan_rows = height - _FRAME_ROWS - _GAP_ROWS * (height >= _GAPS_FROM) - title_wraps
+        self._plan_rows -= form_rows * self._form.display
+        self._show_plan_or_output(self._plan_rows - self._show_status(width))
+        self._show_buttons()
+
+    on_resize = time_passed = _update_display
+
+    def _show_status(self, width: int) -> int:
+        """Show the progress, the error or a warning below the plan, and return its number of lines."""
+        unsent = sum(preview.unsent_comments for preview in self._proposal.previews)
+        warning = self.window_state.fleet.stance_why or (
+            f"{show.pluralize(unsent, 'comment')} of yours not sent yet" if unsent else ""
+        )
+        status = self._busy_text or self._error or self._why_cannot_start() or warning
+        text = show.hanging_indent("", status, width, 0, _MAX_STATUS_LINES)
+        self.set_text("merge-result", text.stylize("$second" if self._busy_text else "b $error"))
+        self.get_cached_child("merge-result", show.SafeText).display = bool(status)
+        return len(text.split()) if status else 0
+
+    def _show_plan_or_output(self, rows: int) -> None:
+        body = self.get_cached_child("merge-body", VerticalScroll)
+        output = [show.safe_content(line, "$second") for line in self._output.lines]
+        text = Content("\n").join(output) if output else self._proposal.render_plan(self._text_width)
+        body.styles.max_height, body.display = max(2, rows), bool(text)
+        if text != self.get_cached_child("merge-facts", show.SafeText).content:
+            self.set_text("merge-facts", text)
+            (body.scroll_end if output else body.scroll_home)(animate=False)
+
+    def _show_buttons(self) -> None:
+        proposal = self._proposal
+        conflicts = any(merge.description.has_conflicts for merge in proposal.merges)
+        request = "resolve" if conflicts else "fix" if self._output.fix_prompt else "commit"
+        labels = {
+            "start": VERBS.get(proposal.method, "") if proposal.has_commits else "Clean up",
+            "reply": f"Ask it to {request}",
+            "aside": "Run in background",
+        }
+        for name, label in labels.items():
+            button = self.get_cached_child(f"merge-{name}", Button)
+            is_possible = not self.refusal_reason(name)
+            if button.has_focus and not is_possible:
+                self.set_focus(None)  # a second Enter must not land on Cancel
+            button.display = is_possible
+            if str(button.label) != label:
+                button.label = Content(label)
+                button.refresh(layout=True)
+        self.update_key_line()
+
+    # -- merging -------------------------------------------------------------------------------------------------------
+
+    @on(Button.Pressed)
+    async def _handle_button_press(self, event: Button.Pressed) -> None:
+        await self.action_act(str(event.button.id).removeprefix("merge-"))
+
+    def action_start(self) -> None:
+        if self._proposal.method == PULL_REQUEST:
+            self._error = "Use sot-tui merge --pr"
+            return
+        self.set_focus(None)  # hiding the focused field would move the focus to Cancel
+        self._busy_text = "Starting …"
+        self._handle_choice_changed()
+        self._queue_merges(QueueMerges(os.urandom(8).hex(), self._proposal.build_requests()))
+
+    @work(group=OPENING, exit_on_error=False)
+    async def _queue_merges(self, command: QueueMerges) -> None:
+        machine = self.window_state
+        outcome = await machine.client.run_command(command)
+        if not outcome.good:
+            self._busy_text, self._error = "", outcome.sentence
+            self._update_display()
+            return
+        await machine.wait_until(lambda: self._find_merge(command.batch) is not None)
+        if self._follows_merge:
+            self._running_batch = command.batch
+            self._update_display()
+        else:
+            self.dismiss(result=True)
+
+    def _find_merge(self, batch: str) -> MergeProgress | None:
+        return next((merge for merge in self.window_state.fleet.merges.values() if merge.batch == batch), None)
+
+    def _poll_running_merge(self) -> None:
+        if self._running_batch and not any(worker.group == "output" for worker in self.workers):
+            self._read_progress()
+
+    @work(group="output", exit_on_error=False)
+    async def _read_progress(self) -> None:
+        merge = self._find_merge(self._running_batch)
+        if merge is None:
+            return
+        if merge.state is MergeState.MERGED:
+            self._running_batch = ""
+            self._close_with_message(CommandOutcome(good=True, sentence=merge.text))
+            return
+        output = await self.window_state.client.run_command(ReadMergeOutput(merge.id))
+        self._output = self._output if output.fault else output
+        if merge.is_pending:
+            self._busy_text = output.fault or f"{merge.text or 'Waiting for earlier merges'} …"
+        else:
+            self._running_batch, self._busy_text, self._error = "", _PLANNING, merge.text
+            self._fetch_plans()
+        self._update_display()
+
+    def action_back(self) -> None:
+        """Close the dialog, and cancel its merge if that is running."""
+
+        async def cancel(merge_id: str) -> None:
+            machine.show_outcome(await machine.client.run_command(CancelMerges((merge_id,))))
+
+        machine = self.window_state
+        if merge := self._find_merge(self._running_batch):
+            self.app.run_worker(cancel(merge.id), group=OPENING, exit_on_error=False)
+        self.dismiss(result=False)
+
+    def action_aside(self) -> None:
+        """Return to the list and leave the merge running."""
+        self._close_with_message(CommandOutcome(good=True))
+
+    @work(group=OPENING, exit_on_error=False)
+    async def action_reply(self) -> None:
+        """Send the agent a prompt that asks it to fix the check, commit, or resolve the conflicts."""
+        outcome = await follow_up.send_fix_prompt(self.window_state, self._agents[0], self._fix_prompt, self._source)
+        self._finish_follow_up(outcome)
+
+    @work(group="undo", exclusive=True, exit_on_error=False)
+    async def action_undo(self) -> None:
+        self._busy_text = "Looking at the last merge …"
+        self._update_display()
+        self._finish_follow_up(
+            await follow_up.confirm_and_undo(self, self.window_state, self._proposal.previews[0].folder)
+        )
+
+    def _finish_follow_up(self, outcome: CommandOutcome | None) -> None:
+        if outcome and outcome.good:
+            self._close_with_message(outcome)
+        else:
+            self._busy_text, self._error = "", outcome.sentence if outcome else ""
+            self._update_display()
+
+    def _close_with_message(self, outcome: CommandOutcome) -> None:
+        """Return to the agent list, also from the changes screen, and show the result there."""
+        for screen in self.app.screen_stack[:0:-1] if self.is_open else ():
+            screen.dismiss()
+        self.window_state.show_outcome(outcome)

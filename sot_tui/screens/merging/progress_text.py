@@ -1,0 +1,78 @@
+"""Pure functions that describe the merge queue in the agent list, on the message line and in its dialog."""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import TYPE_CHECKING
+
+from sot_tui.engine.client import CommandOutcome
+from sot_tui.fleet import overview, state as rules
+from sot_tui.fleet.merges import MergeState, find_unresolved_merge
+from sot_tui.fleet.state import NeedReason
+from sot_tui.fleet.values import State
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from sot_tui.fleet.merges import MergeProgress
+    from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.fleet.values import Fleet
+
+_RESULT_SECS = 15.0
+"""How long the message line reports a queue that has finished without a failure."""
+_COUNT_LABELS = {
+    MergeState.MERGED: "merged",
+    MergeState.FAILED: "not merged",
+    MergeState.HANDED_BACK: "handed back",
+    MergeState.RUNNING: "running",
+    MergeState.WAITING: "waiting",
+    MergeState.CANCELLED: "cancelled",
+    MergeState.UNDONE: "undone",
+}
+_LIST_BADGES = {
+    MergeState.WAITING: (" to merge", "second"),
+    MergeState.RUNNING: (" merging", "strong"),
+    MergeState.FAILED: (" not merged", "warn"),
+}
+
+
+def _find_merge(fleet: Fleet, line: AgentListEntry) -> MergeProgress | None:
+    return find_unresolved_merge(fleet.merges, overview.identity(fleet, line.agent)) if fleet.merges else None
+
+
+def format_list_badge(fleet: Fleet, line: AgentListEntry) -> tuple[str, str] | None:
+    """Return the text and style that mark an agent whose merge is waiting, running or has failed."""
+    merge = _find_merge(fleet, line)
+    return _LIST_BADGES[merge.state] if merge else None
+
+
+def format_list_summary(fleet: Fleet, line: AgentListEntry, now: float) -> str:
+    """Return the step or failure of an agent's merge, unless the agent has something newer or more urgent to say."""
+    merge = _find_merge(fleet, line)
+    if merge is None or line.why not in {None, NeedReason.DONE} or line.state in {State.WORKING, State.BLOCKED}:
+        return ""
+    has_moved_on = (rules.display_status(fleet, line.agent, now).since or 0.0) > merge.since
+    return "" if has_moved_on and not merge.is_pending else merge.text
+
+
+def format_counts(merges: Iterable[MergeProgress]) -> str:
+    """Return the number of merges in each state, such as "7 merged, 3 not merged"."""
+    counts = Counter(merge.state for merge in merges)
+    return ", ".join(f"{counts[state]} {label}" for state, label in _COUNT_LABELS.items() if counts[state])
+
+
+def format_queue_status(fleet: Fleet, now: float) -> CommandOutcome | None:
+    """Return the message line's text while merges run, have just finished, or have failed and not been dealt with."""
+    merges = list(fleet.merges.values())
+    batches = {merge.batch for merge in merges if merge.is_unresolved or 0 <= now - merge.since < _RESULT_SECS}
+    current = [merge for merge in merges if merge.batch in batches]
+    failed = sum(merge.state is MergeState.FAILED for merge in current)
+    if pending := [merge for merge in current if merge.is_pending]:
+        position = f" ({len(current) - len(pending) + 1} of {len(current)})" if current[1:] else ""
+        parts = (f"Merging {pending[0].name}{position}", f"{failed} not merged" * bool(failed), "L shows the queue")
+        return CommandOutcome(good=True, sentence=" · ".join(filter(None, parts)))
+    if failed:
+        return CommandOutcome(good=False, sentence=f"{format_counts(current)} · L shows why")
+    if not any(merge.state is MergeState.MERGED for merge in current):
+        return None
+    return CommandOutcome(good=True, sentence=format_counts(current) if current[1:] else current[0].text)

@@ -1,0 +1,198 @@
+"""The plans that the merge dialog shows, with the user's choices, and what follows from both. No I/O."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, NamedTuple
+
+from textual.content import Content
+
+from sot_tui.engine.client import MergeChoices, MergeRequest
+from sot_tui.screens import show
+from sot_tui.work.merge.plan import MERGE, PULL_REQUEST, REBASE, SQUASH
+
+if TYPE_CHECKING:
+    from sot_tui.engine.client import MergeDescription, MergePreview, ShownMerge
+
+VERBS = {MERGE: "Merge", SQUASH: "Squash", REBASE: "Rebase", PULL_REQUEST: "Pull request"}
+LABEL_CELLS = 11
+_MAX_FACT_LINES = 12
+_COMMAND_LABELS = ("Set-up", "Check")
+_LINES = Content("\n")
+
+
+class PlannedMerge(NamedTuple):
+    """One agent's plan under the current choices."""
+
+    preview: MergePreview
+    shown: ShownMerge
+    description: MergeDescription
+
+    @property
+    def has_effect(self) -> bool:
+        return self.description.has_commits or self.description.removes_worktree
+
+
+@dataclass
+class MergeProposal:
+    """The plans for one or several agents, and the choices that apply to all of them."""
+
+    previews: tuple[MergePreview, ...] = ()
+    method: str = ""
+    clean: bool = True
+    commits_leftovers: bool = False
+    message: str = ""
+    commit_messages: dict[str, str] = field(default_factory=dict)
+    """The message for each agent's uncommitted work, by the agent's key."""
+
+    def set_previews(self, previews: tuple[MergePreview, ...]) -> None:
+        """Take new plans and keep the user's choices. The first plans set the defaults."""
+        self.previews = previews
+        for preview in previews:
+            self.commit_messages.setdefault(preview.agent, preview.commit_message)
+        if not self.method and (planned := [preview for preview in previews if preview.shown]):
+            self.method = planned[0].default_method
+            if self.method not in VERBS or (self.method == PULL_REQUEST and not self.offers_pull_request):
+                self.method = MERGE
+            self.commits_leftovers = not self.has_commits  # otherwise there would be nothing to merge
+
+    @property
+    def merges(self) -> list[PlannedMerge]:
+        method = MERGE if self.method == PULL_REQUEST else self.method
+        return [
+            PlannedMerge(preview, preview.shown, description)
+            for preview in self.previews
+            for description in preview.descriptions
+            if preview.shown
+            and (description.method, description.clean) == (method, self.clean)
+            and description.commits_leftovers == (self.commits_leftovers and bool(preview.shown.uncommitted))
+        ]
+
+    @property
+    def is_single(self) -> bool:
+        return len(self.previews) == 1
+
+    @property
+    def has_commits(self) -> bool:
+        return any(merge.description.has_commits for merge in self.merges)
+
+    @property
+    def with_leftovers(self) -> list[MergePreview]:
+        """The plans of the agents that have uncommitted work."""
+        return [preview for preview in self.previews if preview.shown and preview.shown.uncommitted]
+
+    @property
+    def can_clean_up(self) -> bool:
+        return any(
+            description.removes_worktree and (self.commits_leftovers or not description.commits_leftovers)
+            for preview in self.previews
+            for description in preview.descriptions
+        )
+
+    @property
+    def offers_pull_request(self) -> bool:
+        return self.is_single and self.previews[0].can_open_pull_request
+
+    @property
+    def targets(self) -> str:
+        return ", ".join(dict.fromkeys(merge.shown.target for merge in self.merges))
+
+    @property
+    def title(self) -> str:
+        if not (merges := self.merges):
+            return "Merge"
+        if self.method == PULL_REQUEST:
+            return f"Pull request from {merges[0].shown.branch} into {self.targets}"
+        if self.is_single:
+            return merges[0].description.title
+        count = sum(merge.has_effect for merge in merges)
+        return f"{VERBS[self.method]} {count} branch{'es' * (count != 1)} into {self.targets}, one after the other"
+
+    @property
+    def blocker(self) -> str:
+        """Why nothing can start. With several agents, one that cannot be merged does not block the others."""
+        if self.is_single and self.previews[0].error:
+            return self.previews[0].error
+        if self.method == PULL_REQUEST:
+            return ""
+        if self.is_single and (blocker := "".join(merge.description.blocker for merge in self.merges)):
+            return blocker
+        unnamed = [item.name for item in self.with_leftovers if not self.commit_messages[item.agent].strip()]
+        return f"Write a commit message for {unnamed[0]}" if self.commits_leftovers and unnamed else ""
+
+    def build_requests(self) -> tuple[MergeRequest, ...]:
+        message = self.message.strip() if self.is_single and self.method == SQUASH else ""
+        return tuple(
+            MergeRequest(
+                merge.shown,
+                MergeChoices(
+                    self.method,
+                    self.clean,
+                    self.commit_messages[merge.preview.agent].strip() if merge.description.commits_leftovers else "",
+                    message,
+                    merge.description.removes_worktree,
+                ),
+            )
+            for merge in self.merges
+            if merge.has_effect
+        )
+
+    # -- text ----------------------------------------------------------------------------------------------------------
+
+    @property
+    def _command_facts(self) -> list[tuple[str, str]]:
+        facts = (fact for merge in self.merges for fact in merge.description.facts if fact[0] in _COMMAND_LABELS)
+        return list(dict.fromkeys(facts))
+
+    def commands_fit(self, width: int, rows: int) -> bool:
+        """Return whether the project's set-up and check commands are shown whole in the plan's first `rows` lines."""
+        heights = [
+            len(show.hanging_indent(*fact, width, LABEL_CELLS, _MAX_FACT_LINES + 1).split())
+            for fact in self._command_facts
+        ]
+        return sum(heights) <= rows and max(heights, default=0) <= _MAX_FACT_LINES
+
+    def render_plan(self, width: int) -> Content:
+        """Return the plan. For several agents: the commands, a line for each agent, then each agent's details."""
+
+        def render_facts(facts: list[tuple[str, str]]) -> list[Content]:
+            return [show.hanging_indent(*fact, width, LABEL_CELLS, _MAX_FACT_LINES) for fact in facts]
+
+        if self.method == PULL_REQUEST:
+            return show.safe_content("The next step shows what will be pushed, and lets you edit the text.", "$second")
+        merges, commands = self.merges, self._command_facts
+        lines = render_facts(commands) + ([] if self.is_single else self._render_overview(width))
+        for merge in merges:
+            if not self.is_single:
+                heading = show.sanitize(f"{merge.preview.name}: {merge.description.title}")
+                lines += [Content(""), show.titled_divider_line(show.fit_to_width(heading, width - 4).rstrip(), width)]
+            lines += render_facts([fact for fact in merge.description.facts if fact not in commands])
+        return _LINES.join(lines)
+
+    def _render_overview(self, width: int) -> list[Content]:
+        merges = {merge.preview.agent: merge for merge in self.merges}
+        name_cells = min(width // 3, max((show.cell_width(item.name) for item in self.previews), default=0)) + 4
+        lines, position = [], 0
+        for preview in self.previews:
+            merge = merges.get(preview.agent)
+            if merge is None or not merge.has_effect:
+                reason = merge.description.blocker or "It has no commits to merge" if merge else preview.error
+                number, text, style = "-", f"Left out. {reason}", "$second"
+            else:
+                position += 1
+                problem = merge.description.blocker or preview.warning
+                number, text, style = str(position), problem or _summarize(merge), "$error" if problem else ""
+            label = show.fit_to_width(f"{number:>2}  {show.sanitize(preview.name)}", name_cells)
+            lines.append(show.hanging_indent(label, text, width, name_cells + 2, 3, "b").stylize_before(style))
+        return lines
+
+
+def _summarize(merge: PlannedMerge) -> str:
+    facts, description = dict(merge.description.facts), merge.description
+    is_left_out = merge.shown.uncommitted and not description.commits_leftovers
+    parts = (
+        facts.get("Adds", "Already merged"),
+        "uncommitted work left out" if is_left_out else "",
+        "then removed" if description.removes_worktree else "kept",
+    )
+    return " · ".join(filter(None, parts))

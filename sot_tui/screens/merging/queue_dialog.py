@@ -1,0 +1,248 @@
+"""The merge queue's dialog: every machine's waiting, running and finished merges, with the selected one's output."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, NamedTuple
+
+from textual import on, work
+from textual.containers import Vertical
+
+from sot_tui.engine.client import CancelMerges, DismissMerge, MergeOutput, ReadMergeOutput
+from sot_tui.fleet.merges import MergeState
+from sot_tui.screens import show
+from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.base_screen import OPENING, Dialog
+from sot_tui.screens.merging import follow_up, progress_text
+from sot_tui.screens.merging.plan_dialog import OUTPUT_POLL_SECS, MergeDialog
+from sot_tui.screens.widgets.lines import LineList, LineSpan
+from sot_tui.screens.widgets.reader import TextViewer
+from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine
+
+if TYPE_CHECKING:
+    from textual.app import ComposeResult
+
+    from sot_tui.fleet.merges import MergeProgress
+    from sot_tui.screens.window_state import WindowState
+
+_MAX_WIDTH, _MAX_HEIGHT, _FRAME_ROWS = 140, 48, 7
+_SYMBOLS = {
+    MergeState.WAITING: ("◌", "waiting"),
+    MergeState.RUNNING: ("●", "working"),
+    MergeState.MERGED: ("✓", "done"),
+    MergeState.FAILED: ("✗", "error"),
+    MergeState.HANDED_BACK: ("✗", "dim"),
+    MergeState.CANCELLED: ("–", "ended"),
+    MergeState.UNDONE: ("–", "ended"),
+}
+_UNSUCCESSFUL = frozenset({MergeState.FAILED, MergeState.HANDED_BACK, MergeState.CANCELLED, MergeState.UNDONE})
+
+
+class _ListedMerge(NamedTuple):
+    machine: WindowState
+    merge: MergeProgress
+
+    @property
+    def name(self) -> str:
+        return show.sanitize(f"{self.merge.name}@{self.machine.machine}" if self.machine.machine else self.merge.name)
+
+    @property
+    def status(self) -> str:
+        if self.merge.state is MergeState.HANDED_BACK:
+            return f"Asked to fix: {self.merge.text}"
+        return self.merge.text or "Waiting"
+
+
+class MergeQueueDialog(Dialog[None]):
+    """Lists the merges in queue order. The cursor follows the running merge until the user moves it."""
+
+    WHERE = KeyContext.MERGE_QUEUE
+    AUTO_FOCUS = "#merges"
+    OFFERS = True
+
+    def __init__(self, window_state: WindowState) -> None:
+        super().__init__(window_state.local)
+        self._list = LineList(self._paint_merge, id="merges")
+        self._viewer = TextViewer(id="merges-output")
+        self._merges: dict[str, _ListedMerge] = {}
+        self._followed: str | None = None
+        """The key that this dialog selected last. While the cursor is there, the user has not moved it."""
+        self._output_of: MergeProgress | None = None
+        self._output = MergeOutput()
+
+    def compose(self) -> ComposeResult:
+        with Vertical(classes="frame"):
+            yield show.SafeText(id="merges-title")
+            yield self._list
+            yield show.SafeText(id="merges-rule")
+            yield self._viewer
+            yield MessageLine(self.window_state)
+            yield KeyLine(KeyContext.MERGE_QUEUE)
+
+    def on_mount(self) -> None:
+        self.fleet_changed()
+        self.set_interval(OUTPUT_POLL_SECS, self._poll_output)
+
+    # -- display -------------------------------------------------------------------------------------------------------
+
+    @property
+    def _selected(self) -> _ListedMerge | None:
+        return self._merges.get(self._list.selected or "")
+
+    def fleet_changed(self) -> None:
+        if not self._list.is_attached:
+            return
+        self._merges = {
+            f"{name} {merge.id}": _ListedMerge(machine, merge)
+            for name, machine in self.window_state.machines.items()
+            for merge in machine.fleet.merges.values()
+        }
+        counts = progress_text.format_counts(item.merge for item in self._merges.values()) or "nothing yet"
+        self.set_text(
+            "merges-title", show.safe_content("Merge queue", "b") + show.safe_content(f"  {counts}", "$second")
+        )
+        room = min(self.app.size.height, _MAX_HEIGHT) - _FRAME_ROWS
+        self._list.styles.height = max(1, min(len(self._merges), room * 3 // 5))
+        is_following = self._list.selected == self._followed
+        self._list.show(list(self._merges))
+        if is_following and self._merges:
+            self._followed = self._find_most_relevant()
+            self._list.select(self._followed)
+        self._show_details()
+
+    on_resize = fleet_changed
+
+    def _find_most_relevant(self) -> str:
+        order = (MergeState.RUNNING, MergeState.WAITING, MergeState.FAILED)
+        keys = (key for state in order for key, item in self._merges.items() if item.merge.state is state)
+        return next(keys, next(reversed(self._merges)))
+
+    def _paint_merge(self, key: str, width: int, selected: bool) -> tuple[LineSpan, ...]:
+        if (item := self._merges.get(key)) is None:
+            return ()
+        cells = min(width // 3, max(show.cell_width(other.name) for other in self._merges.values()))
+        symbol, style = _SYMBOLS[item.merge.state]
+        is_current = item.merge.state in {MergeState.RUNNING, MergeState.FAILED}
+        age = "" if item.merge.state is MergeState.WAITING else show.format_age(item.merge.since, item.machine.now())
+        return (
+            LineSpan("▌" if selected else " ", "bar"),
+            LineSpan(f"{symbol} ", style),
+            LineSpan(show.fit_to_width(item.name, cells), "strong" if is_current else ""),
+            LineSpan(
+                show.fit_to_width(f"  {show.sanitize(item.status)}", width - cells - 8), "" if is_current else "dim"
+            ),
+            LineSpan(f"{age:>4} ", "dim"),
+        )
+
+    def time_passed(self) -> None:
+        self._list.repaint()
+
+    def _poll_output(self) -> None:
+        item = self._selected
+        is_outdated = item and (item.merge.state is MergeState.RUNNING or item.merge != self._output_of)
+        if item and is_outdated and not any(worker.group == "queue output" for worker in self.workers):
+            self._read_output(item)
+
+    @work(group="queue output", exit_on_error=False)
+    async def _read_output(self, item: _ListedMerge) -> None:
+        self._output = await item.machine.client.run_command(ReadMergeOutput(item.merge.id))
+        self._output_of = None if self._output.fault else item.merge
+        self._show_details()
+
+    @on(LineList.Moved)
+    def _handle_cursor_moved(self) -> None:
+        self._show_details()
+        self._poll_output()
+
+    def _show_details(self) -> None:
+        if not self.is_open:
+            return
+        item = self._selected
+        if item is None:
+            heading, text = "", "Mark agents with + and press M to merge them one after the other."
+        else:
+            output = self._output if self._output_of and self._output_of.id == item.merge.id else MergeOutput()
+            heading = show.sanitize(f"{item.merge.branch} into {item.merge.target}")
+            if output.fix_prompt and item.merge.state is MergeState.FAILED:
+                text = f"{item.status}\n\nr sends this prompt:\n\n{output.fix_prompt}"
+            else:
+                text = "\n".join(output.lines if item.merge.is_pending else (item.status, "", *output.lines))
+        width = self.usable_width(_MAX_WIDTH)
+        self.set_text("merges-rule", show.titled_divider_line(show.fit_to_width(heading, width - 4).rstrip(), width))
+        if not (item and item.merge.is_pending):
+            self._viewer.show_text(text)
+        elif self._viewer.is_vertical_scroll_end or not self._viewer.has_focus:  # else the user is reading further up
+            self._viewer.show_text(text)
+            self._viewer.scroll_end(animate=False)
+        self.update_key_line()
+
+    # -- actions -------------------------------------------------------------------------------------------------------
+
+    def refusal_reason(self, name: str) -> str:
+        if name in {"back", "keys"}:
+            return ""
+        if (item := self._selected) is None:
+            return "The merge queue is empty"
+        merge = item.merge
+        is_listed = item.machine.find_entry(merge.agent) is not None
+        is_possible, reason = {
+            "reply": (
+                merge.state is MergeState.FAILED
+                and merge.has_fix_prompt
+                and follow_up.can_receive_prompt(item.machine, merge.agent),
+                "There is no task that the agent could be sent",
+            ),
+            "end": (merge.is_pending, "That merge has finished"),
+            "cancel_all": (any(other.merge.is_pending for other in self._merges.values()), "No merge is pending"),
+            "merge": (merge.state in _UNSUCCESSFUL and is_listed, "Select a listed agent that was not merged"),
+            "undo": (merge.state is MergeState.MERGED, "Select a merge that has landed"),
+            "delete": (not merge.is_pending, "Press x to cancel it first"),
+        }[name]
+        return "" if is_possible else reason
+
+    @work(group=OPENING, exit_on_error=False)
+    async def action_reply(self) -> None:
+        """Send the selected failure's prompt to its agent, and go to the next failure."""
+        if item := self._selected:
+            machine, merge = item
+            output = await machine.client.run_command(ReadMergeOutput(merge.id))
+            if not output.fix_prompt:
+                machine.show_error(output.fault or "There is no task that the agent could be sent")
+                return
+            outcome = await follow_up.send_fix_prompt(machine, merge.agent, output.fix_prompt, merge.id)
+            machine.show_outcome(outcome)
+            if outcome.good:
+                await machine.wait_until(lambda: machine.fleet.merges.get(merge.id) != merge)
+                self.fleet_changed()
+                failures = (key for key, other in self._merges.items() if other.merge.state is MergeState.FAILED)
+                self._list.select(next(failures, ""))
+
+    @work(group=OPENING, exit_on_error=False)
+    async def action_end(self) -> None:
+        """Cancel the selected merge."""
+        if item := self._selected:
+            item.machine.show_outcome(await item.machine.client.run_command(CancelMerges((item.merge.id,))))
+
+    @work(group=OPENING, exit_on_error=False)
+    async def action_cancel_all(self) -> None:
+        for machine in list(self.window_state.machines.values()):
+            if ids := tuple(merge.id for merge in machine.fleet.merges.values() if merge.is_pending):
+                machine.show_outcome(await machine.client.run_command(CancelMerges(ids)))
+
+    @work(group=OPENING, exit_on_error=False)
+    async def action_delete(self) -> None:
+        """Take the selected merge off the list."""
+        if item := self._selected:
+            machine, merge = item
+            machine.show_outcome(outcome := await machine.client.run_command(DismissMerge(merge.id)))
+            await machine.wait_until(lambda: not outcome.good or merge.id not in machine.fleet.merges)
+
+    def action_merge(self) -> None:
+        if item := self._selected:
+            self.app.push_screen(MergeDialog(item.machine, item.merge.agent))
+
+    @work(group="undo", exclusive=True, exit_on_error=False)
+    async def action_undo(self) -> None:
+        if item := self._selected:
+            outcome = await follow_up.confirm_and_undo(self, item.machine, item.merge.repository, item.merge.commit)
+            if outcome:
+                item.machine.show_outcome(outcome)

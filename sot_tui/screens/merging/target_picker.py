@@ -1,0 +1,72 @@
+"""A dialog for choosing the branch to merge into."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from textual import on
+from textual.containers import Vertical
+from textual.widgets import Input
+
+from sot_tui.screens import show
+from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.base_screen import Dialog
+from sot_tui.screens.widgets.field import TextField
+from sot_tui.screens.widgets.lines import LineList, LineSpan
+from sot_tui.screens.widgets.status_lines import KeyLine
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from textual.app import ComposeResult
+
+    from sot_tui.screens.window_state import WindowState
+
+
+class TargetPicker(Dialog[str]):
+    """Returns the chosen branch, or the typed name if no listed branch matches it; an empty string if cancelled."""
+
+    WHERE = KeyContext.PICK_TARGET
+    AUTO_FOCUS = "#branch-filter"
+
+    def __init__(self, window_state: WindowState, branches: Sequence[str]) -> None:
+        super().__init__(window_state)
+        self._branches = branches
+        self._filter = TextField(placeholder="type to filter", id="branch-filter", compact=True)
+        self._list = LineList(self._paint_branch, id="branches")
+
+    def compose(self) -> ComposeResult:
+        with Vertical(classes="frame"):
+            yield show.SafeText(show.safe_content("Merge into which branch?", "b"))
+            yield self._filter
+            yield self._list
+            yield KeyLine(KeyContext.PICK_TARGET)
+
+    @on(Input.Changed)
+    def _show_matching_branches(self) -> None:
+        text = self._filter.value.strip()
+        matches = [branch for branch in self._branches if text.lower() in branch.lower()]
+        self._list.show(sorted(matches, key=lambda branch: branch != text))
+        self._list.action_first()
+
+    def on_mount(self) -> None:
+        self._show_matching_branches()
+
+    def _paint_branch(self, branch: str, width: int, selected: bool) -> tuple[LineSpan, ...]:
+        return LineSpan("▌ " if selected else "  ", "bar"), LineSpan(
+            show.fit_to_width(show.sanitize(branch), width - 2)
+        )
+
+    def action_up(self) -> None:
+        self._list.step(-1)
+
+    def action_down(self) -> None:
+        self._list.step(1)
+
+    @on(Input.Submitted)
+    @on(LineList.Opened)
+    def action_keep(self) -> None:
+        self.dismiss(self._list.selected or self._filter.value.strip())
+
+    def action_back(self) -> None:
+        self.dismiss("")

@@ -1,0 +1,225 @@
+"""The engine's merge queue, with a real daemon and real git: exactness, cancelling, and being killed at any step."""
+
+import os
+import shutil
+import subprocess
+
+import pytest
+
+from sot_tui.base import paths
+from sot_tui.base.process_proof import SystemProcessInfo
+from tests.e2e.box import COMMAND
+from tests.machine import until
+from tests.merging.queueing import build_requests, enqueue, read_merges, restart_after_kill, states, wait_for_batch
+
+
+@pytest.fixture
+def gate(project, tmp_path):
+    """Make the project's check wait until the returned file exists. Each run adds its pid to `gate.pids`."""
+    path = tmp_path / "gate"
+    project.git("config", "sot-tui.check", f"echo $$ >>{path}.pids; until [ -e {path} ]; do sleep 0.05; done")
+    return path
+
+
+def wait_for_check(gate, number=1):
+    pids = gate.with_suffix(".pids")
+    return int(until(lambda: pids.exists() and pids.read_text().split()[number - 1 :])[0])
+
+
+def wait_until_gone(pid):
+    until(lambda: SystemProcessInfo().start_time(pid) is None)
+
+
+def logged_merges():
+    with open(paths.events_log(os.environ)) as log:
+        return [line for line in log if line.split()[1] == "merge"]
+
+
+def test_queue_when_things_change_after_the_plan_then_only_what_was_shown_lands(project, machine, gate):
+    for name in ("first", "moved", "edited", "cancelled", "last"):
+        project.agent(name)
+    project.write(project.tree("edited"), {"note": "shown\n"})
+    project.write(project.tree("last"), {"forgotten": "x\n"})
+    machine.start()
+    requests = build_requests(machine, "first", "moved", "edited", "cancelled", "last")
+    for request in requests:
+        request["choices"] = request["choices"] | {"commit_message": "Add the rest"}
+    for _ in range(2):  # a lost reply makes the dashboard repeat its command
+        assert machine.do("queue_merges", batch="b", requests=requests)["good"]
+    assert "already in the merge queue" in machine.do("queue_merges", batch="c", requests=requests)["sentence"]
+
+    wait_for_check(gate)
+    project.save(project.tree("moved"), {"unseen": "x\n"})
+    project.write(project.tree("edited"), {"note": "not shown\n"})
+    assert machine.do("cancel_merges", ids=["b-4"])["good"]
+    gate.touch()
+    merges = wait_for_batch(machine, "b")
+
+    expected = {"first": "merged", "moved": "failed", "edited": "failed", "cancelled": "cancelled", "last": "merged"}
+    assert states(merges) == expected
+    assert project.git("ls-tree", "--name-only", "main").split() == [".gitignore", "first", "forgotten", "last", "one"]
+    assert "Add the rest" in project.git("log", "--format=%s", "main")
+    assert project.git("status", "-s", at=project.tree("edited")) == "?? note\n"
+    line = until(lambda: [line for line in logged_merges() if "Merged wt/last into main" in line])[0]
+    assert f"by a command (pid {os.getpid()}" in line
+
+
+def test_queue_when_the_check_is_replaced_after_the_plan_then_the_new_one_does_not_run(project, machine, tmp_path):
+    project.agent("a")
+    machine.start()
+    requests = build_requests(machine, "a")
+    project.git("config", "sot-tui.check", f"touch {tmp_path}/ran")
+    machine.do("queue_merges", batch="b", requests=requests)
+    assert states(wait_for_batch(machine, "b")) == {"a": "failed"}
+    assert not (tmp_path / "ran").exists()
+
+
+def test_queue_when_the_daemon_is_killed_during_a_check_then_the_check_stops_and_the_next_daemon_finishes(
+    project, machine, gate
+):
+    project.agent("a")
+    project.agent("b")
+    project.agent("clash", {"one": "theirs\n"})
+    project.save(project.work, {"one": "ours\n"})
+    machine.start()
+    batch = enqueue(machine, "clash", "a", "b", method="squash")
+    first_check = wait_for_check(gate)
+    restart_after_kill(machine)
+    wait_until_gone(first_check)
+    wait_for_check(gate, 2)
+    gate.touch()
+    merges = wait_for_batch(machine, batch)
+    assert states(merges) == {"clash": "failed", "a": "merged", "b": "merged"}
+    assert "conflicts with main" in machine.do("read_merge_output", id=merges["wt/clash"]["id"])["fix_prompt"]
+    assert project.git("rev-list", "--count", "main") == "4\n"
+
+
+def kill_at_git(project, machine, monkeypatch):
+    """Start a daemon whose git kills it once, and maybe the worker too. Return the function that sets that up."""
+    plan = project.box.comm.parent / "kill"
+    trap = f"""\
+if [ -e {plan} ]; then . {plan}; echo >>{plan}.count
+    case "$* #$(wc -l <{plan}.count)#" in *"$on"*) rm {plan}; {shutil.which("git")} "$@"; code=$?
+        eval "kill -9 $victims"; exit $code;; esac
+fi"""
+    monkeypatch.setenv("PATH", project.before_git(trap))
+    machine.start()
+
+    def arm(on, *, worker):
+        plan.with_suffix(".count").write_text("")
+        plan.write_text(f"on='{on}' victims='{machine.daemon.pid} {'$PPID' * worker}'\n")
+        return plan
+
+    return arm
+
+
+def assert_landed_once(project, machine, batch, name, before):
+    assert states(wait_for_batch(machine, batch)) == {name: "merged"}
+    assert project.git("rev-list", "--first-parent", f"{before}..main").count("\n") == 1
+    assert project.git("show", f"main:{name}", f"main:{name}-rest") == f"{name}\nrest\n"
+    assert project.git("status", "-s") == ""
+    assert not project.tree(name).exists()
+
+
+def queue_with_leftovers(project, machine, name, method):
+    project.write(project.agent(name), {f"{name}-rest": "rest\n"})
+    project.commit(f"main-{name}")
+    return build_requests(machine, name, method=method, commit_message="Add the rest"), project.tip("main")
+
+
+@pytest.mark.parametrize(
+    ("step", "worker"), [("Add the rest", True), ("--ff-only", False), ("--ff-only", True), ("worktree remove", True)]
+)
+def test_queue_when_killed_right_after_a_step_then_the_branch_lands_once(project, machine, monkeypatch, step, worker):
+    arm = kill_at_git(project, machine, monkeypatch)
+    requests, before = queue_with_leftovers(project, machine, "a", "squash")
+    arm(step, worker=worker)
+    machine.ask("tui.do", command="queue_merges", fields={"batch": "b", "requests": requests})
+    until(lambda: machine.daemon.poll() is not None, lambda: read_merges(machine))
+    restart_after_kill(machine)
+    assert_landed_once(project, machine, "b", "a", before)
+
+
+@pytest.mark.torture
+@pytest.mark.disk
+@pytest.mark.parametrize("method", ["merge", "squash"])
+def test_queue_when_killed_after_each_git_then_the_branch_lands_once(project, machine, monkeypatch, method):
+    def has_landed(batch):
+        return any(merge["batch"] == batch and merge["commit"] for merge in read_merges(machine))
+
+    arm = kill_at_git(project, machine, monkeypatch)
+    for number in range(1, 1000, int(os.environ.get("KILL_STRIDE", "1"))):
+        name = f"a{number}"
+        requests, before = queue_with_leftovers(project, machine, name, method)
+        plan = arm(f"#{number}#", worker=number % 3 > 0)
+        machine.ask("tui.do", command="queue_merges", fields={"batch": name, "requests": requests})
+        until(lambda name=name: machine.daemon.poll() is not None or has_landed(name))
+        was_killed = not plan.exists()
+        plan.unlink(missing_ok=True)
+        restart_after_kill(machine)
+        assert_landed_once(project, machine, name, name, before)
+        if not was_killed:
+            break
+
+
+def test_queue_when_its_merge_was_reset_while_the_daemon_was_down_then_it_is_not_merged_again(
+    project, machine, monkeypatch
+):
+    arm = kill_at_git(project, machine, monkeypatch)
+    project.agent("a")
+    requests, before = build_requests(machine, "a"), project.tip("main")
+    arm("--ff-only", worker=True)
+    machine.ask("tui.do", command="queue_merges", fields={"batch": "b", "requests": requests})
+    until(lambda: machine.daemon.poll() is not None)
+    project.git("reset", "--hard", before)
+    restart_after_kill(machine)
+    wait_for_batch(machine, "b")
+    assert (project.tip("main"), project.tree("a").exists()) == (before, True)
+
+
+def test_queue_when_a_stacked_branch_is_marked_first_then_it_lands_after_its_parent(project, machine):
+    project.agent("parent")
+    project.run("worktree-new", "child", "--base", "wt/parent", "--no-row")
+    project.report("child", last_seen="2001-01-01T00:00:00Z")
+    project.save(project.tree("child"), {"child": "x\n"})
+    machine.start()
+    merges = wait_for_batch(machine, enqueue(machine, "child", "parent", method="squash"))
+    assert list(states(merges).items()) == [("parent", "merged"), ("child", "merged")]
+    assert project.git("log", "--format=%s", "main").splitlines() == ["Write child", "Write parent", "one"]
+
+
+def test_queue_when_another_process_asks_then_the_check_gets_that_process_environment(project, machine):
+    project.agent("a")
+    project.git("config", "sot-tui.check", "only-on-the-callers-path")
+    machine.start()
+    send = "from tests.machine import Machine; from tests.merging.queueing import enqueue; "
+    send += "enqueue(Machine.__new__(Machine), 'a')"
+    environ = os.environ | {"PATH": project.program("only-on-the-callers-path", "true")}
+    subprocess.run([os.path.dirname(COMMAND) + "/python", "-c", send], env=environ, check=True)
+    assert states(wait_for_batch(machine, read_merges(machine)[0]["batch"])) == {"a": "merged"}
+
+
+def test_queue_when_its_file_is_damaged_then_that_is_reported_and_the_file_stays(project, machine):
+    project.agent("a")
+    os.makedirs(folder := paths.tui_state_folder(os.environ))
+    machine.write(f"{folder}/merges.json", "{")
+    machine.start()
+    refusal = machine.do("queue_merges", batch="b", requests=build_requests(machine, "a"))
+    assert "merges.json could not be read" in refusal["sentence"]
+    assert (machine.home / folder / "merges.json").read_text() == "{"
+
+
+@pytest.mark.e2e
+def test_queue_when_the_hosting_dashboard_closes_then_a_daemon_finishes_it(project, machine, open_dashboard, gate):
+    project.agent("a")
+    project.agent("b")
+    terminal = open_dashboard(80, 24)
+    until(lambda: machine.ask("ping"))
+    batch = enqueue(machine, "a", "b")
+    first_check = wait_for_check(gate)
+    terminal.shows("(1 of 2) · L shows the queue")
+    terminal.press("q")
+    terminal.shows("The merge queue continues")
+    wait_until_gone(first_check)
+    gate.touch()
+    assert states(wait_for_batch(machine, batch)) == {"a": "merged", "b": "merged"}

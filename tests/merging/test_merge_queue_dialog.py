@@ -1,0 +1,115 @@
+"""The merge queue as the dashboard's user meets it, on a real engine and a real repository."""
+
+from sot_tui.base.process_proof import SystemProcessInfo
+from sot_tui.fleet.merges import MergeState
+from tests.screens.mailing import lines_of
+from tests.screens.real import joined
+
+CHECK = "for name in $(cat uses-* 2>&-); do grep -qx $name api || { echo undefined: $name; exit 1; }; done"
+
+
+async def sees(opened, *texts):
+    await opened.until(lambda: all(text in " ".join(opened.screen_text().split()) for text in texts), str(texts))
+
+
+async def mark_and_plan(opened, names):
+    for name in names:
+        opened.nav.select(name)
+        await opened.pilot.press("plus")
+    await opened.pilot.press("M")
+    await sees(opened, f"{len(names)} branches into main")
+
+
+def states(opened):
+    return [merge.state for merge in opened.fleet.merges.values()]
+
+
+async def test_ten_branches_when_two_conflict_and_one_fails_in_combination_then_seven_land(project, comm_home):
+    project.save(project.work, {"api": "total\n", "left": "0\n", "right": "0\n"})
+    work = {f"b{number}": {f"file{number}": "x\n"} for number in range(10)}
+    work |= {"b1": {"left": "1\n"}, "b2": {"api": "sum\n"}, "b5": {"uses-b5": "total\n"}, "b7": {"right": "7\n"}}
+    for name, files in work.items():
+        project.agent(name, files)
+    for name in ("b1", "b5", "b7"):
+        project.report(name)
+    project.save(project.work, {"left": "main\n", "right": "main\n"})
+    project.git("config", "sot-tui.check", CHECK)
+    start = project.tip("main")
+    assert project.git("-c", f"alias.check=!{CHECK}", "check", at=project.tree("b5")) == ""
+
+    async with joined(comm_home, (120, 40)) as opened:
+        await mark_and_plan(opened, work)
+        await sees(opened, "wt/b1 conflicts with main", "wt/b7 conflicts with main")
+        await opened.pilot.press("ctrl+s")
+        for count in range(1, 11):
+            await opened.until(lambda n=count: sum(not item.is_pending for item in opened.fleet.merges.values()) >= n)
+        await sees(opened, "7 merged, 3 not merged", "r sends this prompt")
+        assert not any(lines_of(comm_home, name) for name in work)
+
+        await opened.pilot.press("escape")
+        await sees(opened, "7 merged, 3 not merged · L shows why")
+        assert "not merged" in opened.line_of("b5")
+        await opened.pilot.press("L", "r", "r", "r")
+        await sees(opened, "7 merged, 3 handed back")
+
+    prompts = {name: lines[0]["msg"] for name in work if (lines := lines_of(comm_home, name))}
+    assert list(prompts) == ["b1", "b5", "b7"]
+    assert "- left" in prompts["b1"]
+    assert "- right" in prompts["b7"]
+    assert "undefined: total" in prompts["b5"]
+    assert "main" in prompts["b5"]
+    landed = project.git("rev-list", "--first-parent", f"{start}..main").split()
+    assert len(landed) == 7
+    for commit in landed:
+        project.git("checkout", "-q", commit)
+        project.git("-c", f"alias.check=!{CHECK}", "check")
+    assert project.git("branch", "--list", "wt/*", "--format=%(refname:short)").split() == ["wt/b1", "wt/b5", "wt/b7"]
+
+
+async def test_queue_when_a_check_runs_then_its_output_shows_the_list_works_and_it_can_be_cancelled(project, comm_home):
+    project.agent("a", {"same": "a\n"})
+    project.agent("b", {"same": "b\n"})
+    project.git("config", "sot-tui.check", "echo pid $$; exec sleep 600")
+    before = project.tip("main")
+    async with joined(comm_home, (80, 24)) as opened:
+        await mark_and_plan(opened, "ab")
+        await sees(opened, "Will conflict after a")
+        await opened.pilot.press("ctrl+s")
+        await sees(opened, "1 running, 1 waiting", "pid ")
+        pid = int(opened.screen_text().split("pid ")[1].split()[0])
+        await opened.pilot.press("escape")
+        await sees(opened, "Merging a (1 of 2)", "merging", "to merge")
+        assert not opened.app.window_state.marked
+        await opened.pilot.press("M", "X")
+        await opened.until(lambda: states(opened) == [MergeState.CANCELLED] * 2)
+        await opened.until(lambda: SystemProcessInfo().start_time(pid) is None)
+    assert project.tip("main") == before
+
+
+async def test_dialog_when_leftovers_are_committed_and_rebased_onto_another_target_then_undo_takes_it_back(
+    project, comm_home
+):
+    project.write(project.agent("a"), {"forgotten": "x\n"})
+    project.git("switch", "-qc", "release")
+    project.commit("fix")
+    project.git("switch", "-q", "main")
+    before = project.tip("release")
+    async with joined(comm_home, (80, 24)) as opened:
+        opened.nav.select("a")
+        await opened.pilot.press("M")
+        await sees(opened, "Merge wt/a into main")
+        await opened.pilot.press("B", *"rel", "enter")
+        await sees(opened, "Merge wt/a into release", "Cancel Merge")
+        await opened.pilot.press("M", "M", "S", "up", "ctrl+u")
+        await sees(opened, "Write a commit message")
+        await opened.pilot.press(*"Mend it", "ctrl+s")
+        await opened.until(lambda: opened.app.screen is opened.nav)
+        assert project.git("log", "--format=%s", "release").splitlines() == ["Mend it", "Write a", "fix", "one"]
+        landed = project.tip("release")
+
+        await opened.pilot.press("L", "backspace")
+        await sees(opened, "Cancel Undo")
+        await opened.pilot.press("right", "enter")
+        await opened.until(lambda: states(opened) == [MergeState.UNDONE])
+    assert project.tip("release") == before
+    assert landed in project.git("rev-list", "--all")
