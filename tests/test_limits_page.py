@@ -12,9 +12,10 @@ from sot_tui.engine import event_log, screen_verb, waking, window_state_store
 from sot_tui.engine.answers import hook_requests, requests
 from sot_tui.engine.command_types import mail as mail_commands, prompts as prompt_commands
 from sot_tui.engine.control import connection, server
+from sot_tui.engine.machines import client as machine_client
 from sot_tui.engine.mail import hub, search
 from sot_tui.engine.maintenance import on_change
-from sot_tui.engine.ops import rows as row_ops, window_ops
+from sot_tui.engine.ops import command_receipts, rows as row_ops, terminal_relay, window_ops
 from sot_tui.engine.prompts import queues
 from sot_tui.engine.rows import capsule_protocol, capsule_server, emulation, run_folder
 from sot_tui.hooks import hook_input
@@ -29,6 +30,7 @@ from sot_tui.session import ancestry, start_defaults
 from sot_tui.verbs import send
 from sot_tui.wake import passthrough
 from sot_tui.wire import client as socket_client
+from sot_tui.wire.machines import stored, untrusted
 from sot_tui.work import changes, diff
 from sot_tui.work.pulls import feedback, query
 
@@ -106,6 +108,10 @@ LIMITS = {
     "Unfinished long replies per connection": [window_ops.PARTS_LIMIT],
     "`origin` of `pty.input`": [row_ops.ORIGIN_BYTES],
     "Messages in progress on a link": [hub.OFFERS_LIMIT],
+    "Other machines": [stored.MACHINES_LIMIT],
+    "Reply from another machine": [untrusted.REPLY_CHARS, machine_client.ENTRIES_LIMIT],
+    "Open terminals per connection from another machine": [terminal_relay.CHANNELS_LIMIT],
+    "Commands from other machines whose fate is remembered": [command_receipts.RECEIPTS_LIMIT],
     "Request to the notifier": [socket_lines.LINE_BYTES],
     "Ancestors of a calling process": [ancestry.MAX_ANCESTORS],
 }
