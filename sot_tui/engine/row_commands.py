@@ -18,6 +18,8 @@ from sot_tui.engine.fleet_events import LogEvent
 from sot_tui.engine.rows import new_row, past_conversation
 from sot_tui.engine.rows.row import FINAL_PHASES, RowPhase, RowRefusal, RowSpec
 from sot_tui.fleet import state as rules
+from sot_tui.fleet.occupants import work_folder
+from sot_tui.fleet.state import find_agent, row_key
 from sot_tui.session import spawning, start_defaults
 
 if TYPE_CHECKING:
@@ -104,7 +106,10 @@ async def _open_shell(context: CommandContext, command: command_types.OpenShell)
     rows = context.require_row_supervisor()
     async with context.opening_shell:
         if row := rows.find(command.beside):
-            wanted = RowSpec(row.label, row.root, folder=row.folder, beside=row.beside or row.id)
+            agent = find_agent(context.core.fleet, row_key(row.id))
+            entered = work_folder(context.core.fleet, agent) if agent else ""
+            folder = entered if entered.startswith(f"{row.root}/") else row.folder
+            wanted = RowSpec(row.label, row.root, folder=folder, beside=row.beside or row.id)
         elif command.beside.startswith("/"):
             folder = command.beside.rstrip("/") or "/"
             wanted = RowSpec(os.path.basename(folder), folder, beside=folder)

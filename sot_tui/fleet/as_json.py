@@ -9,6 +9,7 @@ from __future__ import annotations
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import explanation, labels, prompts, state as rules, usage
+from sot_tui.fleet.occupants import work_folder
 from sot_tui.fleet.values import LockPhase, MailCountStatus
 
 if TYPE_CHECKING:
@@ -95,6 +96,7 @@ def serialize_agent(fleet: Fleet, agent: Agent, now: float, marks: UserMarks | N
         "limited_until": _format_timestamp(verdict.until or None),
         "repo": agent.repo or None,
         "root": agent.root or None,
+        "work_folder": work_folder(fleet, agent) or None,
         "expertise": list(agent.expertise),
     }
 

@@ -10,9 +10,21 @@ from sot_tui.fleet.values import State
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values import Agent, Fleet
 
 _AT_REST = frozenset({State.DONE, State.IDLE, State.ERROR, State.ENDED, State.STALE})
+
+
+def work_folder(fleet: Fleet, agent: Agent) -> str:
+    """Return the checkout that holds an agent's work: a worktree that it has moved into, or else its project.
+
+    An agent that has ended keeps the last worktree that its hooks reported.
+    """
+    if not rules.is_local(fleet, agent):
+        return agent.root
+    session, link = rules.find_session(fleet, agent), fleet.links.get(agent.handle)
+    entered = session.worktree if session and session.worktree != agent.root else ""
+    return entered or (link.worktree if link else "") or agent.root
 
 
 def list_occupants(fleet: Fleet, now: float, names: Mapping[str, str]) -> list[FolderOccupant]:
@@ -22,11 +34,12 @@ def list_occupants(fleet: Fleet, now: float, names: Mapping[str, str]) -> list[F
         row, state = rules.find_row(fleet, agent), rules.get_state(fleet, agent, now)
         in_dialog = state is State.BLOCKED and rules.get_state_with_source(fleet, agent, now).fact != "question"
         at_prompt = state is State.SHELL and row is not None and not row.running
+        folder = work_folder(fleet, agent)
         if state is not State.YOU:
             occupants.append(
                 FolderOccupant(
                     names.get(agent.handle) or rules.format_agent_name(agent),
-                    row.root if row else agent.root,
+                    folder if row is None or folder != agent.root else row.root,
                     agent.handle,
                     row.id if row else "",
                     in_turn=state is State.WORKING or in_dialog,

@@ -12,6 +12,7 @@ import os
 import stat
 from enum import Enum
 
+from sot_tui.agents.sessions.linked_worktrees import is_claude_worktree_of
 from sot_tui.base import real_paths
 from sot_tui.base.disk import read_first_bytes
 from sot_tui.base.errors import RefusedError, UnreadableError, UsageError, describe_error
@@ -147,9 +148,11 @@ def resolve_identity(
         ensure_comm_home(home)
     except OSError as error:
         raise UnreadableError(f"the comm home {home.path} cannot be used: {describe_error(error)}") from error
-    return _resolve_handle(
-        home, environ, context._replace(self_file=_load_self_file(home, slot, raw_host, project)), rebind=rebind
-    )
+    slot = _load_self_file(home, slot, raw_host, project)
+    started_in = slot.root or environ.get("SOT_WORKSPACE_ROOT", "")
+    if slot.row and not pin and is_claude_worktree_of(project.root, started_in):
+        context = context._replace(project=make_project(started_in))  # it keeps its address there (decision 0072)
+    return _resolve_handle(home, environ, context._replace(self_file=slot), rebind=rebind)
 
 
 def row_binding(snapshot: Registry | RegistryReadFailed, handle: str, row: str) -> tuple[RowBinding, str]:

@@ -369,7 +369,7 @@ def _record_event(home: CommHome, caller: SessionIdentity, call: _HookInvocation
 
 def _record_conversation(home: CommHome, caller: SessionIdentity, call: _HookInvocation) -> None:
     """Record the conversation id for the session's address and terminal, and the text of any open question."""
-    from sot_tui.agents.sessions import handle_links  # noqa: PLC0415  (as above)
+    from sot_tui.agents.sessions import handle_links, linked_worktrees  # noqa: PLC0415  (as above)
 
     session, asked = call.input.get_str("session_id"), None
     if call.event in {"blocked", "prompt"}:
@@ -379,10 +379,14 @@ def _record_conversation(home: CommHome, caller: SessionIdentity, call: _HookInv
             asked = hook_events.summarize_question(call.input)
         elif hook_events.prompt_origin(call.input.get_str("prompt")) == "user":
             asked = ""
-    if call.input.get_str("agent_id"):
+    worktree = None
+    if call.input.get_str("agent_id"):  # a subagent may have a worktree of its own
         session = ""
+    elif folder := call.input.get_str("cwd"):
+        worktree = linked_worktrees.find_linked_worktree(folder, caller.project.folder)
+        worktree = "" if worktree == caller.project.folder else worktree
     if caller.name:
-        handle_links.link_handle_to_session(home, os.environ, caller.name, session, asked)
+        handle_links.link_handle_to_session(home, os.environ, caller.name, session, asked, worktree=worktree)
     if caller.row:
         from sot_tui.agents import conversations  # noqa: PLC0415  (as above)
 

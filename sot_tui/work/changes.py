@@ -11,6 +11,7 @@ import os
 import stat
 import time
 
+from sot_tui.agents.sessions.linked_worktrees import find_linked_worktree
 from sot_tui.base.errors import RefusedError, UnreadableError, describe_error
 from sot_tui.base.git.status import ChangedFile, GitStatus, sum_changes
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
@@ -121,6 +122,7 @@ def read_changes(
             status = reader.output_bytes(
                 "status", "--porcelain=2", "-z", "-uall", "--no-renames", "--ignore-submodules=none"
             )
+            status = _omit_nested_worktrees(work_tree.top, status)
             snapshot = snapshot._replace(clean=not status, status=status, status_secs=time.monotonic() - started)
         with tempfile.TemporaryDirectory(prefix="sot-changes-", ignore_cleanup_errors=True) as scratch:
             use_object_store(reader, snapshot.work_tree, store or scratch)
@@ -206,6 +208,17 @@ def _write_working_tree(reader: GitReader, snapshot: GitSnapshot, index: str) ->
         mode, blob, _ = line.split(" ", 2)
         files[line.partition("\t")[2]] = f"{mode} {'commit' if mode == '160000' else 'blob'} {blob}"
     return tree_edits.replace_files(reader, head, files), tuple(omitted)
+
+
+def _omit_nested_worktrees(top: str, status: bytes) -> bytes:
+    """Drop the repository's own worktrees, such as those in `.claude/worktrees`, which git lists as untracked."""
+    if b"/\0" not in status:
+        return status
+    return b"".join(
+        entry + b"\0"
+        for entry in status.split(b"\0")[:-1]
+        if not (entry.endswith(b"/") and find_linked_worktree(path := f"{top}/{os.fsdecode(entry[2:-1])}", top) == path)
+    )
 
 
 def _parse_git_status(status: bytes) -> Iterator[tuple[str, str, str]]:

@@ -6,9 +6,8 @@ If git fails, is missing or times out, the result carries the error message and 
 from __future__ import annotations
 
 import os
-from contextlib import suppress
 
-from sot_tui.base import processes
+from sot_tui.base import processes, runner
 from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import worktrees
@@ -95,8 +94,7 @@ def run(
     except subprocess.TimeoutExpired:
         process.terminate()  # lets git remove its lock files
         if detached:  # ssh or a hook would keep the pipes open
-            with suppress(OSError):
-                os.killpg(process.pid, signal.SIGTERM)
+            runner.signal_group(process.pid, signal.SIGTERM)
         try:
             process.communicate(timeout=TERMINATE_GRACE_S)
         except subprocess.TimeoutExpired:

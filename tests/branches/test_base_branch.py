@@ -40,6 +40,8 @@ def test_recorded_base_when_branches_change_then_it_is_followed(shop, later, bas
         ("git switch v2; git worktree add -b fix ../fix", "v2"),
         ("git worktree add -b fix ../fix v2; git branch -m v2 v3", "v3"),
         ("git worktree add -b fix ../fix; git reflog expire --expire=now --all", "main"),
+        ("git switch v2; git worktree add -b fix ../fix $(git rev-parse origin/main)^{commit}", "main"),
+        ("git switch v2; git worktree add -b fix ../fix $(git rev-parse HEAD)^{commit}", "v2"),
         ("git worktree add --detach ../fix", "main"),
         ("git push origin main:fix; git worktree add ../fix fix", "main"),
         ("git switch v2; git worktree add ../fix main", ""),

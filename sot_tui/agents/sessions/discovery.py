@@ -15,6 +15,7 @@ from sot_tui.agents.doors import mail_signals
 from sot_tui.agents.report import BLOCKED, IDLE
 from sot_tui.agents.sessions import claude_files, codex_files, copilot_files, inferred_sessions, seen_turns, tmux_panes
 from sot_tui.agents.sessions.background_commands import BackgroundCommandFinder
+from sot_tui.agents.sessions.linked_worktrees import find_linked_worktree
 from sot_tui.agents.sessions.session import BY_SIGNAL_FILE, MENU, CachedFileReader
 from sot_tui.agents.transcripts.summaries.follower import TranscriptFollower
 from sot_tui.base import paths, processes, user_input
@@ -75,6 +76,7 @@ class SessionScanner:
         self._reached: set[str] = set()
         self._retry_at: dict[str, float] = {}
         self._locations: dict[tuple[str, int], _ProcessLocation] = {}
+        self._worktrees: dict[str, str] = {}
         self._panes: dict[str, dict[str, tmux_panes.TmuxPane]] = {}
         self.watched_folders: set[str] = set()
         """The folders to watch for session changes, as of the last scan."""
@@ -127,10 +129,14 @@ class SessionScanner:
             self._locations[key] = _find_process_terminal(key[1])
             self._panes.pop(self._locations[key].tmux_socket, None)
         self._locations = {key: self._locations[key] for key in keys}
+        self._worktrees = {
+            folder: self._worktrees[folder] if folder in self._worktrees else find_linked_worktree(folder)
+            for folder in {session.folder for session in sessions if not session.elsewhere}
+        }
         pids = {session.pid for session in sessions}
         self._commands.keep_only(pids)
         top_level = [
-            self._add_session_location(session)
+            self._add_worktree(self._add_session_location(session))
             for session in sessions
             if pids.isdisjoint(self._locations[session.id, session.pid].ancestors)
         ]
@@ -138,6 +144,10 @@ class SessionScanner:
             return top_level
         seen = seen_turns.read(self._home, self._environ)
         return [session._replace(unseen=True) if seen.has_unseen_turn(session) else session for session in top_level]
+
+    def _add_worktree(self, session: Session) -> Session:
+        worktree = "" if session.elsewhere else self._worktrees[session.folder]
+        return session._replace(worktree=worktree) if worktree else session
 
     def _add_session_location(self, session: Session) -> Session:
         """Add to a session where it runs (terminal, tmux pane or our own row) and how it can be notified of mail."""

@@ -37,6 +37,8 @@ class HandleLink(NamedTuple):
     """The agent's process is known to have exited."""
     pid: int = 0
     """The agent's pid; 0 if unknown."""
+    worktree: str = ""
+    """The linked git worktree that the agent had moved into at its last hook, as long as that folder exists."""
 
 
 def handle_links_folder(environ: Mapping[str, str]) -> str:
@@ -51,11 +53,12 @@ def link_handle_to_session(
     asked: str | None = None,
     *,
     joins: bool = False,
+    worktree: str | None = None,
 ) -> None:
     """Record that the agent that started this process uses a mail address (handle).
 
-    If `asked` is None, the stored question is kept. Terminals that we do not manage share one file that names their
-    handle (the self file), so only a join may take a handle from an agent that is still running.
+    If `asked` or `worktree` is None, the stored value is kept. Terminals that we do not manage share one file that
+    names their handle (the self file), so only a join may take a handle from an agent that is still running.
     """
     if not joins and is_used_by_other_agent(home, environ, handle):
         return
@@ -73,6 +76,10 @@ def link_handle_to_session(
         "start": home.procs.start_time(pid) if pid else None,
         "domain": _machine_and_pid_namespace(home),
     }
+    if worktree is None and previous.get("pid") == pid:
+        worktree = str(previous.get("worktree", ""))
+    if worktree:
+        link["worktree"] = worktree
     if link != previous and (previous or pid or link["session"] or asked):
         with suppress(OSError, UnicodeError):
             JsonFile(home.disk, path).write(link)
@@ -142,7 +149,11 @@ def read_handle_links(
                 gone = stored.get("domain") == domain and _has_process_exited(home, stored)
                 pid = stored.get("pid")
                 pid = pid if isinstance(pid, int) and stored.get("domain") == domain else 0
-                links[handle] = HandleLink(str(stored.get("session", "")), str(stored.get("asked", "")), gone, pid)
+                worktree = str(stored.get("worktree", ""))
+                worktree = worktree if os.path.isabs(worktree) and os.path.exists(f"{worktree}/.git") else ""
+                links[handle] = HandleLink(
+                    str(stored.get("session", "")), str(stored.get("asked", "")), gone, pid, worktree
+                )
     for handle, entry in handles.items():
         link = links.get(handle, HandleLink())
         if (link.gone or not link.session) and (

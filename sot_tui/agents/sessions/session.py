@@ -74,6 +74,8 @@ class Session(NamedTuple):
     """
     unseen: bool = False
     """The user has not seen the last answer."""
+    worktree: str = ""
+    """The top of the linked git worktree that contains `folder`; empty if there is none."""
 
 
 class CachedFileReader:

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.fleet import state as rules
+from sot_tui.fleet.occupants import work_folder
 from sot_tui.fleet.values import State
 from sot_tui.work import changes
 from sot_tui.work.conflict_forecast import ConflictForecast, ConflictForecaster
@@ -128,7 +129,7 @@ class GitStatusService:
             if agent.root and agent.handle != fleet.operator and rules.is_local(fleet, agent):
                 session = rules.find_session(fleet, agent)
                 turn = (agent.status_at, session and session.finished)
-                turns[agent.handle] = _AgentTurn(agent.root, rules.get_state(fleet, agent, now), turn)
+                turns[agent.handle] = _AgentTurn(work_folder(fleet, agent), rules.get_state(fleet, agent, now), turn)
         return turns
 
     def _queue_finished_turns(self) -> None:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from textual.content import Content
 
 from sot_tui.fleet import state as rules
+from sot_tui.fleet.occupants import work_folder
 from sot_tui.fleet.values import State
 from sot_tui.github import status_text as pull_request_text
 from sot_tui.screens import show
@@ -28,7 +29,8 @@ _COUNTS_OTHERS_FROM = 100
 
 def find_agent_folder(fleet: Fleet, line: AgentListEntry | None) -> str:
     """Return the folder that a listed agent works in. Empty if it is not on the machine that `fleet` comes from."""
-    return line.agent.root if line and line.state is not State.YOU and rules.is_local(fleet, line.agent) else ""
+    is_agent_here = line and line.state is not State.YOU and rules.is_local(fleet, line.agent)
+    return work_folder(fleet, line.agent) if line and is_agent_here else ""
 
 
 def find_git_status(fleet: Fleet, line: AgentListEntry | None) -> GitStatus | None:

@@ -16,6 +16,7 @@ from textual.events import DescendantFocus, Key, TextSelected
 
 from sot_tui.engine.client import CommandOutcome, SetAway, SnoozeNeed
 from sot_tui.fleet import state as rules
+from sot_tui.fleet.occupants import work_folder
 from sot_tui.fleet.prompts import queue_key
 from sot_tui.fleet.values import EngineRole, State
 from sot_tui.screens import show
@@ -526,7 +527,8 @@ class NavScreen(BaseScreen[None]):
 
         line = self.selection.require_entry()
         self._seen.mark_seen(line, explicit=False)
-        self.app.push_screen(ChangesScreen(self.selection.machine, self.selection.identity, line.name, line.agent.root))
+        folder = work_folder(self.selection.machine.fleet, line.agent)
+        self.app.push_screen(ChangesScreen(self.selection.machine, self.selection.identity, line.name, folder))
 
     def action_merge(self) -> None:
         from sot_tui.screens.merging.opening import open_merge_dialog

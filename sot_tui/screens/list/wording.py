@@ -19,6 +19,7 @@ from sot_tui.engine.client import MessageKind
 from sot_tui.fleet import explanation, state as rules
 from sot_tui.fleet.evidence import REGISTRY
 from sot_tui.fleet.labels import SEPARATOR
+from sot_tui.fleet.occupants import work_folder
 from sot_tui.fleet.overview import STATE_LABELS
 from sot_tui.fleet.prompts import get_prompt_queue
 from sot_tui.fleet.state import MISSING_REGISTRY_ADVICE, REGISTRY_UNREADABLE, UNREADABLE_REGISTRY_ADVICE, NeedReason
@@ -129,7 +130,9 @@ def format_pane_header(
 ) -> Content:
     """Return the header line above the terminal. `view_status` is shown at its right end."""
     agent, row, session = line.agent, rules.find_row(fleet, line.agent), rules.find_session(fleet, line.agent)
-    folder = (row and (row.folder or row.root)) or (session and session.folder) or agent.root
+    folder = work_folder(fleet, agent)
+    if folder == agent.root:
+        folder = (row and (row.folder or row.root)) or (session and session.folder) or agent.root
     home = "~" if line.machine else os.path.expanduser("~")
     state_name = STATE_LABELS[line.state] + "?" * rules.display_status(fleet, agent, now).word.endswith("?")
     program = session.agent if session else rules.program_name(row)

@@ -7,6 +7,7 @@ import os
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import state as rules
+from sot_tui.fleet.occupants import work_folder
 from sot_tui.fleet.queries import agent_names
 from sot_tui.verbs.shared import fleet_snapshot
 from sot_tui.verbs.shared.console import print_stderr
@@ -38,4 +39,4 @@ def local_folder(fleet: Fleet, agent: Agent) -> str:
         print_stderr(
             f"note: {rules.format_agent_name(agent)} runs on {agent.host}; this is {agent.root} as this machine has it"
         )
-    return agent.root
+    return work_folder(fleet, agent)

@@ -68,7 +68,7 @@ def add_git_status(home: CommHome, agents: list[dict[str, Any]]) -> None:
     """Add a `git` key to each agent's JSON object, within one overall timeout and without contacting GitHub."""
     import threading  # noqa: PLC0415  (few verbs need it)
 
-    folders = iter({agent["root"] for agent in agents if agent["here"] and agent["root"]})
+    folders = iter({agent["work_folder"] for agent in agents if agent["here"] and agent["work_folder"]})
     deadline, tracker, by_folder = time.monotonic() + _LIST_TIMEOUT_S, PullRequestTracker(home), {}
 
     def read() -> None:
@@ -82,4 +82,4 @@ def add_git_status(home: CommHome, agents: list[dict[str, Any]]) -> None:
     for thread in threads:
         thread.join(deadline + 1 - time.monotonic())  # a dead mount would block forever
     for agent in agents:
-        agent["git"] = by_folder.get(agent["root"]) if agent["here"] else None
+        agent["git"] = by_folder.get(agent["work_folder"]) if agent["here"] else None

@@ -46,7 +46,7 @@ def main(argv: list[str]) -> int:
     if caller.refusal:
         return report_failure(f"{_PREFIX} {caller.refusal}")
     try:
-        return _merge_base_branch(home, caller) if args.has("--merge") else _remind_agents_behind_base(home, caller)
+        return _merge_base_branch(home) if args.has("--merge") else _remind_agents_behind_base(home, caller)
     except SotError as error:
         return report_failure(f"{_PREFIX} {error.message}")
 
@@ -91,10 +91,10 @@ def _format_reminder(state: WorktreeState) -> str:
     )
 
 
-def _merge_base_branch(home: CommHome, caller: SessionIdentity) -> ExitCode:
+def _merge_base_branch(home: CommHome) -> ExitCode:
     """Merge the base branch into the current worktree."""
     repo = git.find_repository(identity.working_folder())
-    folder = os.path.realpath(caller.project.folder)
+    folder = identity.find_project(home, os.environ, identity.working_folder()).folder
     tree = next((linked for linked in repo.linked if os.path.realpath(linked.path) == folder), None)
     if tree is None:
         return report_failure(f"{_PREFIX} this is not a worktree; nothing was merged")

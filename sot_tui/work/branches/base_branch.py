@@ -132,15 +132,19 @@ class BaseFinder:
         """Return the branch that `branch` was created from according to the reflogs, or ""."""
         reflog = refs.read_reflog(self._reader, refs.HEADS + branch)
         source = reflog[-1].action.partition("branch: Created from ")[2] if reflog else ""
-        if source == "HEAD":
-            candidates = [name for name in self._list_main_checkout_branches(reflog[-1].at) if name != branch]
-            default = refs.default_branch(self._reader)
-            for name in sorted(candidates, key=lambda name: name != default):
-                ref = refs.read_branch(self._reader, name).ref
-                if ref and refs.is_ancestor(self._reader, reflog[-1].commit, ref):
-                    return name
+        if not source or source.startswith("-"):
             return ""
-        if not source or source.startswith("-") or re.search(r"[~^:@]|^[0-9a-f]{7,}$|HEAD$", source):
+        if re.search(r"[~^:@]|^[0-9a-f]{7,}$|HEAD$", source):
+            default = refs.default_branch(self._reader)
+            # Claude Code names a commit, which is origin's default branch if there is one, and otherwise HEAD.
+            candidates = [*self._list_main_checkout_branches(reflog[-1].at), *[default] * (source != "HEAD")]
+            for name in sorted(
+                set(candidates) - {"", branch}, key=lambda name: (name != default, candidates.index(name))
+            ):
+                found = refs.read_branch(self._reader, name)
+                tips = filter(None, (found.commit, *found.remotes.values()))
+                if any(refs.is_ancestor(self._reader, reflog[-1].commit, tip) for tip in tips):
+                    return name
             return ""
         ref = self._reader.output_text("rev-parse", "-q", "--verify", "--symbolic-full-name", source) or source
         if ref.startswith(refs.REMOTES):

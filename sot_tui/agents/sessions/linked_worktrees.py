@@ -1,0 +1,41 @@
+"""Tells which linked git worktree an agent has moved into, without running git, so that hooks stay fast."""
+
+from __future__ import annotations
+
+import os
+
+
+def find_linked_worktree(folder: str, project: str = "") -> str:
+    """Return the top of the linked worktree that contains `folder`, or "" if it is in none.
+
+    With `project`, the worktree must belong to the same repository as that checkout.
+    """
+    while os.path.isabs(folder) and folder != "/":
+        if os.path.lexists(f"{folder}/.git"):
+            repository = _read_shared_git_folder(folder)
+            expected = project and (_read_shared_git_folder(project) or os.path.realpath(f"{project}/.git"))
+            return os.path.realpath(folder) if repository and expected in {"", repository} else ""
+        folder = os.path.dirname(folder)
+    return ""
+
+
+def is_claude_worktree_of(checkout: str, project: str) -> bool:
+    """Return whether a checkout is where Claude Code puts the worktrees that it makes for a project."""
+    return bool(project) and checkout.startswith(f"{project}/.claude/worktrees/")
+
+
+def _read_shared_git_folder(top: str) -> str:
+    """Return the repository's git folder if `top` is a linked worktree. A submodule has no `commondir` file."""
+    try:
+        git_folder = os.path.join(top, _read_line(f"{top}/.git").removeprefix("gitdir: "))
+        return os.path.realpath(os.path.join(git_folder, _read_line(f"{git_folder}/commondir")))
+    except (OSError, ValueError):
+        return ""
+
+
+def _read_line(path: str) -> str:
+    descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK)  # a pipe must not block
+    try:
+        return os.fsdecode(os.read(descriptor, 8192)).removesuffix("\n")
+    finally:
+        os.close(descriptor)
