@@ -40,8 +40,8 @@ class ConfirmedMerge:
 
     def run(self) -> MergeResult:
         """Merge and clean up. Raises SotError if the plan no longer holds."""
-        if self._job.has_started and (result := self._finish_earlier_run()):
-            return result
+        if self._job.has_started and (earlier_result := self._finish_earlier_run()):
+            return earlier_result
         for _ in range(MAX_ATTEMPTS):
             plan, options = self._plan_again()
             result = steps.execute_plan(self._context, plan, options)
@@ -104,7 +104,7 @@ class ConfirmedMerge:
     def _finish_earlier_run(self) -> MergeResult | None:
         """If a worker of an earlier engine landed this merge, do what is left and return the result."""
         context, shown = self._context, self._shown
-        common = records.find_common_folder(shown.repository)
+        common = git.common_git_folder(shown.repository)
         with suppress(MergeStoppedError), locking.lock_repository(context, common):
             pass  # that worker may still be running
         record = records.find_landed_merge(context.home, shown.repository, self._job.id)

@@ -95,8 +95,8 @@ def _predict_conflicts_in_queue(planned: dict[AgentFolder, MergePlan]) -> dict[s
             continue
         target, head = (plan.common, plan.target), plan.source.head
         with suppress(SotError):  # the merge itself reports a failing git
-            onto = tips.get(target, plan.onto)
-            result = dry_run.try_merge(plan.checkout, onto, head, list(plan.earlier_tips))
+            onto = tips.get(target, plan.commits.start)
+            result = dry_run.try_merge(plan.checkout, onto, head, list(plan.commits.earlier_tips))
             if result.tree:
                 commit = ("commit-tree", "-m", "Trial merge", "-p", onto, "-p", head, result.tree)
                 tips[target] = git.output(plan.checkout, *_TRIAL_IDENTITY, *commit)

@@ -70,7 +70,7 @@ def _start_worker_process(connection: socket.socket, environ: Mapping[str, str])
     try:
         process = subprocess.Popen(
             command, cwd="/", env=dict(environ), start_new_session=True,
-            stdin=connection, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
+            stdin=connection.fileno(), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
         )  # fmt: skip
     except OSError as error:
         raise RefusedError(f"The process that runs git could not be started: {describe_error(error)}") from error
