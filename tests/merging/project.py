@@ -72,7 +72,9 @@ class Project(Repository):
         moves = '#!/bin/sh\nif [ "$1" = prepared ] && grep -q " refs/heads/main$"; then eval "$AT_REF"; fi\n'
         self.write(self.work / ".git", {"info/attributes": "z* filter=wire\n", hook: moves})
         (self.work / ".git" / hook).chmod(0o755)
-        self.git("config", "filter.wire.smudge", 'grep -q ff-only /proc/$PPID/cmdline && eval "$AT_FILE"; cat')
+        self.git(
+            "config", "filter.wire.smudge", 'grep -q no-overwrite-ignore /proc/$PPID/cmdline && eval "$AT_FILE"; cat'
+        )
 
     def unlock(self):
         """Do what git asks of a person after it has crashed."""

@@ -1,4 +1,4 @@
-"""People and agents at random around merge and clean-up: nothing is lost, and no merge is left half done.
+"""People and agents at random around merges, undo and clean-up: nothing is lost, and no merge is left half done.
 
 After each of our commands, every commit that a ref or a reflog knew is still known, every commit that a ref reached is
 still reached, the stashes are the same, and every file that no commit holds is as it was.
@@ -43,7 +43,18 @@ THEIRS = {
     "git switch --detach && git branch -D wt/${PWD##*-}": 0.5,
     "git switch wt/${PWD##*-} || git switch main || git switch -c wt/${PWD##*-}": 4,
 }
-OURS = {"merge": 6, "killed": 4, "git killed": 2, "both killed": 2, "full": 2, "fills up": 2, "clean": 2}
+OURS = {
+    "merge": 6,
+    "killed": 4,
+    "git killed": 2,
+    "both killed": 2,
+    "full": 2,
+    "fills up": 2,
+    "clean": 2,
+    "several": 2,
+    "undo": 4,
+}
+METHODS = [(), (), ("--squash",), ("--squash",), ("--squash", "--keep"), ("--rebase",), ("--commit",)]
 
 
 @pytest.fixture
@@ -68,19 +79,26 @@ def commits(project):
     return [set(project.git("rev-list", "--all", *more).split()) for more in ((), ("--reflog",))]
 
 
-def ours(project, dice, kind, name):
-    words = ("merge", f"@{name}", *dice.choice([(), (), ("--squash",), ("--squash",), ("--squash", "--keep")]))
+def choose_command(dice, kind, name, names):
+    if kind == "undo" or (kind in {"killed", "git killed", "both killed", "fills up"} and dice.random() < 0.2):
+        return "merge", "--undo"
+    agents = filter(None, names) if kind == "several" else [name]
+    return ("worktree-clean",) if kind == "clean" else ("merge", *(f"@{one}" for one in agents), *dice.choice(METHODS))
+
+
+def ours(project, dice, kind, words):
     filler, wire = project.work.parent / "filler", dice.choice(["AT_FILE", "AT_REF"])
     fill = f"cat /dev/zero >>{filler} 2>&-; true" if os.path.ismount(filler.parent) else "true"
     if kind == "killed":
-        step = dice.choice(["", "commit-tree", "--ff-only", "update-ref", "worktree remove"])
-        return project.killed(*words, KILL_ON=step, KILL_AT="" if step else str(dice.randrange(130)))
+        step = dice.choice(
+            ["", "--no-edit", "unpack-objects", "--no-overwrite-ignore", "update-ref", "worktree remove"]
+        )
+        return project.killed(*words, KILL_ON=step, KILL_AT="" if step else str(dice.randrange(170)))
     if kind == "full":
         subprocess.run(["sh", "-c", fill], check=True)
         with suppress(FileNotFoundError):
             os.truncate(filler, filler.stat().st_size - 4096 * dice.choice([0, 1, 2, 4, 8, 70]))
     trip = {"git killed": "kill -9 $PPID", "both killed": "kill -9 $(ps -o ppid= $PPID) $PPID", "fills up": fill}
-    words = ("worktree-clean",) if kind == "clean" else words
     code = project.box.run(*words, env={**project.box.env, wire: trip.get(kind, "")})[0]
     filler.unlink(missing_ok=True)
     if kind in trip:
@@ -93,25 +111,35 @@ def ours(project, dice, kind, name):
     return code
 
 
-def judged(project, dice, kind, name):
+def judged(project, dice, kind, name, names):
     def outside():
         return project.git("stash", "list", "--format=%H"), project.git("status", "--porcelain")
 
     loose, known, same = uncommitted(project), commits(project), outside()
     old, files = project.tip("main"), files_in(project.work)
     tip = project.git("rev-parse", "HEAD", at=project.tree(name)).strip()
-    code = ours(project, dice, kind, name)
+    words, trees = choose_command(dice, kind, name, names), set(project.work.parent.glob("worktrees/*"))
+    code = ours(project, dice, kind, words)
     assert all(before <= after for before, after in zip(known, commits(project), strict=True))
     assert outside() == same
     for path, text in loose.items():
+        if "--commit" in words and not path.exists() and path.suffix != ".o" and path.name != "spare":
+            assert text.split()[-1] in project.git("log", "-p", "--format=", "main", "--", path.name), path
+            continue
         spare = path.name == "spare" or text == project.brought.get(path)
         assert path.read_text() == text if path.exists() else spare and not path.parent.exists(), path
+    for restored in set(project.work.parent.glob("worktrees/*")) - trees:
+        project.brought[restored / "env.o"] = files.get(project.work / "env.o", b"").decode()
     if project.tip("main") == old:
         assert files_in(project.work) == files
+    elif "--undo" in words:
+        project.git("merge-base", "--is-ancestor", "main", old)
     else:
         project.git("merge-base", "--is-ancestor", old, "main")
-        assert tip in project.git("log", "-1", "--format=%H %P %B", "main")
-    return kind, code, "as it was" if project.tip("main") == old else "merged", project.tree(name).exists()
+        if kind != "several" and not {"--rebase", "--commit"}.intersection(words):
+            assert tip in project.git("log", "-1", "--format=%H %P %B", "main")
+    moved = "as it was" if project.tip("main") == old else "undone" if "--undo" in words else "merged"
+    return kind, code, moved, project.tree(name).exists()
 
 
 @pytest.mark.parametrize(
@@ -135,7 +163,7 @@ def test_merges_when_anything_happens_around_them_then_nothing_is_lost(small, se
                 files_in(small.work).get(small.work / "env.o", b"").decode()
             )
         if kind in OURS:
-            seen[judged(small, dice, kind, names[slot])] += 1
+            seen[judged(small, dice, kind, names[slot], names)] += 1
         else:
             at, env = dice.choice([small.work, *[small.tree(names[slot])] * 3]), {**small.box.env, "N": str(step)}
             subprocess.run(["sh", "-c", kind], cwd=at, env=env, capture_output=True, check=False)

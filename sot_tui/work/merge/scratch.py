@@ -72,8 +72,9 @@ class ScratchWorktree:
     def prepare(self) -> None:
         """Check out the target branch as it is in the plan, creating or repairing the scratch worktree if needed."""
         try:
+            previous = git.output_or_empty(self.path, *self._places(), "rev-parse", "HEAD")
             self._write_repository()
-            self.restore_files()
+            self.restore_files(is_outdated=previous != self._plan.commits.start)
         except (RefusedError, OSError):
             self._context.raise_if_cancelled()
             self.recreate()
@@ -88,11 +89,14 @@ class ScratchWorktree:
         self._write_repository()
         self.restore_files()
 
-    def restore_files(self, *, keep_untracked: bool = False) -> None:
-        """Make the files match HEAD. Only the folders that `sot-tui.made` names are kept, as a cache."""
+    def restore_files(self, *, keep_untracked: bool = False, is_outdated: bool = False) -> None:
+        """Make the files match HEAD. Only the folders that `sot-tui.made` names are kept, as a cache.
+
+        `is_outdated` saves the test for changes, when there are known to be some.
+        """
         if os.path.lexists(f"{self.path}/.gitmodules") and not keep_untracked:
             self._empty_submodule_folders()
-        if not git.run(self.path, *self._places(), "diff-index", "--quiet", "HEAD", "--").ok:
+        if is_outdated or not git.run(self.path, *self._places(), "diff-index", "--quiet", "HEAD", "--").ok:
             self.change_files("reset", "--quiet", "--hard")
         if not keep_untracked:
             self.delete_untracked_files(keep_generated=True)

@@ -92,7 +92,7 @@ def describe_undo(plan: UndoPlan) -> list[tuple[str, str]]:
     details = [
         ("Merged", f"{record.at}, asked by {record.requester}"),
         ("Moves", f"{record.target} from {record.new[:12]} back to {record.old[:12]}"),
-        ("Updates", plan.target_folder),
+        ("Updates", plan.target_folder + ", after undoing an interrupted merge" * plan.interrupted),
         ("Restores", restored if plan.restores_branch else ""),
         ("Saves", f"The undone commit, under {UNDONE_REFS}/{record.target}"),
     ]

@@ -1,0 +1,95 @@
+"""`sot-tui merge` beside plain git, in a repository of 50,000 files (`FILES=5000` makes it smaller).
+
+Each round merges one commit into a target that has moved, so git makes a real merge commit. The check is `true`, so the
+result is checked out and the check is started, but takes no time. The first merge, which creates the scratch worktree,
+is a warm-up.
+"""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import time
+from itertools import count
+from typing import TYPE_CHECKING
+
+from bench.shared.fleets import COMMAND, IDLE, Fleet
+from bench.shared.measure import Figure
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from pathlib import Path
+
+_ROUNDS = 5
+_RACY_SECS = 1.1
+"""Git rereads files that are as new as its index, so new checkouts are left to age for this long."""
+_numbers = count()
+
+
+def figures(folder: Path) -> Iterator[Figure]:
+    """Yield the time of a merge beside the same steps in plain git, and beside an unchecked `git merge`."""
+    files = int(os.environ.get("FILES", "50000"))
+    project = _Project(folder, files)
+    name, ours = f"merge, {files:,} files", project.merge_with_sot_tui
+    yield Figure(name, ours, project.merge_by_hand, 1, "<= 2", rounds=_ROUNDS, peer="the same steps in git")
+    yield Figure(
+        f"{name}, beside an unchecked one", ours, project.merge_unchecked, 1, "", rounds=_ROUNDS, peer="git merge"
+    )
+
+
+class _Project:
+    def __init__(self, folder: Path, files: int) -> None:
+        self._fleet = Fleet(folder, 1)
+        self._environ = self._fleet.environ | {
+            f"GIT_{role}_{field}": "bench" for role in ("AUTHOR", "COMMITTER") for field in ("NAME", "EMAIL")
+        }
+        self._main, self._agent, self._spare = folder / "main", folder / "agent", folder / "spare"
+        self._git(folder, "init", "-b", "main", "main")
+        start = "blob\nmark :1\ndata 2\nx\n\ncommit refs/heads/main\ncommitter B <b@example.com> 0 +0000\ndata 0\n"
+        listing = "".join(f"M 644 :1 src/{number // 100}/{number}.py\n" for number in range(files))
+        self._git(self._main, "fast-import", feed=start + listing)
+        self._git(self._main, "reset", "--hard")
+        self._git(self._main, "config", "sot-tui.check", "true")
+        self._git(self._main, "worktree", "add", "-b", "work", str(self._agent), "main")
+        self._git(self._main, "worktree", "add", "--detach", str(self._spare))
+        self._fleet.change({self._fleet.handles[0]: IDLE | {"root": str(self._agent)}})
+        self.merge_with_sot_tui()
+        time.sleep(_RACY_SECS)
+        self.merge_with_sot_tui()
+
+    def merge_with_sot_tui(self) -> float:
+        began = self._add_commits()
+        command = [COMMAND, "merge", f"@{self._fleet.handles[0]}", "--keep", "--yes"]
+        subprocess.run(command, env=self._environ, check=True, capture_output=True)
+        return time.perf_counter() - began
+
+    def merge_by_hand(self) -> float:
+        """Look for forgotten files, merge in a clean spare worktree, check there, and fast-forward the target."""
+        began = self._add_commits()
+        self._git(self._agent, "status", "--porcelain")
+        self._git(self._spare, "reset", "--hard", "main")
+        self._git(self._spare, "clean", "-fdx")
+        self._git(self._spare, "merge", "--no-edit", "work")
+        subprocess.run(["/bin/sh", "-c", "true"], cwd=self._spare, check=True)
+        self._git(self._main, "merge", "--ff-only", self._git(self._spare, "rev-parse", "HEAD"))
+        return time.perf_counter() - began
+
+    def merge_unchecked(self) -> float:
+        began = self._add_commits()
+        self._git(self._main, "merge", "--no-edit", "work")
+        return time.perf_counter() - began
+
+    def _add_commits(self) -> float:
+        """Commit on the branch and on the target, and return the time at which that was done."""
+        for tree in (self._agent, self._main):
+            name = f"src/0/new{next(_numbers)}.py"
+            (tree / name).write_text(f"{name}\n")
+            self._git(tree, "add", name)
+            self._git(tree, "commit", "-m", name)
+        return time.perf_counter()
+
+    def _git(self, where: Path, *words: str, feed: str = "") -> str:
+        result = subprocess.run(
+            ["git", *words], cwd=where, input=feed, env=self._environ, check=True, capture_output=True, text=True
+        )
+        return result.stdout.strip()
