@@ -57,15 +57,13 @@ def find_checkout(folder: str, reader: GitReader | None = None) -> Checkout:
         paths if len(paths) == len(options) else (reader.output_text("rev-parse", option) for option in options)
     )
     common = os.path.realpath(os.path.join(folder, common))
+    branch = refs.checked_out_branch(reader, git_folder)
+    head = reader.output_text("rev-parse", "-q", "--verify", "HEAD")
     try:
         names = os.listdir(git_folder)
-        unfinished = worktree_journal.find_unfinished_operation(common, top) if git_folder != common else ""
+        unfinished = worktree_journal.find_unfinished_operation(common, top, head) if git_folder != common else ""
     except OSError as error:
         raise UnreadableError(f"{git_folder}: {error.strerror}") from error
-    branch, head = (
-        refs.checked_out_branch(reader, git_folder),
-        reader.output_text("rev-parse", "-q", "--verify", "HEAD"),
-    )
     if git_folder != common:
         finder = base_branch.BaseFinder(reader, common)
         base = finder.find_base(branch, head, base_branch.read_origin(git_folder))

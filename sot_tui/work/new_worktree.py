@@ -45,7 +45,7 @@ def create_worktree(folder: str, shortname: str, requested_base: str = "") -> Ne
             raise RefusedError(f"{path} is there already; nothing was made")
         if git.run(top, "rev-parse", "--verify", "--quiet", refs.HEADS + branch).ok:
             raise RefusedError(f"there is a branch {branch} already, which may contain work; nothing was made")
-        if any(os.path.realpath(tree.path) == os.path.realpath(path) for tree in repo.linked):
+        if any(os.path.realpath(tree.path) == os.path.realpath(path) for tree in git.find_repository(top).linked):
             raise RefusedError(f"git still lists a worktree at {path}; run git worktree prune; nothing was made")
         setup = project.read_settings(top).setup
         start = start_point.choose_start_point(top, requested_base or repo.main.branch or repo.main.head)

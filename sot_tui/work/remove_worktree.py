@@ -128,8 +128,8 @@ def remove_worktree_and_branch(repo: Repository, tree: Worktree) -> str:
 
 def _save_unreachable_commits(top: str, tree: Worktree) -> None:
     ref = git.as_ref(tree.branch)
-    others = ("--not", f"--exclude={tree.branch}", "--branches", "--glob=refs/sot-tui/*")
-    if git.output(tree.path, "rev-list", "-n1", tree.head, *others, "--"):
+    others = ("--not", "--branches", "--glob=refs/sot-tui/*")
+    if not worktree_journal.is_reachable_without_branch(top, tree.branch, tree.head):
         save_commit_ref(top, SQUASHED_REFS, tree.branch, tree.head)
     candidates = git.output(tree.path, "rev-list", "--walk-reflogs", "HEAD", ref, "--").split()
     candidates += git.output(tree.path, "for-each-ref", "--format=%(objectname)", "refs/worktree").split()

@@ -43,11 +43,11 @@ def list_unfinished_names(common: str) -> list[str]:
         return []
 
 
-def find_unfinished_operation(common: str, top: str) -> str:
-    """Return `creation` or `removal` if one is unfinished for the worktree in the folder `top`, otherwise ""."""
+def find_unfinished_operation(common: str, top: str, head: str) -> str:
+    """Return `creation` or `removal` if one is unfinished for the worktree at `top` and `head`, otherwise ""."""
     for name in list_unfinished_names(common):
         if top.endswith(f"-wt-{name}") and (entry := _read_entry(f"{common}/{JOURNAL_FOLDER}/{name}")):
-            return entry.operation
+            return entry.operation if entry.commit == head else ""
     return ""
 
 
@@ -124,9 +124,9 @@ class Journal:
             if folder and os.path.lexists(folder):
                 _delete_folder(folder)
         if git.run(self._top, "rev-parse", "-q", "--verify", git.as_ref(entry.branch)).ok:
-            if self._is_checked_out(entry.branch):
+            if reason := self._reason_to_keep_branch(entry):
                 self.end()
-                raise RefusedError(f"{entry.branch} stays, because it is checked out elsewhere")
+                raise RefusedError(f"the folder is gone, but {entry.branch} stays: {reason}")
             delete_branch(self._top, entry.branch, entry.commit)
         self.end()
 
@@ -193,9 +193,19 @@ class Journal:
                         return candidate
         return ""
 
-    def _is_checked_out(self, branch: str) -> bool:
+    def _reason_to_keep_branch(self, entry: JournalEntry) -> str:
         repo = git.find_repository(self._top)
-        return any(tree.branch == branch for tree in (repo.main, *repo.linked))
+        if any(tree.branch == entry.branch for tree in (repo.main, *repo.linked)):
+            return "it is checked out elsewhere"
+        if entry.operation == REMOVAL and not is_reachable_without_branch(self._top, entry.branch, entry.commit):
+            return "its merge has been undone since"
+        return ""
+
+
+def is_reachable_without_branch(top: str, branch: str, commit: str) -> bool:
+    """Return whether another local branch, or a ref that sot-tui has saved, contains `commit`."""
+    others = (f"--exclude={branch}", "--branches", "--glob=refs/sot-tui/*")
+    return not git.output(top, "rev-list", "-n1", commit, "--not", *others, "--")
 
 
 def delete_branch(top: str, branch: str, commit: str) -> None:

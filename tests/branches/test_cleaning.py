@@ -1,0 +1,120 @@
+"""`worktree-clean`, `worktree-new` and `merge` after an undone merge, a landed parent, or a kill halfway."""
+
+import fcntl
+import shutil
+
+import pytest
+
+from tests.merging.conftest import box, project
+
+__all__ = ["box", "project"]
+pytestmark = pytest.mark.e2e
+
+
+def wait_for_journal(project, name):
+    with (project.work / ".git/sot-tui-unfinished" / name).open() as journal:
+        fcntl.flock(journal, fcntl.LOCK_EX)
+
+
+def kill_removal(project, damage):
+    """Merge @a, and kill sot-tui and its git after `damage` has been done in the worktree."""
+    script = f'case "$*" in *"worktree remove"*) cd {project.tree("a")}; {damage}; kill -9 $PPID; exit 1;; esac'
+    assert project.box.run("merge", "@a", "--yes", env={**project.box.env, "PATH": project.before_git(script)})[0]
+    wait_for_journal(project, "a")
+
+
+def is_gone(project):
+    return not project.tree("a").exists() and "wt/a" not in project.refs() and "wt-a" not in project.refs()
+
+
+@pytest.fixture
+def built(project):
+    """@a has one commit, and ignored build output that may be deleted."""
+    project.git("config", "sot-tui.made", "build.o")
+    project.write(project.agent("a"), {"build.o/x": "generated"})
+    return project
+
+
+@pytest.mark.parametrize("undo", ["reset --hard HEAD~", "revert --no-edit HEAD"])
+@pytest.mark.parametrize("method", ["--squash", "--merge"])
+def test_clean_when_the_merge_was_undone_then_the_worktree_stays(project, method, undo):
+    tree = project.agent("a")
+    project.merge("a", method, "--keep", "--yes")
+    assert project.status()["a"]["merged"]
+    project.git(*undo.split())
+    assert (project.run("worktree-clean")[0].startswith("kept"), project.status()["a"]["merged"]) == (True, False)
+    assert tree.exists()
+
+
+def test_clean_when_squashed_elsewhere_and_renamed_then_it_goes_but_its_commits_are_saved(project):
+    project.agent("a")
+    tip = project.tip("wt/a")
+    project.git("merge", "--squash", "wt/a")
+    project.git("commit", "-qm", "Add a (#1)")
+    project.save(project.work, {"a": "edited since"})
+    project.git("config", "branch.wt/a.remote", "origin")
+    project.git("branch", "-m", "wt/a", "feature")
+    assert project.run("worktree-clean")[0].startswith("removed")
+    assert project.tip(f"refs/sot-tui/merged/feature/{tip}") == tip
+    assert "branch." not in project.git("config", "--list", "--local")
+
+
+@pytest.mark.parametrize("method", ["--squash", "--merge", "--rebase"])
+def test_stack_when_the_parent_lands_then_it_goes_and_the_child_lands_on_main_alone(project, method):
+    project.agent("a")
+    project.run("worktree-new", "b", "--base", "wt/a", "--no-row")
+    project.report("b", last_seen="2001-01-01T00:00:00Z")
+    project.save(project.tree("b"), {"a": "changed by b"})
+    project.commit("other")
+    assert "Removed its worktree" in project.merge("a", method, "--yes")
+    project.agent("a", {"again": "the name is used again"})
+    said = project.merge("b", method, "--yes")
+    assert all(words in said for words in ("wt/b", " main", "1 commit", "Removed its worktree")), said
+    assert (project.work / "a").read_text() == "changed by b"
+
+
+@pytest.mark.parametrize("damage", [":", "rm one .gitignore"])
+def test_removal_when_killed_then_merging_again_finishes_it(built, damage):
+    kill_removal(built, damage)
+    merged = built.tip("main")
+    assert "removal not finished" in built.run("changes", "@a")[0]
+    assert "not committed" not in built.merge("a", "--yes")
+    assert (is_gone(built), built.tip("main")) == (True, merged)
+
+
+@pytest.mark.parametrize("damage", ["rm one", "rm one .git", "rm -r $PWD", "rm -r $PWD $(cut -c9- .git)"])
+def test_removal_when_killed_then_clean_finishes_it(built, damage):
+    kill_removal(built, damage)
+    assert built.run("worktree-clean", "--dry-run")[0].startswith("would remove what an interrupted removal left")
+    built.run("worktree-clean", "a")
+    assert is_gone(built)
+
+
+@pytest.mark.parametrize("name", ["a", "notes", "secret.o"])
+def test_removal_when_killed_and_a_file_is_written_since_then_that_stays(built, name):
+    kill_removal(built, "rm one .git")
+    built.write(built.tree("a"), {name: "mine"})
+    assert f"exist only there: {name}" in built.run("worktree-clean", "a", code=1)[0]
+    assert f"exist only there: {name}" in built.run("worktree-new", "a", code=1)[1]
+    assert (built.tree("a") / name).read_text() == "mine"
+
+
+def test_removal_when_killed_and_the_merge_is_undone_then_the_branch_stays(built):
+    tip = built.tip("wt/a")
+    kill_removal(built, "rm one")
+    built.git("reset", "--hard", "HEAD~")
+    assert "its merge has been undone since" in built.run("worktree-clean")[0]
+    assert built.tip("wt/a") == tip
+
+
+@pytest.mark.parametrize("retry", ["worktree-new", "worktree-clean"])
+def test_creation_when_killed_halfway_then_the_next_command_clears_it_away(project, retry):
+    project.save(project.work, {".gitattributes": "z filter=wire\n", "z": "z"})
+    project.git("config", "filter.wire.smudge", '[ -z "$VICTIM" ] || kill -9 $VICTIM 0; cat')
+    path = project.program("git", f'VICTIM=$PPID exec {shutil.which("git")} "$@"')
+    assert project.box.run("worktree-new", "a", "--no-row", env={**project.box.env, "PATH": path})[0]
+    wait_for_journal(project, "a")
+    assert (project.tree("a") / "one").exists()
+    assert "its creation is not finished" in project.run("worktree-status")[0]
+    project.run(retry, "a")
+    assert is_gone(project) if retry == "worktree-clean" else project.status()["a"]["changed"] == 0
