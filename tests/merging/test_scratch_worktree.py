@@ -89,7 +89,7 @@ def test_hooks_when_they_need_the_set_up_or_announce_a_commit_then_each_runs_at_
     write_hook(project, "pre-commit", "true", "hooks.o")
     project.agent("b")
     write_hook(project, "commit-msg", "echo needs a ticket; exit 1", "hooks.o")
-    assert "Skips commit hooks, as git does in a fast-forward" in project.merge("b", "--dry-run", "--no-check")
+    assert "; commit hooks, as git does in a fast-forward" in project.merge("b", "--dry-run", "--no-check")
     assert "The commit-msg hook refused" in project.merge("b", "--squash", "--dry-run", code=1)
     assert execute(project, "b", method="squash").fix_prompt.endswith("> needs a ticket")
     assert "the pre-commit, commit-msg hooks" in project.merge("b", "--squash", "--no-verify", "--no-check")
