@@ -338,11 +338,12 @@ def may_have_detached_from_agent(pid: int) -> bool:
 
 
 def _is_engine(pid: int) -> bool:
-    from sot_tui.base import paths, posix_lock  # noqa: PLC0415  (Linux never needs this)
-
     try:
+        from sot_tui.base import paths  # noqa: PLC0415  (Linux never needs this)
+        from sot_tui.base.process_backends import posix_lock  # noqa: PLC0415
+
         return posix_lock.find_holder(paths.daemon_owner_lock(os.environ)) == pid
-    except OSError:
+    except (OSError, ImportError):
         return False
 
 

@@ -13,9 +13,9 @@ import os
 import sys
 from contextlib import suppress
 
-from sot_tui.base import about, paths, posix_lock, processes
+from sot_tui.base import about, paths, processes
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.process_backends import procfs
+from sot_tui.base.process_backends import posix_lock, procfs
 from sot_tui.comm.mounts import NETWORK_TYPES, mount_for_path
 
 if TYPE_CHECKING:

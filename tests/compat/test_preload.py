@@ -21,6 +21,7 @@ NOT_NEEDED_LATER = {
         "base.darwin": "loaded at the start on macOS",
         "base.process_backends.psutil_backend": "loaded at the start on macOS",
         "base.lock_table": "only for finding who holds a lock",
+        "base.process_backends.posix_lock": "only on macOS, for a detached caller, which is refused without it",
         "base.text": "only for jsonline.encode, which a capsule does not call",
         "comm.names": "only for listing accounts",
         "agents.sessions.session": "only for reading an agent's log",

@@ -153,7 +153,9 @@ def test_hook_trusts_the_engine_by_its_posix_lock(mac, claude):
     hook = claude.ask()
     mac.run("answer", until(mac.asked)[0]["id"], "1")
     assert hook.decision()["behavior"] == "allow"
-    ask = "import sys; from sot_tui.base import posix_lock; print(posix_lock.find_holder(sys.argv[1]))"
+    ask = (
+        "import sys; from sot_tui.base.process_backends.posix_lock import find_holder; print(find_holder(sys.argv[1]))"
+    )
     assert run(mac, "python", "-c", ask, paths.daemon_owner_lock(os.environ)) == f"{mac.daemon.pid}\n"
 
 

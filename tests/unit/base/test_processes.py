@@ -11,8 +11,8 @@ from contextlib import ExitStack
 import psutil
 import pytest
 
-from sot_tui.base import posix_lock, processes
-from sot_tui.base.process_backends import procfs, psutil_backend
+from sot_tui.base import processes
+from sot_tui.base.process_backends import posix_lock, procfs, psutil_backend
 from sot_tui.base.processes import UNKNOWN
 from tests.machine import until
 from tools import platform_paths
@@ -151,7 +151,7 @@ def test_hidden_working_folder_of_our_own_process_makes_a_folders_users_unknown(
 
 def test_posix_lock_names_its_holder_also_after_the_holder_has_asked(tmp_path):
     path = str(tmp_path / "owner.lock")
-    ask = [sys.executable, "-c", f"from sot_tui.base import posix_lock; print(posix_lock.find_holder({path!r}))"]
+    ask = [sys.executable, "-c", f"from {posix_lock.__name__} import find_holder; print(find_holder({path!r}))"]
     assert posix_lock.find_holder(path) is None
     descriptor = posix_lock.acquire_new(path)
     assert posix_lock.find_holder(path) == os.getpid()

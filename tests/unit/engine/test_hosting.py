@@ -16,6 +16,8 @@ import pytest
 from sot_tui.base import about, paths
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.disk import Disk
+from sot_tui.base.process_proof import SystemProcessInfo
+from sot_tui.base.processes import UNKNOWN
 from sot_tui.comm import frames, inbox, registry
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.engine import client, hosting
@@ -251,11 +253,11 @@ def test_dashboard_when_read_only_is_asked_for_then_says_that() -> None:
 
 
 def test_dashboard_when_its_ancestors_cannot_be_read_then_only_looks() -> None:
-    class Hidden(MountedDisk):
-        def read(self, path: str) -> bytes:
-            raise PermissionError(13, path)
+    class Hidden(SystemProcessInfo):
+        def status(self, _pid):
+            return UNKNOWN
 
-    words = hosting.get_read_only_reason(CommHome("/nowhere", disk=Hidden()), requested=False)
+    words = hosting.get_read_only_reason(CommHome("/nowhere", procs=Hidden()), requested=False)
     assert words == "it is not clear who started this dashboard, so it is read-only"
 
 
