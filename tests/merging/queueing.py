@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 
 from tests.machine import until
 
@@ -32,12 +33,16 @@ def read_merges(machine):
     return list(_read_fleet_field(machine, "merges").values())
 
 
+def is_pending(merge):
+    return merge["state"] in {"waiting", "running"}
+
+
 def wait_for_batch(machine, batch):
     """Wait until every merge of a batch has finished, and return them by branch."""
 
     def finished():
         merges = {merge["branch"]: merge for merge in read_merges(machine) if merge["batch"] == batch}
-        return all(merge["state"] not in {"waiting", "running"} for merge in merges.values()) and merges
+        return not any(map(is_pending, merges.values())) and merges
 
     return until(finished, lambda: read_merges(machine))
 
@@ -51,3 +56,38 @@ def restart_after_kill(machine):
     machine.daemon.wait()
     machine.daemon = None
     machine.start()
+
+
+class KillSwitch:
+    """Starts a daemon whose git can kill it, and the merge worker too, right after a git command."""
+
+    def __init__(self, project, machine, monkeypatch):
+        self._machine, self._orders = machine, project.box.comm.parent / "kill-orders"
+        shim = f"""\
+[ -e {self._orders} ] || exec {shutil.which("git")} "$@"
+{shutil.which("git")} "$@"; code=$?
+echo >>{self._orders}.count; eval "$(cat {self._orders} 2>&-)"; exit $code"""
+        monkeypatch.setenv("PATH", project.before_git(shim))
+        machine.start()
+
+    def arm(self, condition, *, worker):
+        """Kill once, when the shell condition first holds. `$count` is the number of git commands from now on."""
+        orders, victims = self._orders, f"{self._machine.daemon.pid} {'$PPID' * worker}"
+        orders.with_suffix(".count").write_text("")
+        orders.with_suffix(".new").write_text(
+            f"count=$(wc -l <{orders}.count); if {condition} && rm {orders} 2>&-; then kill -9 {victims}; fi\n"
+        )
+        orders.with_suffix(".new").rename(orders)
+
+    def run_batch(self, batch, requests):
+        """Queue merges and wait until the daemon is killed or they have finished. Return whether it was killed."""
+
+        def is_over():
+            merges = [merge for merge in read_merges(self._machine) if merge["batch"] == batch]
+            return self._machine.daemon.poll() is not None or (merges and not any(map(is_pending, merges)))
+
+        self._machine.ask("tui.do", command="queue_merges", fields={"batch": batch, "requests": requests})
+        until(is_over, lambda: read_merges(self._machine))
+        was_killed = not self._orders.exists()
+        self._orders.unlink(missing_ok=True)
+        return was_killed

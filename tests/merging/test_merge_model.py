@@ -4,6 +4,7 @@ After each of our commands, every commit that a ref or a reflog knew is still kn
 still reached, the stashes are the same, and every file that no commit holds is as it was.
 """
 
+import json
 import os
 import random
 import subprocess
@@ -13,6 +14,8 @@ from itertools import count
 
 import pytest
 
+from tests.e2e.verbs.test_worktrees import PERSON
+from tests.merging import queueing
 from tests.merging.project import LONG_AGO, Project, files_in
 
 pytestmark = [
@@ -53,17 +56,22 @@ OURS = {
     "clean": 2,
     "several": 2,
     "undo": 4,
+    "queue": 4,
 }
 METHODS = [(), (), ("--squash",), ("--squash",), ("--squash", "--keep"), ("--rebase",), ("--commit",)]
 
 
 @pytest.fixture
-def small(box):
+def small(box, machine, monkeypatch):
     """Return a project on a small disk of its own, where one can be mounted."""
     disk = box.work.parent
     subprocess.run(["mount", "-t", "tmpfs", "-o", "size=24m", "tmpfs", disk], check=False, capture_output=True)
     box.work.mkdir(exist_ok=True)
-    yield Project(box)
+    for name, value in PERSON.items():
+        monkeypatch.setenv(name, value)
+    project = Project(box)
+    project.machine = machine
+    yield project
     subprocess.run(["umount", "-l", disk], check=False, capture_output=True)
 
 
@@ -82,11 +90,38 @@ def commits(project):
 def choose_command(dice, kind, name, names):
     if kind == "undo" or (kind in {"killed", "git killed", "both killed", "fills up"} and dice.random() < 0.2):
         return "merge", "--undo"
-    agents = filter(None, names) if kind == "several" else [name]
+    agents = filter(None, names) if kind in {"several", "queue"} else [name]
     return ("worktree-clean",) if kind == "clean" else ("merge", *(f"@{one}" for one in agents), *dice.choice(METHODS))
 
 
+def through_queue(project, dice, words):
+    """Do what the command would through a daemon's queue, and usually kill that daemon on the way."""
+    machine = project.machine
+    names = [word[1:] for word in words if word.startswith("@")]
+    method = next((word[2:] for word in words if word in {"--squash", "--rebase"}), "merge")
+    with pytest.MonkeyPatch.context() as monkeypatch:
+        switch = queueing.KillSwitch(project, machine, monkeypatch)
+        choices = {"clean": "--keep" not in words, "commit_message": "Rest" * ("--commit" in words)}
+        requests, batch = queueing.build_requests(machine, *names, method=method, **choices), os.urandom(4).hex()
+        results = ()
+        if requests:
+            switch.arm(f"[ $count -ge {dice.randrange(150 * len(requests))} ]", worker=dice.random() < 0.5)
+            switch.run_batch(batch, requests)
+            queueing.restart_after_kill(machine)
+            results = queueing.states(queueing.wait_for_batch(machine, batch)).values()
+        machine.stop()
+    reflog = project.git("rev-list", "--walk-reflogs", "main").split()
+    records = (
+        json.loads(path.read_text())["merges"] if (path := project.work / ".git/sot-tui/merges.json").exists() else []
+    )
+    landings = Counter(name for name, new in {(one["id"], one["new"]) for one in records} if new in reflog)
+    assert max(landings.values(), default=1) == 1
+    return "+".join(sorted(set(results)))
+
+
 def ours(project, dice, kind, words):
+    if kind == "queue":
+        return through_queue(project, dice, words)
     filler, wire = project.work.parent / "filler", dice.choice(["AT_FILE", "AT_REF"])
     fill = f"cat /dev/zero >>{filler} 2>&-; true" if os.path.ismount(filler.parent) else "true"
     if kind == "killed":
@@ -136,7 +171,7 @@ def judged(project, dice, kind, name, names):
         project.git("merge-base", "--is-ancestor", "main", old)
     else:
         project.git("merge-base", "--is-ancestor", old, "main")
-        if kind != "several" and not {"--rebase", "--commit"}.intersection(words):
+        if kind not in {"several", "queue"} and not {"--rebase", "--commit"}.intersection(words):
             assert tip in project.git("log", "-1", "--format=%H %P %B", "main")
     moved = "as it was" if project.tip("main") == old else "undone" if "--undo" in words else "merged"
     return kind, code, moved, project.tree(name).exists()
@@ -152,7 +187,7 @@ def test_merges_when_anything_happens_around_them_then_nothing_is_lost(small, se
     small.write(small.work, {"env.o": "brought\n"})
     small.git("config", "sot-tui.made", "made.o")
     small.brought = {}
-    for step, kind in enumerate(dice.choices(list(kinds), list(kinds.values()), k=steps)):
+    for step, kind in enumerate([*dice.choices(list(kinds), list(kinds.values()), k=steps), "queue"]):
         slot = dice.randrange(len(names))
         if not small.tree(names[slot]).exists():
             names[slot] = f"a{step}"

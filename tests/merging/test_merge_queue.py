@@ -1,8 +1,8 @@
 """The engine's merge queue, with a real daemon and real git: exactness, cancelling, and being killed at any step."""
 
 import os
-import shutil
 import subprocess
+from itertools import count
 
 import pytest
 
@@ -10,7 +10,15 @@ from sot_tui.base import paths
 from sot_tui.base.process_proof import SystemProcessInfo
 from tests.e2e.box import COMMAND
 from tests.machine import until
-from tests.merging.queueing import build_requests, enqueue, read_merges, restart_after_kill, states, wait_for_batch
+from tests.merging.queueing import (
+    KillSwitch,
+    build_requests,
+    enqueue,
+    read_merges,
+    restart_after_kill,
+    states,
+    wait_for_batch,
+)
 
 
 @pytest.fixture
@@ -49,6 +57,7 @@ def test_queue_when_things_change_after_the_plan_then_only_what_was_shown_lands(
     assert "already in the merge queue" in machine.do("queue_merges", batch="c", requests=requests)["sentence"]
 
     wait_for_check(gate)
+    project.commit("pulled")
     project.save(project.tree("moved"), {"unseen": "x\n"})
     project.write(project.tree("edited"), {"note": "not shown\n"})
     assert machine.do("cancel_merges", ids=["b-4"])["good"]
@@ -57,7 +66,15 @@ def test_queue_when_things_change_after_the_plan_then_only_what_was_shown_lands(
 
     expected = {"first": "merged", "moved": "failed", "edited": "failed", "cancelled": "cancelled", "last": "merged"}
     assert states(merges) == expected
-    assert project.git("ls-tree", "--name-only", "main").split() == [".gitignore", "first", "forgotten", "last", "one"]
+    assert project.git("ls-tree", "--name-only", "main").split() == [
+        ".gitignore",
+        "first",
+        "forgotten",
+        "last",
+        "one",
+        "pulled",
+    ]
+    assert len(gate.with_suffix(".pids").read_text().split()) == 3  # the first was checked again on the moved target
     assert "Add the rest" in project.git("log", "--format=%s", "main")
     assert project.git("status", "-s", at=project.tree("edited")) == "?? note\n"
     line = until(lambda: [line for line in logged_merges() if "Merged wt/last into main" in line])[0]
@@ -94,23 +111,8 @@ def test_queue_when_the_daemon_is_killed_during_a_check_then_the_check_stops_and
     assert project.git("rev-list", "--count", "main") == "4\n"
 
 
-def kill_at_git(project, machine, monkeypatch):
-    """Start a daemon whose git kills it once, and maybe the worker too. Return the function that sets that up."""
-    plan = project.box.comm.parent / "kill"
-    trap = f"""\
-if [ -e {plan} ]; then . {plan}; echo >>{plan}.count
-    case "$* #$(wc -l <{plan}.count)#" in *"$on"*) rm {plan}; {shutil.which("git")} "$@"; code=$?
-        eval "kill -9 $victims"; exit $code;; esac
-fi"""
-    monkeypatch.setenv("PATH", project.before_git(trap))
-    machine.start()
-
-    def arm(on, *, worker):
-        plan.with_suffix(".count").write_text("")
-        plan.write_text(f"on='{on}' victims='{machine.daemon.pid} {'$PPID' * worker}'\n")
-        return plan
-
-    return arm
+def has_moved(project, branch):
+    return f'[ "$(cat {project.work}/.git/refs/heads/{branch})" != {project.tip(branch)} ]'
 
 
 def assert_landed_once(project, machine, batch, name, before):
@@ -127,15 +129,17 @@ def queue_with_leftovers(project, machine, name, method):
     return build_requests(machine, name, method=method, commit_message="Add the rest"), project.tip("main")
 
 
-@pytest.mark.parametrize(
-    ("step", "worker"), [("Add the rest", True), ("--ff-only", False), ("--ff-only", True), ("worktree remove", True)]
-)
+@pytest.mark.parametrize(("step", "worker"), [("commit", True), ("land", False), ("remove", True)])
 def test_queue_when_killed_right_after_a_step_then_the_branch_lands_once(project, machine, monkeypatch, step, worker):
-    arm = kill_at_git(project, machine, monkeypatch)
+    switch = KillSwitch(project, machine, monkeypatch)
     requests, before = queue_with_leftovers(project, machine, "a", "squash")
-    arm(step, worker=worker)
-    machine.ask("tui.do", command="queue_merges", fields={"batch": "b", "requests": requests})
-    until(lambda: machine.daemon.poll() is not None, lambda: read_merges(machine))
+    conditions = {
+        "commit": has_moved(project, "wt/a"),
+        "land": has_moved(project, "main"),
+        "remove": f"[ ! -e {project.tree('a')} ]",
+    }
+    switch.arm(conditions[step], worker=worker)
+    assert switch.run_batch("b", requests)
     restart_after_kill(machine)
     assert_landed_once(project, machine, "b", "a", before)
 
@@ -144,18 +148,12 @@ def test_queue_when_killed_right_after_a_step_then_the_branch_lands_once(project
 @pytest.mark.disk
 @pytest.mark.parametrize("method", ["merge", "squash"])
 def test_queue_when_killed_after_each_git_then_the_branch_lands_once(project, machine, monkeypatch, method):
-    def has_landed(batch):
-        return any(merge["batch"] == batch and merge["commit"] for merge in read_merges(machine))
-
-    arm = kill_at_git(project, machine, monkeypatch)
-    for number in range(1, 1000, int(os.environ.get("KILL_STRIDE", "1"))):
+    switch = KillSwitch(project, machine, monkeypatch)
+    for number in count(1, int(os.environ.get("KILL_STRIDE", "1"))):
         name = f"a{number}"
         requests, before = queue_with_leftovers(project, machine, name, method)
-        plan = arm(f"#{number}#", worker=number % 3 > 0)
-        machine.ask("tui.do", command="queue_merges", fields={"batch": name, "requests": requests})
-        until(lambda name=name: machine.daemon.poll() is not None or has_landed(name))
-        was_killed = not plan.exists()
-        plan.unlink(missing_ok=True)
+        switch.arm(f"[ $count -ge {number} ]", worker=number % 3 > 0)
+        was_killed = switch.run_batch(name, requests)
         restart_after_kill(machine)
         assert_landed_once(project, machine, name, name, before)
         if not was_killed:
@@ -165,15 +163,14 @@ def test_queue_when_killed_after_each_git_then_the_branch_lands_once(project, ma
 def test_queue_when_its_merge_was_reset_while_the_daemon_was_down_then_it_is_not_merged_again(
     project, machine, monkeypatch
 ):
-    arm = kill_at_git(project, machine, monkeypatch)
+    switch = KillSwitch(project, machine, monkeypatch)
     project.agent("a")
     requests, before = build_requests(machine, "a"), project.tip("main")
-    arm("--ff-only", worker=True)
-    machine.ask("tui.do", command="queue_merges", fields={"batch": "b", "requests": requests})
-    until(lambda: machine.daemon.poll() is not None)
+    switch.arm(has_moved(project, "main"), worker=True)
+    assert switch.run_batch("b", requests)
     project.git("reset", "--hard", before)
     restart_after_kill(machine)
-    wait_for_batch(machine, "b")
+    assert "moved back since" in wait_for_batch(machine, "b")["wt/a"]["text"]
     assert (project.tip("main"), project.tree("a").exists()) == (before, True)
 
 

@@ -180,7 +180,8 @@ class MergeProposal:
                 number, text, style = "-", f"Left out. {reason}", "$second"
             else:
                 position += 1
-                problem = merge.description.blocker or preview.warning
+                blocker = merge.description.blocker
+                problem = f"Will be skipped: {blocker}" if blocker else preview.warning
                 number, text, style = str(position), problem or _summarize(merge), "$error" if problem else ""
             label = show.fit_to_width(f"{number:>2}  {show.sanitize(preview.name)}", name_cells)
             lines.append(show.hanging_indent(label, text, width, name_cells + 2, 3, "b").stylize_before(style))

@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.window_state import WindowState
 
 _MAX_WIDTH, _MAX_HEIGHT, _FRAME_ROWS = 140, 48, 7
+_LAST_LINES = 5
 _SYMBOLS = {
     MergeState.WAITING: ("◌", "waiting"),
     MergeState.RUNNING: ("●", "working"),
@@ -50,6 +51,16 @@ class _ListedMerge(NamedTuple):
         if self.merge.state is MergeState.HANDED_BACK:
             return f"Asked to fix: {self.merge.text}"
         return self.merge.text or "Waiting"
+
+
+def _describe_result(item: _ListedMerge, output: MergeOutput) -> str:
+    """Return a finished merge's result, with the end of its output first: that is where the error usually is."""
+    parts = ["\n".join((item.status, *output.lines[-_LAST_LINES:]))]
+    if output.fix_prompt and item.merge.state is MergeState.FAILED:
+        parts += ["r sends this prompt:", output.fix_prompt]
+    if len(output.lines) > _LAST_LINES:
+        parts += ["More of the output:", "\n".join(output.lines)]
+    return "\n\n".join(parts)
 
 
 class MergeQueueDialog(Dialog[None]):
@@ -162,10 +173,7 @@ class MergeQueueDialog(Dialog[None]):
         else:
             output = self._output if self._output_of and self._output_of.id == item.merge.id else MergeOutput()
             heading = show.sanitize(f"{item.merge.branch} into {item.merge.target}")
-            if output.fix_prompt and item.merge.state is MergeState.FAILED:
-                text = f"{item.status}\n\nr sends this prompt:\n\n{output.fix_prompt}"
-            else:
-                text = "\n".join(output.lines if item.merge.is_pending else (item.status, "", *output.lines))
+            text = "\n".join(output.lines) if item.merge.is_pending else _describe_result(item, output)
         width = self.usable_width(_MAX_WIDTH)
         self.set_text("merges-rule", show.titled_divider_line(show.fit_to_width(heading, width - 4).rstrip(), width))
         if not (item and item.merge.is_pending):
