@@ -11,6 +11,7 @@ from sot_tui.comm.home import current_home
 from sot_tui.work.merge import plan as plans, records, steps
 from sot_tui.work.merge.context import MergeContext, MergeFailure, MergeStage
 from tests.machine import until
+from tests.merging.project import LONG_AGO
 
 pytestmark = pytest.mark.e2e
 
@@ -222,6 +223,15 @@ def test_squash_when_the_branch_starts_at_the_remote_then_colleagues_keep_their_
     project.git("reset", "--hard", "HEAD~")
     assert "Adds 1 commit, 1 file" in project.merge("a", "--squash")
     assert project.git("log", "--format=%s").splitlines() == ["Write a", "theirs", "one"]
+
+
+def test_stack_when_merged_in_one_call_then_the_child_follows_its_parent_to_main(project):
+    project.agent("a")
+    project.run("worktree-new", "b", "--base", "wt/a")
+    project.report("b", last_seen=LONG_AGO)
+    project.commit("b", project.tree("b"))
+    assert "Squashed wt/b into main. Removed" in project.merge("a", "@b", "--squash")
+    assert project.git("log", "--format=%s").splitlines() == ["b", "Write a", "one"]
 
 
 def test_rebase_when_repeated_or_a_merge_commit_has_changes_then_nothing_is_doubled_or_dropped(project):

@@ -31,6 +31,7 @@ from sot_tui.verbs.shared.console import (
 )
 from sot_tui.verbs.worktree import pull_request
 from sot_tui.wire.local_engine import NO_ENGINE, LocalEngineClient
+from sot_tui.work import checkout
 from sot_tui.work.merge import messages, plan as plans, steps, undo, wording
 from sot_tui.work.merge.context import MergeContext, MergeResult, MergeStage
 
@@ -59,7 +60,7 @@ Usage: sot-tui merge @HANDLE... [--merge | --squash | --rebase | --pr] [--into B
   --no-check     skip the command in `git config sot-tui.check`
   --no-verify    skip the hooks that git's --no-verify skips
   --ask-agent    send a conflict, a failed check or uncommitted work back to the agent as your prompt
-  --dry-run      build the result and throw it away; the set-up and the check run only with --check
+  --dry-run      build the result and throw it away; the set-up and the check run only with --check or --yes
   --undo         move the target back, unless something is built on the merge or it has been pushed
   --yes          do not ask first (it asks only if its input is a terminal)
 
@@ -148,7 +149,12 @@ class _MergeCommand:
         if changing and not self._confirm("; ".join(changing)):
             raise RefusedError("Cancelled. Nothing was merged")
         rehearsed: dict[tuple[str, str], str] = {}
-        for merge in merges:
+        for position, planned in enumerate(merges):
+            try:
+                merge = self._follow_new_base(planned) if position else planned
+            except RefusedError as error:
+                codes.append(report_failure(f"{_PREFIX} {error.message}"))
+                continue
             with self._relay:
                 result = wording.find_obstacle(merge.plan, merge.options) or (
                     self._rehearse(merge, rehearsed)
@@ -198,17 +204,26 @@ class _MergeCommand:
         _print_plan(wording.format_title(plan, choices), wording.describe_plan(plan, choices))
         return _PlannedMerge(agent, plan, choices)
 
+    def _follow_new_base(self, merge: _PlannedMerge) -> _PlannedMerge:
+        """Plan and ask again for a stacked branch whose base has just been merged."""
+        folder = merge.plan.source.path
+        if self._args.has("--into") or checkout.find_checkout(folder).base == merge.plan.target:
+            return merge
+        merge = self._plan_and_describe(merge.agent, folder)
+        if not self._confirm(wording.format_title(merge.plan, merge.options)):
+            raise RefusedError(f"Cancelled. {merge.plan.source.branch} was not merged")
+        return merge
+
     def _rehearse(self, merge: _PlannedMerge, rehearsed: dict[tuple[str, str], str]) -> MergeResult:
         """Try a merge on top of those `rehearsed` before it, which maps a repository and target to their result."""
         _, plan, choices = merge
-        untried = []
-        if not self._args.has("--check"):  # the user has not yet seen the project's commands, let alone agreed to them
+        # Without one of these options, the user has not agreed to the project's commands, and may not have seen them.
+        run_commands, untried = self._args.has("--check", "--yes"), []
+        if not run_commands:
             hooks_need_setup = bool(plan.settings.setup and plan.hooks_to_run(choices))
             untried = ["the check"] * bool(choices.check and plan.settings.check) + ["the hooks"] * hooks_need_setup
         key = plan.common, plan.target
-        result = steps.rehearse_plan(
-            self._context, plan, choices, rehearsed.get(key, ""), run_commands=self._args.has("--check")
-        )
+        result = steps.rehearse_plan(self._context, plan, choices, rehearsed.get(key, ""), run_commands=run_commands)
         if not result.ok:
             return result
         if not wording.has_work(plan, choices):

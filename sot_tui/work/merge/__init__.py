@@ -1,1 +1,1 @@
-"""Plans and performs the merge of an agent's branch (decision 0048)."""
+"""Plans and performs the merge of an agent's branch (decisions 0048 and 0070)."""

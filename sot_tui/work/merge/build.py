@@ -17,6 +17,8 @@ if TYPE_CHECKING:
     from sot_tui.work.merge.context import CommandExit, MergeContext
     from sot_tui.work.merge.plan import MergeOptions, MergePlan
 
+_COMMAND_NOT_FOUND = 127
+
 
 class BuiltCommit(NamedTuple):
     """The checked commit that the target can be moved to."""
@@ -77,6 +79,7 @@ class _ResultBuilder:
         set_up_tree = self._set_up_for_hooks() if self._runs_hooks else ""
         if any(change.mode == change.old_mode == inspection.SUBMODULE_MODE for change in plan.changes):
             scratch.check_out_submodules()  # git looks into a submodule to merge two of its commits
+            set_up_tree = ""
         {SQUASH: self._squash, REBASE: self._rebase}.get(self._options.method, self._merge)()
         commit, tree = scratch.git_output("rev-parse", "HEAD", "HEAD^{tree}").split()
         if commit == plan.commits.start:
@@ -225,4 +228,7 @@ def _run_check(context: MergeContext, plan: MergePlan, scratch: ScratchWorktree)
     code, output = run_cancellable(context, ("/bin/sh", "-c", plan.settings.check), scratch.path, scratch.environ)
     if code:
         prompt = prompts.ask_to_fix_command(plan, f"The check `{plan.settings.check}`", output)
-        raise MergeStoppedError(MergeFailure.CHECK, f"The check failed (exit {code})", prompt, output)
+        message = f"The check failed (exit {code})"
+        if code == _COMMAND_NOT_FOUND and not plan.settings.setup:
+            message += ". It runs in a clean checkout, so install its tools with git config sot-tui.setup"
+        raise MergeStoppedError(MergeFailure.CHECK, message, prompt, output)

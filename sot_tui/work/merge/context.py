@@ -82,8 +82,6 @@ class MergeContext(NamedTuple):
     """Stops an agent's terminal and removes it, given its id."""
     on_output: Callable[[bytes], None]
     """Receives the output of hooks, the set-up and the check, as in `project.run_shell_command`."""
-    before_merge: Callable[[], None] = lambda: None
-    """Called after the check. This is the last chance to cancel the merge, by raising."""
     requester: str = "the user"
     """Who asked for the merge, as it is written in the event log."""
     on_stage: Callable[[MergeStage], None] = lambda _: None

@@ -130,12 +130,15 @@ class MergePlan(NamedTuple):
 
     def hooks_to_run(self, options: MergeOptions) -> list[str]:
         """Return the names of the installed hooks that git will ask before it makes the result."""
-        if options.method == REBASE:
-            names = hooks.REBASE_HOOKS if self.behind else ()
-        elif options.method == SQUASH or (self.makes_commit(options) and not self.result.tree):
-            names = hooks.COMMIT_HOOKS
-        else:
-            names = hooks.MERGE_HOOKS if self.makes_commit(options) else ()
+        names: list[str] = []
+        if options.method == REBASE and self.behind:
+            names += hooks.REBASE_HOOKS
+        if options.method == MERGE and self.makes_commit(options):
+            names += hooks.MERGE_HOOKS
+        is_left_to_commit = bool(names) and (not self.result.tree or "--no-commit" in self.merge_options)
+        if options.method == SQUASH or self.will_commit(options) or (options.method == MERGE and is_left_to_commit):
+            names += hooks.COMMIT_HOOKS
+        names = list(dict.fromkeys(names))
         installed = {hook.name for hook in self.hooks}
         return [name for name in names if name in installed and (options.hooks or name == "prepare-commit-msg")]
 

@@ -10,7 +10,7 @@ import os
 from contextlib import suppress
 
 from sot_tui.base.clock import format_timestamp
-from sot_tui.base.errors import RefusedError, SotError, describe_error
+from sot_tui.base.errors import SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work import checkout, git, project, remove_worktree, worktrees
 from sot_tui.work.merge import (
@@ -183,7 +183,6 @@ def _inspect_target(context: MergeContext, plan: MergePlan, built: build.BuiltCo
 
 def _land(context: MergeContext, plan: MergePlan, options: MergeOptions, built: build.BuiltCommit) -> MergeResult:
     source, new = plan.source, built.commit
-    context.before_merge()
     _raise_if_source_changed(plan)
     if plans.read_branch_tip(plan.source.path, plan.target) != plan.onto:
         message = f"{plan.target} has moved meanwhile, so the result is out of date. Merge again"
@@ -223,7 +222,7 @@ def _run_post_commit_hook(context: MergeContext, plan: MergePlan, folder: str) -
     """Announce a squash commit where git would have. As in git, the hook's failure changes nothing."""
     for hook in plan.hooks:
         if hook.name == "post-commit":
-            with suppress(RefusedError):
+            with suppress(SotError, OSError):
                 argv = ("/bin/sh", "-c", '"$0"', hook.path)
                 project.run_program(argv, folder, project.environment_without_repository(), context.on_output)
 

@@ -133,6 +133,8 @@ def _take_back(plan: UndoPlan) -> MergeResult:
         if git.run(top, "merge-base", "--is-ancestor", record.tip, git.as_ref(record.branch)).ok:
             # The branch has these commits, and this ref would say that they are merged.
             git.output(top, "update-ref", "-d", f"{remove_worktree.SQUASHED_REFS}/{record.branch}/{record.tip}")
+        else:
+            message += f". The undone work is in {UNDONE_REFS}/{record.target}/{record.new}"
         if plan.restores_worktree:
             _recreate_worktree(top, record)
             message += f". Its branch and {record.folder} are back"

@@ -85,9 +85,8 @@ def merge_blocked_reason(plan: MergePlan, options: MergeOptions) -> str:
     return obstacle.message if (obstacle := find_obstacle(plan, options)) else ""
 
 
-def prompt_to_unblock_merge(plan: MergePlan, options: MergeOptions | None = None) -> str:
+def prompt_to_unblock_merge(plan: MergePlan, options: MergeOptions) -> str:
     """Return a prompt that asks the agent to resolve conflicts or commit its work, or "" if neither would help."""
-    options = options or MergeOptions(MERGE)
     if (obstacle := find_obstacle(plan, options)) and obstacle.fix_prompt:
         return obstacle.fix_prompt
     if not plan.result.tree:
@@ -166,7 +165,8 @@ def list_steps_skipped_on_request(plan: MergePlan, options: MergeOptions) -> lis
 
 def _list_skipped_steps(plan: MergePlan, options: MergeOptions) -> list[str]:
     installed, skipped = [hook.name for hook in plan.hooks], list_steps_skipped_on_request(plan, options)
-    if not plan.makes_commit(options) and {"pre-commit", "pre-merge-commit", "commit-msg"}.intersection(installed):
+    commits = plan.makes_commit(options) or plan.will_commit(options)
+    if not commits and {"pre-commit", "pre-merge-commit", "commit-msg"}.intersection(installed):
         skipped.append(f"commit hooks, as git does in a {'rebase' if options.method == REBASE else 'fast-forward'}")
     if options.method == REBASE and plan.behind and "post-rewrite" in installed:
         skipped.append(_name_hooks(["post-rewrite"]))
