@@ -6,6 +6,7 @@ import sys
 from importlib.util import find_spec
 
 from sot_tui.base import processes
+from sot_tui.base.process_backends import procfs
 from sot_tui.setup.checks.finding import CheckContext, DoctorFinding, FindingLevel, quote_for_shell
 
 _MACOS_LIMITS = {
@@ -17,7 +18,7 @@ _MACOS_LIMITS = {
 
 def check_process_inspection(subject: CheckContext) -> list[DoctorFinding]:
     """Report whether other processes can be read. If they cannot, the safety checks refuse."""
-    source, pid = "/proc" if processes.has_procfs() else "psutil", subject.home.procs.pid()
+    source, pid = procfs.ROOT if processes.has_procfs() else "psutil", subject.home.procs.pid()
     effect = "so the checks that guard answers and worktrees refuse"
     if not processes.has_procfs() and find_spec("psutil") is None:
         install = f"{quote_for_shell(sys.executable)} -m pip install psutil"
