@@ -12,7 +12,7 @@ from sot_tui.engine import event_log, screen_verb, waking, window_state_store
 from sot_tui.engine.answers import hook_requests, requests
 from sot_tui.engine.command_types import mail as mail_commands, prompts as prompt_commands
 from sot_tui.engine.control import connection, server
-from sot_tui.engine.machines import client as machine_client
+from sot_tui.engine.machines import decoding
 from sot_tui.engine.mail import hub, search
 from sot_tui.engine.maintenance import on_change
 from sot_tui.engine.ops import command_receipts, rows as row_ops, terminal_relay, window_ops
@@ -109,7 +109,7 @@ LIMITS = {
     "`origin` of `pty.input`": [row_ops.ORIGIN_BYTES],
     "Messages in progress on a link": [hub.OFFERS_LIMIT],
     "Other machines": [stored.MACHINES_LIMIT],
-    "Reply from another machine": [untrusted.REPLY_CHARS, machine_client.ENTRIES_LIMIT],
+    "Reply from another machine": [untrusted.REPLY_CHARS, decoding.ENTRIES_LIMIT],
     "Open terminals per connection from another machine": [terminal_relay.CHANNELS_LIMIT],
     "Commands from other machines whose fate is remembered": [command_receipts.RECEIPTS_LIMIT],
     "Request to the notifier": [socket_lines.LINE_BYTES],

@@ -117,7 +117,7 @@ class NewUser:
     def start_agent(self, task):
         self.terminal.press("n")
         self.terminal.shows("^s start")
-        self._write(task)
+        self.write(task)
         if self.agent is not catalog.DEFAULT:
             self.terminal.click(f"○ {self.agent.name}")
             self.terminal.shows(f"● {self.agent.name}")
@@ -131,7 +131,7 @@ class NewUser:
         self.terminal.shows("shell>")
         self.terminal.press(self.agent.program, "Enter")
         self.terminal.shows(_READY[self.agent.key])
-        self._write(task)
+        self.write(task)
         time.sleep(0.5)  # an Enter right after the text would count as part of a paste
         self.terminal.press("Enter")
         self.terminal.switch_to(home)
@@ -142,7 +142,7 @@ class NewUser:
     def prompt(self, text):
         self.terminal.press("r")
         self.terminal.shows("enter send")
-        self._write(text)
+        self.write(text)
         self.terminal.press("Enter")
         self.terminal.hides("enter send")
 
@@ -168,7 +168,7 @@ class NewUser:
         self.terminal.until(lambda: len(prompts_received(self.api)) >= len(expected), f"the prompts {expected}")
         assert prompts_received(self.api) == expected, self.terminal.text()
 
-    def _write(self, text):
+    def write(self, text):
         self.prompts.append(text)
         for number, line in enumerate(text.split("\n")):
             if number:

@@ -11,7 +11,6 @@ import asyncio
 import json
 import secrets
 from functools import partial
-from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, NamedTuple, Self, TypeVar, cast
 
 from sot_tui.base.errors import SotError
@@ -19,16 +18,17 @@ from sot_tui.base.text import sanitize
 from sot_tui.comm import names
 from sot_tui.engine.client import TerminalUnavailable
 from sot_tui.engine.executors import GrowingThreadPool
+from sot_tui.engine.machines import decoding
 from sot_tui.engine.machines.remote_terminal import OPENING_REQUESTS, RemoteTerminal
 from sot_tui.engine.machines.ssh_connection import RequestNotSent, SshDaemonConnection
-from sot_tui.engine.ops import fleet_deltas, json_values
-from sot_tui.engine.rows import last_screen
+from sot_tui.engine.ops import json_values
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_any_event, wait_for_event
 from sot_tui.fleet.values import EngineRole, Fleet
 from sot_tui.session import ancestry, user_check
 from sot_tui.wire import client as wire, versions
 from sot_tui.wire.machines import command_log, handshake, untrusted
 from sot_tui.wire.machines.status import (
+    FATE_FOLLOWS,
     ConnectionState,
     LoginFailed,
     MachineNeedsUpgrade,
@@ -54,8 +54,7 @@ STABLE_SECS = 30.0
 """A connection that lasted this long starts again with the shortest pause."""
 FATE_WAIT_SECS = 5.0
 """How long a command that was cut off waits for the machine to come back. After that, a notice reports its fate."""
-ENTRIES_LIMIT = 5000
-"""The most agents, terminals, requests and so on that are accepted from one machine, each."""
+_READ_ONLY = "this dashboard is read-only"
 _INLINE_CHARS = 2000
 """Longer JSON is decoded in a thread."""
 
@@ -109,6 +108,7 @@ class RemoteEngineClient:
         self._listeners: list[Callable[[], None]] = []
         self._notice_listeners: list[Callable[[MachineNotice], None]] = []
         self._pool = GrowingThreadPool("machine", 2)
+        self._log_thread = GrowingThreadPool("machine-log", 1)
         self._tasks: set[asyncio.Task[Any]] = set()
 
     # -- lifecycle and status ------------------------------------------------------------------------------------------
@@ -131,6 +131,7 @@ class RemoteEngineClient:
         await cancel_and_wait(*self._tasks)
         self._connected.clear()
         self._pool.close()
+        self._log_thread.close()
 
     async def __aenter__(self) -> Self:
         self.start()
@@ -242,7 +243,7 @@ class RemoteEngineClient:
             return
         self._clock_offset = json_values.decode_value(float, now, lenient=True) - self._home.clock.now()
         text, self._delta_parts = "".join(self._delta_parts), []
-        before, decode = self._received, partial(_apply_untrusted_delta, self._received, text)
+        before, decode = self._received, partial(decoding.apply_untrusted_delta, self._received, text)
         self._received = decode() if len(text) < _INLINE_CHARS else await self._pool.run(decode)
         self._has_fleet.set()
         if self.status.is_connected:
@@ -275,10 +276,12 @@ class RemoteEngineClient:
         fields = json.dumps(json_values.encode_command(command), separators=(",", ":"))
         request = {"command": command.spec.name, "json": fields, **({"once": sent.id} if writes else {})}
         try:
-            if command.is_user_only():
-                self._log_command(command, "sent")
-            return await self._decode_result(command, await connection.request("tui.do", request))
+            self._log_command(command, "sent")
+            reply = await connection.request("tui.do", request)
+            self._log_command(command, "it replied")
+            return await self._decode_result(command, reply)
         except RequestNotSent as error:
+            self._log_command(command, "not sent after all")
             return command.refused(f"{self.machine.name}: {error.message}")
         except MachineUnreachable:
             if not writes:
@@ -297,8 +300,9 @@ class RemoteEngineClient:
         return f"this dashboard cannot act on {self.machine.name}: {reason}" if reason else None
 
     def _log_command(self, command: Command[Any], outcome: str) -> None:
-        write = partial(command_log.log_command, self._home, self._environ, self.machine, command.spec.name, outcome)
-        self._start_task(self._pool.run(write))
+        if command.is_user_only():
+            write = partial(command_log.log_command, self._home, self._environ, self.machine, command.spec.name)
+            self._start_task(self._log_thread.run(partial(write, outcome)))
 
     async def _decode_result(self, command: Command[T], reply: RemoteReply) -> T:
         if reply.response.code in versions.UNKNOWN_COMMAND_CODES:
@@ -326,10 +330,7 @@ class RemoteEngineClient:
                 asking.add_done_callback(partial(self._announce_fate, sent.command))
         if asking.done() and not asking.cancelled():
             return asking.result()[1]
-        return sent.command.failed(
-            f"the connection to {self.machine.name} was lost before it replied; "
-            "once it is back, you will be told whether this arrived"
-        )
+        return sent.command.failed(f"the connection to {self.machine.name} was lost before it replied; {FATE_FOLLOWS}")
 
     async def _ask_for_fate(self, sent: _CutOffCommand) -> tuple[bool | None, object]:
         """Wait for the machine, and return whether a command ran there (None if unknown) and its result."""
@@ -344,9 +345,7 @@ class RemoteEngineClient:
             except MachineUnreachable:
                 await asyncio.sleep(RECONNECT_PAUSES[0])
         fate = reply.response.payload.get("fate") if self._daemon.session == sent.session else None
-        if command.is_user_only():
-            log = partial(command_log.log_fate, self._home, self._environ, self.machine, command.spec.name, fate)
-            await self._pool.run(log)
+        self._log_command(command, command_log.describe_fate(fate))
         if fate == "ran":
             return True, await self._decode_result(command, reply)
         if fate == "not_run":
@@ -398,36 +397,7 @@ class RemoteEngineClient:
         if reply.response.payload.get("ok") is True:
             return terminal
         await terminal.close()
-        return await self._pool.run(partial(_decode_stopped_terminal, reply))
+        return await self._pool.run(partial(decoding.decode_stopped_terminal, reply))
 
     def _forget_terminal(self, channel: int) -> None:
         self._terminals.pop(channel, None)
-
-
-_READ_ONLY = "this dashboard is read-only"
-
-
-def _apply_untrusted_delta(before: Fleet, text: str) -> Fleet:
-    """Apply a change that another machine sent, dropping whatever this machine would act on. Raises ValueError."""
-    try:
-        fleet = fleet_deltas.apply_delta(before, untrusted.parse_untrusted_json(text))
-    except json_values.JsonDecodingError as error:
-        raise ValueError(str(error)) from error
-    if any(len(part) > ENTRIES_LIMIT for part in fleet if isinstance(part, MappingProxyType | tuple)):
-        raise ValueError(f"it lists more than {ENTRIES_LIMIT} entries")
-    if fleet.sessions is before.sessions:
-        return fleet
-    # A tmux pane or an attach command would be opened on this machine.
-    sessions = {key: one._replace(pane="", tmux_socket="", attach="") for key, one in fleet.sessions.items()}
-    return fleet._replace(sessions=MappingProxyType(sessions))
-
-
-def _decode_stopped_terminal(reply: RemoteReply) -> TerminalUnavailable:
-    payload = reply.response.payload
-    reason = sanitize(reply.response.error or str(payload.get("reason")), 300)
-    try:
-        ended = json_values.decode_value(float | None, untrusted.make_harmless(payload.get("ended")), lenient=True)
-        screen = last_screen.decode_saved_screen(untrusted.parse_untrusted_json(reply.text)) if reply.text else None
-    except (json_values.JsonDecodingError, SotError, LookupError, TypeError, ValueError, AttributeError):
-        return TerminalUnavailable(reason)
-    return TerminalUnavailable(reason, screen, ended)

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, cast
 
 from sot_tui.base.errors import SotError
 from sot_tui.base.text import sanitize
+from sot_tui.engine.machines import decoding
 from sot_tui.engine.ops.terminal_relay import PUSHED_SCREEN_ID, UNACKNOWLEDGED_SCREENS
 from sot_tui.engine.rows import capsule_protocol
 from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable
@@ -128,8 +129,7 @@ class RemoteTerminal(CapsuleClient):
 
     def _handle_untrusted_message(self, message: dict[str, Any]) -> None:
         number = message.get("id")
-        if "links" in message:  # a link to a file would open this machine's file of that name
-            message["links"] = {key: url for key, url in message["links"].items() if url[:5].lower() != "file:"}
+        decoding.remove_file_links(message)
         if number == PUSHED_SCREEN_ID:
             self._collect_screen_part(message)
         elif number == _SETUP_ID and "error" in message:

@@ -90,6 +90,8 @@ class Draft:
     sending: bool = False
     is_editing: bool = False
     """Whether the draft is open for editing. An open draft is listed as unsent only if sending it failed."""
+    close_box: Callable[[], None] | None = None
+    """Closes the prompt box that shows this draft, without saving it."""
     saved_at: str = ""
     """Timestamp of the last save."""
     stored: SavedDraft | None = None

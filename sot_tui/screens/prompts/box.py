@@ -58,6 +58,7 @@ class PromptBox(Vertical):
         """Show a draft and take the focus at once, so that the very next key is typed into it."""
         self.close()
         self.draft, draft.is_editing, self.display = draft, True, True
+        draft.close_box = self._close_without_saving
         self._load_text(draft.text)
         self.show_error(draft.send_error)
         self.screen.set_focus(self.field, scroll_visible=False)
@@ -97,10 +98,15 @@ class PromptBox(Vertical):
             self._on_submit(draft)
             self._on_close()
 
+    def _close_without_saving(self) -> None:
+        self._hide_and_take_draft()
+        self._on_close()
+
     def _hide_and_take_draft(self) -> Draft | None:
         draft, self.draft = self.draft, None
         if draft is not None:
             draft.text, draft.is_editing, self.display = self.field.text, False, False
+            draft.close_box = None
         return draft
 
     def _load_text(self, text: str) -> None:

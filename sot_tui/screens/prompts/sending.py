@@ -12,6 +12,7 @@ from sot_tui.engine.client import CommandOutcome, PromptOutcome, SendMessage, Se
 from sot_tui.fleet.machine_keys import split_key
 from sot_tui.screens import show
 from sot_tui.screens.prompts.recipients import find_recipient_entry, is_mail_recipient
+from sot_tui.wire.machines.status import FATE_FOLLOWS
 
 if TYPE_CHECKING:
     from sot_tui.screens.messages.drafts import Draft
@@ -82,6 +83,8 @@ class PromptSender:
                 for key in draft.recipients
                 if split_key(key)[0] == machine and _make_prompt_id(draft.source_id, key, draft.text) == prompt_id
             }
+            if arrived and draft.close_box:
+                draft.close_box()
             if arrived and not draft.is_editing:
                 draft.recipients = tuple(key for key in draft.recipients if key not in arrived)
                 await (drafts.save if draft.recipients else drafts.delete)(draft)
@@ -119,7 +122,7 @@ class PromptSender:
         outcomes = dict(zip(draft.recipients, sent, strict=True))
         if failed := {key: outcome.sentence for key, outcome in outcomes.items() if not outcome.good}:
             draft.recipients = tuple(failed)
-            draft.send_error = "\n".join(f"Not sent to {names[key]}: {reason}" for key, reason in failed.items())
+            draft.send_error = "\n".join(_describe_failed_send(names[key], reason) for key, reason in failed.items())
             await window_state.drafts.save(draft)
             summary = draft.send_error if len(sent) == 1 else f"Not sent to {len(failed)} of {len(sent)} agents"
             return CommandOutcome(good=False, sentence=f"{summary.rstrip('.')}. Your text is kept in the drafts (u)")
@@ -129,6 +132,10 @@ class PromptSender:
                 good=True, sentence=describe_successful_send(sent[0], "your prompt", names[draft.recipients[0]])
             )
         return CommandOutcome(good=True, sentence=_summarize_send_results(sent))
+
+
+def _describe_failed_send(name: str, reason: str) -> str:
+    return f"{'Perhaps not' if reason.endswith(FATE_FOLLOWS) else 'Not'} sent to {name}: {reason}"
 
 
 def _summarize_send_results(outcomes: list[PromptOutcome]) -> str:

@@ -46,7 +46,7 @@ def log_command(home: CommHome, environ: Mapping[str, str], machine: RemoteMachi
             home.disk.close(descriptor)
 
 
-def log_fate(home: CommHome, environ: Mapping[str, str], machine: RemoteMachine, name: str, fate: object) -> None:
-    """Log what a machine has said about a command that was cut off."""
+def describe_fate(fate: object) -> str:
+    """Return the log's words for what a machine has said about a command that was cut off."""
     outcome = "it ran" if fate == "ran" else "it did not run" if fate == "not_run" else "whether it ran is unknown"
-    log_command(home, environ, machine, name, f"cut off; {outcome}")
+    return f"cut off; {outcome}"

@@ -150,7 +150,7 @@ class RemoteDaemonSession:
                 fate = reply.get("fate") if self.daemon.session == session else None
             except MachineUnreachable:
                 clock.sleep(1)
-        command_log.log_fate(self._home, self._environ, self.machine, name, fate)
+        command_log.log_command(self._home, self._environ, self.machine, name, command_log.describe_fate(fate))
         if fate == "ran":
             return reply
         lost, noun = f"the connection to {self.machine.name} was lost", command_log.describe_command(name)

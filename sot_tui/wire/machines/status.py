@@ -7,6 +7,9 @@ from enum import Enum
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import NamedTuple
 
+FATE_FOLLOWS = "once it is back, you will be told whether this arrived"
+"""Ends the failure message of a command that was cut off, and so may have run."""
+
 
 class ConnectionState(Enum):
     """Whether another machine's agents are up to date. The value is the word that is displayed."""

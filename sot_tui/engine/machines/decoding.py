@@ -1,0 +1,58 @@
+"""Turns what the daemon on another machine sends into values that are safe to hand to the screens."""
+
+from __future__ import annotations
+
+from types import MappingProxyType
+from typing import TYPE_CHECKING
+
+from sot_tui.base.errors import SotError
+from sot_tui.base.text import sanitize
+from sot_tui.engine.client import TerminalUnavailable
+from sot_tui.engine.ops import fleet_deltas, json_values
+from sot_tui.engine.rows import last_screen
+from sot_tui.wire.machines import untrusted
+
+if TYPE_CHECKING:
+    from typing import Any
+
+    from sot_tui.engine.machines.ssh_connection import RemoteReply
+    from sot_tui.fleet.values import Fleet
+
+ENTRIES_LIMIT = 5000
+"""The most agents, terminals, requests and so on that are accepted from one machine, each."""
+
+
+def apply_untrusted_delta(before: Fleet, text: str) -> Fleet:
+    """Apply a change that another machine sent, dropping whatever this machine would act on. Raises ValueError."""
+    try:
+        fleet = fleet_deltas.apply_delta(before, untrusted.parse_untrusted_json(text))
+    except json_values.JsonDecodingError as error:
+        raise ValueError(str(error)) from error
+    if any(len(part) > ENTRIES_LIMIT for part in fleet if isinstance(part, MappingProxyType | tuple)):
+        raise ValueError(f"it lists more than {ENTRIES_LIMIT} entries")
+    if fleet.sessions is before.sessions:
+        return fleet
+    # A tmux pane or an attach command would be opened on this machine.
+    sessions = {key: one._replace(pane="", tmux_socket="", attach="") for key, one in fleet.sessions.items()}
+    return fleet._replace(sessions=MappingProxyType(sessions))
+
+
+def decode_stopped_terminal(reply: RemoteReply) -> TerminalUnavailable:
+    """Read why a terminal could not be opened, and its last screen. A malformed screen is left out."""
+    payload = reply.response.payload
+    reason = sanitize(reply.response.error or str(payload.get("reason")), 300)
+    try:
+        ended = json_values.decode_value(float | None, untrusted.make_harmless(payload.get("ended")), lenient=True)
+        saved = untrusted.parse_untrusted_json(reply.text) if 0 < len(reply.text) <= last_screen.LIMIT else None
+        for part in saved["parts"] if saved else ():
+            remove_file_links(part)
+        screen = last_screen.decode_saved_screen(saved) if saved else None
+    except (json_values.JsonDecodingError, SotError, LookupError, TypeError, ValueError, AttributeError):
+        return TerminalUnavailable(reason)
+    return TerminalUnavailable(reason, screen, ended)
+
+
+def remove_file_links(screen_part: dict[str, Any]) -> None:
+    """Remove a remote screen's links to files, which would open this machine's file of the same name."""
+    if "links" in screen_part:
+        screen_part["links"] = {key: url for key, url in screen_part["links"].items() if url[:5].lower() != "file:"}
