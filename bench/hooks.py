@@ -5,17 +5,21 @@ from __future__ import annotations
 import json
 import subprocess
 import sys
+import uuid
 from functools import partial
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from bench.shared.measure import BARE_PYTHON, Figure
 from bench.verbs import COMMAND, prepare, run
+from sot_tui.agents.sessions.claude_files import usage_folder
+from sot_tui.hooks import status_line
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
-    from pathlib import Path
 
 SESSION = "bench"
+_STATUS_LINE_RUNS, _STATUS_LINE_BYTES = 50, 1400
 HOOKS: tuple[tuple[str, dict[str, object]], ...] = (
     ("prompt", {"prompt": "numbers please"}),
     ("heartbeat", {"tool_name": "Bash", "tool_input": {"command": "ls"}, "tool_response": "x" * 10_000}),
@@ -42,6 +46,23 @@ def figures(folder: Path) -> Iterator[Figure]:
         yield Figure(f"hook {event}, start to exit", ours, bare, 1, "<= 3", before, rounds=15, peer=BARE_PYTHON)
         if event == "heartbeat":
             yield Figure("hook heartbeat within ten seconds", ours, bare, 1, "<= 3", rounds=15, peer=BARE_PYTHON)
+    yield _status_line_figure(folder / "status")
+
+
+def _status_line_figure(folder: Path) -> Figure:
+    """Compare the status line with a shell that does nothing, on input of the real size."""
+
+    def run_repeatedly(command: str) -> None:
+        for _ in range(_STATUS_LINE_RUNS):
+            subprocess.run(["/bin/sh", "-c", command], input=given, stdout=subprocess.PIPE, check=True)
+
+    environ, session = {"XDG_STATE_HOME": str(folder)}, str(uuid.uuid4())
+    Path(usage_folder(environ)).mkdir(parents=True)
+    fields = {"session_id": session, "context_window": {"used_percentage": 42}}
+    given = json.dumps(fields).ljust(_STATUS_LINE_BYTES).encode() + b"\n"
+    ours = partial(run_repeatedly, status_line.with_status_line({}, environ, session)[status_line.KEY]["command"])
+    bare = partial(run_repeatedly, ":")
+    return Figure("status line, start to exit", ours, bare, _STATUS_LINE_RUNS, "<= 2", peer="sh -c :")
 
 
 def write_transcript(transcript: Path) -> None:

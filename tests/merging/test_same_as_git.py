@@ -157,7 +157,7 @@ SHARED = {"suppress_health_check": list(HealthCheck), "database": None}
 
 @settings(max_examples=6, derandomize=True, **SHARED)
 @given(CASES)
-@example(case("merge", 4, signed=False))
+@example(case("merge", 4) | {"ours": []})
 @example(case("merge", 4, 5, 11, signed=True, hooks=["change id"]))
 @example(case("merge", 6, ours="top", theirs="top", hooks=["source"]))
 @example(case("merge", 12, ours="top", theirs="top"))

@@ -76,8 +76,8 @@ _PREFIX = "sot-tui merge:"
 def main(argv: list[str]) -> int:
     """Print the merge plans and run them. Exit codes: 0, 1 (not merged), 2 (usage)."""
     args = options.parse_args(argv, USAGE)
-    if error := args.error or _find_usage_error(args):
-        return report_usage_error(USAGE, f"{_PREFIX} {error}")
+    if mistake := args.error or _find_usage_error(args):
+        return report_usage_error(USAGE, f"{_PREFIX} {mistake}")
     home = current_home()
     caller = identify_caller(home)
     if caller.refusal:

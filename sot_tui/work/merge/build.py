@@ -8,7 +8,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git
 from sot_tui.work.merge import hooks, inspection, locking, messages, prompts, wording
 from sot_tui.work.merge.context import MergeFailure, MergeStage, MergeStoppedError, run_cancellable
-from sot_tui.work.merge.plan import REBASE, SQUASH
+from sot_tui.work.merge.plan import MERGE, REBASE, SQUASH
 from sot_tui.work.merge.scratch import ScratchWorktree
 
 if TYPE_CHECKING:
@@ -34,7 +34,15 @@ def build_and_check(context: MergeContext, plan: MergePlan, options: MergeOption
 
     Raises MergeStoppedError if it must not land. The caller holds the repository's merge lock.
     """
+    if _is_plain_fast_forward(plan, options) and not (options.check and plan.settings.check):
+        return BuiltCommit(plan.source.head, plan.changes)
     return _ResultBuilder(context, plan, options).build_and_check()
+
+
+def _is_plain_fast_forward(plan: MergePlan, options: MergeOptions) -> bool:
+    """Return whether the result is certain to be the branch's own tip, so that nothing needs to be built."""
+    has_rules = plan.merge_options or {"merge.verifysignatures", "pull.twohead"}.intersection(plan.config)
+    return options.method == MERGE and not (plan.makes_commit(options) or has_rules)
 
 
 def check_commit(context: MergeContext, plan: MergePlan, commit: str) -> None:

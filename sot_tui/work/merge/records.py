@@ -46,7 +46,8 @@ def read_records(home: CommHome, common: str) -> list[MergeRecord]:
 def add_record(home: CommHome, common: str, record: MergeRecord) -> None:
     """Record a merge. A damaged list is replaced, since it must not stop all merging. Raises UnreadableError."""
     file = _records_file(home, common)
-    merges = [*file.read_or(_parse_records, []), record][-MAX_RECORDS:]
+    earlier: list[MergeRecord] = file.read_or(_parse_records, [])
+    merges = [*earlier, record][-MAX_RECORDS:]
     file.save({"merges": [merge._asdict() for merge in merges]})
 
 

@@ -30,14 +30,11 @@ from sot_tui.work.merge.context import (
     MergeResult,
     MergeStage,
     MergeStoppedError,
-    OutputTail,
 )
 from sot_tui.work.merge.merge_log import log_merge_event
 
 if TYPE_CHECKING:
     from sot_tui.work.merge.plan import MergeOptions, MergePlan
-
-__all__ = ["MergeContext", "MergeResult", "OutputTail", "execute_plan", "rehearse_plan"]
 
 
 def execute_plan(context: MergeContext, shown: MergePlan, options: MergeOptions) -> MergeResult:
