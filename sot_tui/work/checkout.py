@@ -15,6 +15,7 @@ from sot_tui.work.branches import base_branch, refs
 from sot_tui.work.timed_process import GitReader
 
 NO_REPOSITORY, NO_FOLDER, NO_BASE = "no repository", "folder is gone", "no base"
+HALF_REMOVED = "removal not finished; run sot-tui worktree-clean"
 
 
 class Checkout(NamedTuple):
@@ -43,6 +44,8 @@ def find_checkout(folder: str, reader: GitReader | None = None) -> Checkout:
 
     Raises RefusedError if there is none, and UnreadableError if git fails.
     """
+    if worktree_journal.is_half_removed(folder):  # git would look for a repository in the folders above
+        raise RefusedError(HALF_REMOVED)
     if not os.path.isabs(folder) or not os.path.isdir(folder):
         raise RefusedError(NO_FOLDER)
     options = ("--show-toplevel", "--absolute-git-dir", "--git-common-dir")

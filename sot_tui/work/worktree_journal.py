@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import fcntl
 import os
+import re
 from contextlib import contextmanager, suppress
 
 from sot_tui.base.errors import RefusedError, describe_error
@@ -49,6 +50,15 @@ def find_unfinished_operation(common: str, top: str, head: str) -> str:
         if top.endswith(f"-wt-{name}") and (entry := _read_entry(f"{common}/{JOURNAL_FOLDER}/{name}")):
             return entry.operation if entry.commit == head else ""
     return ""
+
+
+def is_half_removed(folder: str) -> bool:
+    """Return whether a folder is what is left of a worktree whose `.git` file an interrupted removal has deleted."""
+    match = re.fullmatch(r"(.*)/worktrees/([^/]+?)-wt-([^/]+)", folder)
+    if not match or os.path.lexists(f"{folder}/.git"):
+        return False
+    commons = (f"{match[1]}/{match[2]}{ending}" for ending in ("/.git", "/.bare", ".git", ""))
+    return any(os.path.exists(f"{common}/{JOURNAL_FOLDER}/{match[3]}") for common in commons)
 
 
 def _read_entry(path: str) -> JournalEntry | None:

@@ -19,7 +19,7 @@ def make(shop, name, base=""):
         ("git branch -m v2 v3; git branch -m v3 v4; git branch -c v4 copy", "v4", ()),
         ("git branch -m wt/a feature", "v2", ()),
         ("git merge -q v2", "v2", ()),
-        ("git branch -D v2; git switch -qc experiment", "main", ("base v2 is gone",)),
+        ("git switch -qc experiment v2; git branch -D v2", "main", ("base v2 is gone",)),
     ],
 )
 def test_recorded_base_when_branches_change_then_it_is_followed(shop, later, base, notes):
@@ -42,6 +42,7 @@ def test_recorded_base_when_branches_change_then_it_is_followed(shop, later, bas
         ("git worktree add -b fix ../fix; git reflog expire --expire=now --all", "main"),
         ("git switch v2; git worktree add -b fix ../fix $(git rev-parse origin/main)^{commit}", "main"),
         ("git switch v2; git worktree add -b fix ../fix $(git rev-parse HEAD)^{commit}", "v2"),
+        ("git switch v2; git worktree add -b fix ../fix; git switch main; git branch -m v2 v3", "v3"),
         ("git worktree add --detach ../fix", "main"),
         ("git push origin main:fix; git worktree add ../fix fix", "main"),
         ("git switch v2; git worktree add ../fix main", ""),

@@ -85,6 +85,7 @@ def test_removal_when_killed_then_merging_again_finishes_it(built, damage):
 @pytest.mark.parametrize("damage", ["rm one", "rm one .git", "rm -r $PWD", "rm -r $PWD $(cut -c9- .git)"])
 def test_removal_when_killed_then_clean_finishes_it(built, damage):
     kill_removal(built, damage)
+    assert "removal not finished" in built.box.run("changes", "@a", "--json")[1].decode()
     assert built.run("worktree-clean", "--dry-run")[0].startswith("would remove what an interrupted removal left")
     built.run("worktree-clean", "a")
     assert is_gone(built)

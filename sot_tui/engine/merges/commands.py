@@ -26,6 +26,7 @@ from sot_tui.engine.merges.worker_process import run_worker
 from sot_tui.engine.ops import json_values
 from sot_tui.fleet import labels, state as rules
 from sot_tui.fleet.merges import MergeState
+from sot_tui.fleet.occupants import work_folder
 
 if TYPE_CHECKING:
     from sot_tui.fleet.values import Fleet
@@ -51,7 +52,7 @@ def _locate_agent(fleet: Fleet, key: str) -> tuple[str, str, str]:
     agent = rules.find_agent(fleet, key)
     if agent is None:
         return key, key, ""
-    folder = agent.root if rules.is_local(fleet, agent) else ""
+    folder = work_folder(fleet, agent) if rules.is_local(fleet, agent) else ""
     return labels.stable_agent_key(fleet, agent), labels.display_name(fleet, agent), folder
 
 

@@ -84,9 +84,7 @@ class BaseFinder:
             candidates = [self._find_starting_branch(branch)] if branch and head else []
         deleted = ""
         for name in filter(None, candidates):
-            base = refs.read_branch(self._reader, name)
-            if not base.commit and (new_name := refs.find_new_name(self._reader, name)):
-                base = refs.read_branch(self._reader, new_name)
+            base = self._read_renamed_branch(name)
             if base.name == branch and not origin:
                 break  # it was started from itself, under an earlier name
             if base.name == branch or base.name in above:
@@ -94,8 +92,14 @@ class BaseFinder:
             if base.ref:
                 return self._skip_if_landed(base, head, above | {branch})._replace(deleted=deleted)
             deleted = deleted or name
-        name = self._find_closest_branch(branch, head)
+        name = self._find_closest_branch(branch, "" if deleted else head)
         return BaseBranch(name, name and refs.HEADS + name, deleted)
+
+    def _read_renamed_branch(self, name: str) -> refs.BranchRefs:
+        """Look up a branch by its present name or, if no branch has that, by an earlier one."""
+        branch = refs.read_branch(self._reader, name)
+        new_name = "" if branch.commit else refs.find_new_name(self._reader, name)
+        return refs.read_branch(self._reader, new_name) if new_name else branch
 
     def _skip_if_landed(self, parent: refs.BranchRefs, head: str, above: frozenset[str]) -> BaseBranch:
         """Return `parent`, or its own base if it is a short-lived branch whose work has arrived there."""
@@ -141,7 +145,7 @@ class BaseFinder:
             for name in sorted(
                 set(candidates) - {"", branch}, key=lambda name: (name != default, candidates.index(name))
             ):
-                found = refs.read_branch(self._reader, name)
+                found = self._read_renamed_branch(name)
                 tips = filter(None, (found.commit, *found.remotes.values()))
                 if any(refs.is_ancestor(self._reader, reflog[-1].commit, tip) for tip in tips):
                     return name
@@ -165,7 +169,7 @@ class BaseFinder:
         return list(filter(None, names))
 
     def _find_closest_branch(self, branch: str, head: str) -> str:
-        """Return the default branch, or the main checkout's if `head` shares more commits with that."""
+        """Return the default branch, or the main checkout's if that is missing or `head` shares more with it."""
         default, current = refs.default_branch(self._reader), refs.checked_out_branch(self._reader, self._common)
         if branch and branch == default:
             return ""
