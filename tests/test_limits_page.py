@@ -15,6 +15,7 @@ from sot_tui.engine.control import connection, server
 from sot_tui.engine.machines import decoding
 from sot_tui.engine.mail import hub, search
 from sot_tui.engine.maintenance import on_change
+from sot_tui.engine.merges import execution, queue as merge_queue, worker as merge_worker
 from sot_tui.engine.ops import command_receipts, rows as row_ops, terminal_relay, window_ops
 from sot_tui.engine.prompts import queues
 from sot_tui.engine.rows import capsule_protocol, capsule_server, emulation, run_folder
@@ -76,6 +77,9 @@ LIMITS = {
     "Diff": [diff.MAX_LINES, diff.MAX_PATCH_CHARS],
     "Files shown of such a diff": [diff._MAX_PATHSPECS],
     "Line in a diff": [diff_view._MAX_LINE_CHARS],
+    "Output of a merge in the dashboard": [merge_worker.OUTPUT_LINES, merge_worker._OUTPUT_BYTES],
+    "Finished merges in the queue": [merge_queue.MAX_FINISHED_MERGES],
+    "Builds of a queued merge whose target keeps moving": [execution.MAX_ATTEMPTS],
     "Pull requests with one branch name": [query.MAX_PER_BRANCH],
     "Checks, reviews, threads or comments of a pull request": [query.MAX_ITEMS],
     "Feedback in one prompt": [feedback.MAX_PROMPT_CHARS, feedback.MAX_LOGS, feedback.MAX_LOG_LINES],

@@ -34,8 +34,10 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.comm import frames, inbox, registry, registry_lock
 from sot_tui.comm.home import CommHome, ensure_comm_home
-from sot_tui.engine.client import MessageKind
+from sot_tui.engine.client import MergeChoices, MergeRequest, MessageKind, ShownMerge
+from sot_tui.engine.merges.store import MergeJob, MergeJobFile
 from sot_tui.engine.service import Engine
+from sot_tui.fleet.merges import MergeProgress, MergeState
 from sot_tui.fleet.state import row_key, session_key
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
@@ -43,6 +45,7 @@ from sot_tui.screens.messages.mail import InboxScreen
 from sot_tui.screens.widgets.lines import LineList
 from tests.screens.fleets import NOW
 from tests.screens.list.scenes import Scene
+from tests.screens.merge_scene import FAILING, PROMPT
 from tests.screens.pilot import render_screen_lines
 from tests.seams import JumpingClock, MountedDisk
 from tools.demo_records import Transcript
@@ -302,12 +305,16 @@ class Shot:
 
 
 @asynccontextmanager
-async def dashboard(size: tuple[int, int], theme: str) -> AsyncIterator[Shot]:
+async def dashboard(
+    size: tuple[int, int], theme: str, prepare: Callable[[Stage], None] | None = None
+) -> AsyncIterator[Shot]:
     """Open the dashboard on a stage of its own."""
     folder = Path(tempfile.mkdtemp(prefix="sot-pictures-"))
     try:
         _live_in(folder)
         stage = Stage(folder)
+        if prepare:
+            prepare(stage)
         async with Staged(stage) as engine:
             async with asyncio.timeout(DEADLINE_SECS):  # all is known before the first frame, so no line has moved
                 while ME not in engine.fleet.agents or engine.fleet.mail.keys() != engine.fleet.agents.keys():  # noqa: ASYNC110
@@ -377,7 +384,35 @@ async def recover(shot: Shot) -> None:
     await shot.until(lambda: isinstance(shot.pilot.app.screen, LockRecoveryDialog), "the dialog")
 
 
+def store_merges(stage: Stage) -> None:
+    """Store a finished merge queue: three branches have landed, and one has failed its check."""
+    jobs = []
+    for number, name in enumerate(("docs", "parser", "billing", "mobile")):
+        failed, branch = name == "billing", f"wt/{name}"
+        shown = ShownMerge(row_key(name), name, f"/src/{name}", "/src/shop", branch, "1" * 40, "main")
+        state, text = (
+            (MergeState.FAILED, "The check failed (exit 2)")
+            if failed
+            else (MergeState.MERGED, f"Merged {branch} into main")
+        )
+        names = (shown.agent, name, branch, shown.target, shown.repository)
+        progress = MergeProgress(name, *names, "batch", state, text, NOW - 200 + 50 * number, has_fix_prompt=failed)
+        job = MergeJob(progress, MergeRequest(shown, MergeChoices("merge")), "the user")
+        jobs.append(job._replace(output=FAILING, fix_prompt=PROMPT.replace("wt/ledger", branch)) if failed else job)
+    MergeJobFile(stage.home.disk, os.environ).save(jobs)
+
+
+async def merge_queue(shot: Shot) -> None:
+    """The merge queue, with a failure selected and the prompt that its agent would get."""
+    await nav(shot)
+    await shot.until(lambda: "L shows why" in shot.text, "the failure")
+    await shot.pilot.press("L")
+    await shot.until(lambda: "> 1 failed" in shot.text, "the prompt")
+
+
+PREPARATIONS = {"merge-queue": store_merges}
 TAKEN = {
+    "merge-queue": (merge_queue, SIZE, "sot-dark"),
     "nav": (nav, SIZE, "sot-dark"),
     "nav-light": (nav, SIZE, "sot-light"),
     "mail": (mail, SIZE, "sot-dark"),
@@ -396,7 +431,7 @@ def _inert(picture: str, *, dark: bool) -> str:
 async def take(name: str) -> tuple[str, str]:
     """Take one picture; return it as SVG and as text."""
     lead, size, theme = TAKEN[name]
-    async with dashboard(size, theme) as shot:
+    async with dashboard(size, theme, PREPARATIONS.get(name)) as shot:
         await lead(shot)
         app = shot.pilot.app
         return _inert(app.export_screenshot(simplify=True), dark=app.current_theme.dark), shot.text

@@ -149,8 +149,8 @@ KEYS = (
         "on_leave",
         SettingType.CHOICE,
         "rows",
-        "Whether a background daemon takes over when you close the last dashboard: `rows` (only while agents run "
-        "or you are away), `always`, or `never`.",
+        "Whether a background daemon takes over when you close the last dashboard: `rows` (only while agents or "
+        "merges run, or you are away), `always`, or `never`.",
         choices=("rows", "always", "never"),
     ),
     SettingSpec(

@@ -77,6 +77,8 @@ async def test_queue_when_a_check_runs_then_its_output_shows_the_list_works_and_
         await opened.pilot.press("ctrl+s")
         await sees(opened, "1 running, 1 waiting", "pid ")
         pid = int(opened.screen_text().split("pid ")[1].split()[0])
+        await opened.pilot.press("tab")
+        assert opened.app.focused.id == "merges-output"
         await opened.pilot.press("escape")
         await sees(opened, "Merging a (1 of 2)", "merging", "to merge")
         assert not opened.app.window_state.marked
