@@ -103,7 +103,7 @@ MUTATIONS = (
            "machines_differ = False and"),
     _proof("fields that are not known are equal", "return first == second != UNREADABLE_FIELD",
           "return first == second"),
-    _proof("a record may be a part of one", "_RECORD.fullmatch(", "_RECORD.match("),
+    _proof("a record may be a part of one", "re.fullmatch(_RECORD, ", "re.match(_RECORD, "),
     _registry("the registry is not flushed", "            disk.flush(descriptor)\n", "            pass\n"),
     _registry("the lock is not looked at before the rename", "if not is_still_held(home, lock):", "if False:"),
     _registry("one read is enough", "RETRY_DELAYS_S = (0.0, 0.1, 0.1)", "RETRY_DELAYS_S = ()"),

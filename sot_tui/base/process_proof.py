@@ -29,7 +29,8 @@ UNREADABLE_FIELD = "-"
 """Marks a field that could not be read. It matches nothing, not even itself."""
 
 _FIELD = r"[^:/\s\x00-\x1f\x7f]+"
-_RECORD = re.compile(rf"({_FIELD}):({_FIELD}):({_FIELD}):({_FIELD}):((?!0+:)[0-9]{{1,19}}):({_FIELD})\n")
+_RECORD = rf"({_FIELD}):({_FIELD}):({_FIELD}):({_FIELD}):((?!0+:)[0-9]{{1,19}}):({_FIELD})\n"
+"""Compiled on first use: that takes half a millisecond, and a hook reads a record only if the lock is taken."""
 _FORBIDDEN_CHARS = re.compile(r"[:/\s\x00-\x1f\x7f]")
 _PLACEHOLDER_ID = "uninitialized"
 """The contents of /etc/machine-id on any machine whose first boot has not finished (machine-id(5))."""
@@ -211,7 +212,7 @@ def parse_record(data: bytes) -> ProcessRecord | None:
     because in a marker's name they could lead outside the comm home. Pid 0 is rejected, because the kernel takes it to
     mean the caller's process group.
     """
-    match = _RECORD.fullmatch(data.decode("utf-8", "replace"))
+    match = re.fullmatch(_RECORD, data.decode("utf-8", "replace"))
     return ProcessRecord(*match.groups()) if match and "\ufffd" not in match[0] else None
 
 
