@@ -48,6 +48,7 @@ from sot_tui.engine.service_supervisor import ServiceSupervisor, wait_for_event
 from sot_tui.engine.session_watch import SessionWatcher
 from sot_tui.engine.window_state_store import WindowStateStore
 from sot_tui.fleet import notice_policy, scan, snoozes
+from sot_tui.fleet.merges import count_pending_merges
 from sot_tui.fleet.values import EngineRole, Fleet, LockPhase, RowSnapshot
 from sot_tui.session import ancestry
 from sot_tui.wire.links import LinkStatus
@@ -566,7 +567,8 @@ class Engine:
         """Run the queued merges, once it is known which agents are working: a merge must not disturb them."""
         await self._commands.merges.load()
         await self._rows_begun.wait()
-        await self._sessions.rescan_and_wait()
+        if count_pending_merges(self.fleet.merges):
+            await self._sessions.rescan_and_wait()
         await self._commands.merges.run(mark_healthy)
 
     def _forget_turn(self, row: str) -> None:
