@@ -197,7 +197,8 @@ def _find_newest_held_commit(reader: GitReader, head: str, tip: str, known_squas
     messages = _read_messages(reader, fork, head, paths) if paths else {}
     if not messages:
         return ""
-    if changed[tip] and patches.read_patch(reader, fork, head, paths).includes(patches.read_patch(reader, fork, tip)):
+    may_hold_all = changed[tip] and changed[tip] <= patches.read_changed_paths(reader, [(fork, head)], paths)[0]
+    if may_hold_all and patches.read_patch(reader, fork, head, paths).includes(patches.read_patch(reader, fork, tip)):
         return tip
     squashes = {
         copy: known_squashes.get(copy) or "".join(re.findall(rf"(?m)^{SQUASH_TRAILER}(\w+)$", message)[-1:])
@@ -222,24 +223,31 @@ def _find_arrivals(
     commits to those paths, newest first, each with the tip that it claims to have squashed, if any.
     """
     commits, paths = list(changed), set().union(*changed.values())
-    ranges = [("", copy) for copy in list(squashes)[-MAX_COMPARED_COMMITS:]]
-    copy_paths = patches.read_changed_paths(reader, ranges, paths)
-    copy_patches = dict(zip((copy for _, copy in ranges), patches.read_patches(reader, ranges, paths), strict=True))
+    copies = list(squashes)[-MAX_COMPARED_COMMITS:]
+    copy_paths = dict(
+        zip(copies, patches.read_changed_paths(reader, [("", copy) for copy in copies], paths), strict=True)
+    )
+    copy_patches: dict[str, patches.Patch] = {}
 
-    def find_copy(work: patches.Patch) -> str:
-        return next((copy for copy, patch in copy_patches.items() if patch.includes(work)), "")
+    def find_copy(old: str, new: str, work_paths: set[str]) -> str:
+        """Return the target's newest commit that makes all the edits between two commits of the branch, or ""."""
+        candidates = [copy for copy in copies if work_paths and work_paths <= copy_paths[copy]]
+        if not candidates:
+            return ""
+        unread = [copy for copy in candidates if copy not in copy_patches]
+        work, *read = patches.read_patches(reader, [(old, new), *(("", copy) for copy in unread)], paths)
+        copy_patches.update(zip(unread, read, strict=True))
+        return next((copy for copy in candidates if copy_patches[copy].includes(work)), "")
 
     rebased: list[str] = []
     for commit in commits if is_whole_branch else ():
-        if not (copy := find_copy(patches.read_patch(reader, "", commit))):
+        if not (copy := find_copy("", commit, patches.read_changed_paths(reader, [("", commit)])[0])):
             break
         rebased.append(copy)
-    plausible = [item for item in commits if changed[item] and any(changed[item] <= names for names in copy_paths)]
-    totals = dict(zip(plausible, patches.read_patches(reader, [(fork, item) for item in plausible]), strict=True))
     for index, commit in reversed(list(enumerate(commits))):
         earlier = [copy for copy, squashed in squashes.items() if squashed in commits[:index]]
         claimed = next((copy for copy, squashed in squashes.items() if squashed == commit), "")
-        if copy := (commit in totals and find_copy(totals[commit])) or claimed:
+        if copy := find_copy(fork, commit, changed[commit]) or claimed:
             yield _Arrival(commit, (copy, *earlier))
         elif index < len(rebased):
             yield _Arrival(commit, tuple(rebased[index::-1]))

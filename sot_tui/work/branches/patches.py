@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 import re
 from collections import Counter
+from functools import partial
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
@@ -31,31 +32,35 @@ class Edit(NamedTuple):
 
 
 class Patch:
-    """The edits of one diff, by file. A file's key holds its name, or both names if it was renamed."""
+    """The edits of one diff, by file. A file's key holds its name, or both names if it was renamed.
 
-    def __init__(self, text: bytes = b"") -> None:
-        sections = re.split(rb"(?m)^diff --git ", text)[1:]
-        self.files: dict[frozenset[bytes], Counter[Edit]] = {}
-        for names, edits in map(_parse_file_section, sections):
-            self.files.setdefault(names, Counter()).update(edits)  # a change of type has two sections
+    A file's edits are parsed only when they are compared, because most comparisons fail at the first file.
+    """
+
+    def __init__(self, text: bytes) -> None:
+        self.files: dict[frozenset[bytes], list[bytes]] = {}
+        """Each file's part of the diff. A change of its type has two."""
+        for section in (b"\n" + text).split(b"\ndiff --git ")[1:]:
+            self.files.setdefault(_parse_file_names(section), []).append(section.removesuffix(b"\n") + b"\n")
 
     def includes(self, other: Patch) -> bool:
         """Return whether this patch makes every edit of a patch that is not empty."""
         return bool(other.files) and all(
-            edits <= self.files.get(names, Counter()) for names, edits in other.files.items()
+            sections == self.files.get(names) or Counter(other.list_edits(names)) <= Counter(self.list_edits(names))
+            for names, sections in other.files.items()
         )
 
     def files_undone_by(self, later: Patch) -> list[frozenset[bytes]]:
         """Return the files in which `later` reverses every edit of this patch."""
         return [
             names
-            for names, edits in self.files.items()
-            if Counter((_sort_lines(edit.added), _sort_lines(edit.removed)) for edit in edits.elements())
-            <= Counter(
-                (_sort_lines(edit.removed), _sort_lines(edit.added))
-                for edit in later.files.get(names, Counter()).elements()
-            )
+            for names in self.files.keys() & later.files.keys()
+            if Counter((_sort_lines(edit.added), _sort_lines(edit.removed)) for edit in self.list_edits(names))
+            <= Counter((_sort_lines(edit.removed), _sort_lines(edit.added)) for edit in later.list_edits(names))
         ]
+
+    def list_edits(self, names: frozenset[bytes]) -> list[Edit]:
+        return [edit for section in self.files.get(names, ()) for edit in _parse_edits(section)]
 
 
 def _sort_lines(text: bytes) -> bytes:
@@ -63,28 +68,34 @@ def _sort_lines(text: bytes) -> bytes:
     return b"\n".join(sorted(text.split(b"\n")))
 
 
-def _parse_file_section(section: bytes) -> tuple[frozenset[bytes], list[Edit]]:
+def _find_header_field(header: bytes, pattern: bytes) -> bytes:
+    match = re.search(rb"\n" + pattern, header)
+    return match[1].strip(b'"') if match else b""
+
+
+def _parse_file_names(section: bytes) -> frozenset[bytes]:
+    header = section.partition(b"\n@@")[0]
+    if old_name := _find_header_field(header, rb"rename from (.*)"):
+        return frozenset((old_name, _find_header_field(header, rb"rename to (.*)")))
+    both_names = header.partition(b"\n")[0]  # `a/NAME b/NAME`, each perhaps in quotes
+    return frozenset((both_names[len(both_names) // 2 + 1 :].strip(b'"')[2:],))
+
+
+def _parse_edits(section: bytes) -> list[Edit]:
     header, _, hunks = section.partition(b"\n@@")
-
-    def field(pattern: bytes) -> bytes:
-        match = re.search(rb"(?m)^" + pattern, header)
-        return match[1].strip(b'"') if match else b""
-
-    both_names = header.partition(b"\n")[0]
-    old_name, new_name = field(rb"rename from (.*)"), field(rb"rename to (.*)")
-    names = {old_name, new_name} if old_name else {both_names[len(both_names) // 2 + 1 :].strip(b'"')[2:]}
+    field = partial(_find_header_field, header)
     edits = [
-        Edit(old_name, new_name),
+        Edit(field(rb"rename from (.*)"), field(rb"rename to (.*)")),
         Edit(field(rb"(?:old|deleted file) mode (.*)"), field(rb"(?:new|new file) mode (.*)")),
     ]
     if not hunks:
         edits.append(Edit(field(rb"index (\w+)"), field(rb"index \w+\.\.(\w+)")))
     edits += [
-        Edit(re.sub(rb"(?m)^-", b" ", removed), re.sub(rb"(?m)^\+", b" ", added), (above, below))
+        Edit((b"\n" + removed).replace(b"\n-", b"\n ")[1:], (b"\n" + added).replace(b"\n+", b"\n ")[1:], (above, below))
         for above, removed, added, below in _EDITED_LINES.findall(hunks)
         if removed or added
     ]
-    return frozenset(names), [edit for edit in edits if edit.removed or edit.added]
+    return [edit for edit in edits if edit.removed or edit.added]
 
 
 def read_patches(reader: GitReader, ranges: Sequence[tuple[str, str]], paths: Collection[str] = ()) -> list[Patch]:
