@@ -10,6 +10,7 @@ from sot_tui.base import config, crash_log, jsonline, log_file, paths
 from sot_tui.comm import facts, names, poll_pages, questions, registry
 from sot_tui.engine import event_log, screen_verb, waking, window_state_store
 from sot_tui.engine.answers import hook_requests, requests
+from sot_tui.engine.client import CONVERSATIONS_LIMIT
 from sot_tui.engine.command_types import mail as mail_commands, prompts as prompt_commands
 from sot_tui.engine.control import connection, server
 from sot_tui.engine.machines import decoding
@@ -24,7 +25,6 @@ from sot_tui.notify import claims, decision_log, engine_pushes, quiet_queue, sen
 from sot_tui.notify.phone import budget, envelope, offers
 from sot_tui.screens.changes import diff_view
 from sot_tui.screens.conversation import rendering
-from sot_tui.screens.history import conversations
 from sot_tui.screens.messages import compose, mail_search, message_list
 from sot_tui.screens.terminal import wall
 from sot_tui.session import ancestry, start_defaults
@@ -71,7 +71,7 @@ LIMITS = {
     "Recording given to `screen`": [screen_verb._FILE_LIMIT],
     "Record in a conversation's log": [logs.RECORD_BYTES],
     "Message in a conversation": [rendering.MARKDOWN_CHARS, entries.MESSAGE_CHARS],
-    "Hits of a conversation search": [conversations.MAX_RESULTS],
+    "Hits of a conversation search": [CONVERSATIONS_LIMIT],
     "Changed file": [changes.MAX_FILE_BYTES],
     "Uncommitted changes": [changes.MAX_TOTAL_BYTES, changes.MAX_FILES],
     "Diff": [diff.MAX_LINES, diff.MAX_PATCH_CHARS],

@@ -121,6 +121,24 @@ def format_age(seconds: float) -> str:
     return f"{whole_seconds}s"
 
 
+def format_time(timestamp: float, pattern: str = "%Y-%m-%d %H:%M") -> str:
+    """Format a Unix timestamp in local time, or return "" if it is unknown."""
+    return time.strftime(pattern, time.localtime(timestamp)) if 0 < timestamp < 1 << 35 else ""
+
+
+def format_duration(secs: float) -> str:
+    """Format seconds as a short duration, such as `45s`, `12m` or `1h 05m`."""
+    minutes = int(secs // 60)
+    return f"{minutes // 60}h {minutes % 60:02}m" if minutes >= 60 else f"{minutes}m" if minutes else f"{int(secs)}s"
+
+
+def start_of_day_and_week(now: float) -> tuple[float, float]:
+    """Return the times of the last local midnight, and of the one that began Monday."""
+    day = time.localtime(now)
+    today, monday = (time.mktime((*day[:2], day[2] - days_back, 0, 0, 0, 0, 0, -1)) for days_back in (0, day.tm_wday))
+    return today, monday
+
+
 def read_env_seconds(environ: Mapping[str, str], name: str, default: float) -> float:
     """Read a duration from an environment variable; `default` if it is unset or empty.
 

@@ -22,6 +22,9 @@ if TYPE_CHECKING:
 MAX_SOCKET_PATH_BYTES = 100
 """The maximum length of a socket path. All supported systems allow at least 103 bytes."""
 
+WORKTREE_BRANCH_PREFIX = "wt/"
+"""Begins the name of the branch of every worktree that sot-tui creates."""
+
 
 def config_folder(environ: Mapping[str, str]) -> str:
     """Return the folder that holds the user's settings and the list of machines (`hosts.toml`)."""
@@ -151,6 +154,11 @@ def short_socket_folder() -> str:
 def home_folder(environ: Mapping[str, str]) -> str:
     """Return `$HOME`, or the user's home folder from the password database."""
     return environ.get("HOME") or _home_from_passwd()
+
+
+def abbreviate_home(path: str, home: str) -> str:
+    """Write a path inside the folder `home` with `~`. An empty `home` changes nothing."""
+    return "~" + path.removeprefix(home) if home and f"{path}/".startswith(f"{home}/") else path
 
 
 def _home_from_passwd() -> str:

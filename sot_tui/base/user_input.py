@@ -24,6 +24,10 @@ _QUOTED = r"""'[^']*'|"(?:\\.|[^"\\])*"|\\."""
 _TILDE = r"^~[\w.-]*(?=/|\Z)"
 
 
+class RemoteEnvironment(dict[str, str]):
+    """The known variables of another machine. With these, this machine's disk and accounts are never consulted."""
+
+
 def strip_pasted_value(text: str) -> str:
     """Strip what copy and paste leaves around a value: whitespace, a byte-order mark and a pair of quotes."""
     text = text.strip().strip("\ufeff\u200b").strip()
@@ -84,6 +88,8 @@ def parse_path(text: str, environ: Mapping[str, str], cwd: str = "") -> str:
         _expand_variables(strip_pasted_value(stripped), environ),
         _unquote_and_expand(stripped + quote, environ),
     )
+    if isinstance(environ, RemoteEnvironment):
+        return os.path.join(cwd, variants[-1])
     paths = list(dict.fromkeys(os.path.join(cwd, candidate) for candidate in variants))
     if len(paths) == 1:
         return paths[0]
@@ -103,6 +109,8 @@ def _unquote_and_expand(text: str, environ: Mapping[str, str]) -> str:
 
 def _expand_shell_token(fragment: str, environ: Mapping[str, str]) -> str:
     match fragment[0]:
+        case "~" if isinstance(environ, RemoteEnvironment):
+            return environ.get("HOME", fragment) if fragment == "~" else fragment
         case "~":
             return (environ.get("HOME") if fragment == "~" else "") or os.path.expanduser(fragment)
         case "$":

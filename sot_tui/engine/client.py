@@ -17,8 +17,10 @@ from sot_tui.engine.command_types.command import (
 )
 from sot_tui.engine.command_types.events import *  # noqa: F403
 from sot_tui.engine.command_types.frozen_dataclass import frozen
+from sot_tui.engine.command_types.history import *  # noqa: F403
 from sot_tui.engine.command_types.limits import *  # noqa: F403
 from sot_tui.engine.command_types.locks import *  # noqa: F403
+from sot_tui.engine.command_types.machine_setup import *  # noqa: F403
 from sot_tui.engine.command_types.mail import *  # noqa: F403
 from sot_tui.engine.command_types.merges import *  # noqa: F403
 from sot_tui.engine.command_types.needs import *  # noqa: F403

@@ -14,7 +14,9 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.engine import event_log
 from sot_tui.engine.client import IN_PROCESS, Command, CommandOrigin, EventTopic
 from sot_tui.engine.fleet_events import LogEvent
+from sot_tui.engine.history.service import HistoryService
 from sot_tui.engine.limits.continuing import UsageLimitHandler
+from sot_tui.engine.machines.caller_environments import CallerEnvironments
 from sot_tui.engine.merges.queue import MergeQueue
 from sot_tui.engine.prompts.first_task import FirstTaskSender
 from sot_tui.engine.remote_rows import RemoteRowClient
@@ -110,12 +112,14 @@ class CommandContext:
         self.limits = UsageLimitHandler(core, running.prompts(), work)
         self.first_tasks = FirstTaskSender(core, self.run_command, running.prompts())
         self.merges = MergeQueue(core, self.run_command, work)
+        self.history, self.callers = HistoryService(), CallerEnvironments(core.home, core.environ, work)
         self.opening_shell = asyncio.Lock()
 
     def close(self) -> None:
         """Stop the background work that commands have started."""
         self.remote.close()
         self.first_tasks.close()
+        self.history.close()
 
     def with_origin(self, origin: CommandOrigin) -> CommandContext:
         """Return a copy of this context for another caller. All parts of the engine are shared."""

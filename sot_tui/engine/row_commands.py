@@ -172,10 +172,11 @@ async def _list_branches(
 @handles(command_types.ListFolders, rescan=False)
 async def _list_folders(context: CommandContext, command: command_types.ListFolders) -> command_types.FolderSuggestions:
     home, environ, fleet = context.home, context.environ, context.core.fleet
+    login = await context.callers.get_environment(context.origin, command.asker) if context.origin.machine else None
 
     def scan() -> command_types.FolderSuggestions:
         # Some agents may be only on the caller's PATH.
-        callers_path = (processes.read_env_vars(command.asker, ["PATH"]) or {}).get("PATH", "")
+        callers_path = (login or processes.read_env_vars(command.asker, ["PATH"]) or {}).get("PATH", "")
         path = f"{callers_path}:{environ.get('PATH', os.defpath)}"
         folders = new_row.list_folder_completions({**environ, "PATH": path}, fleet, command.prefix)
         return new_row.add_project_info(home, environ, folders, command.prefix)

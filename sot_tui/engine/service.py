@@ -28,12 +28,13 @@ from sot_tui.engine.fleet_events import LogEvent, MailCounted, ServiceFailed
 from sot_tui.engine.git import commands as git_commands
 from sot_tui.engine.git.reviews import ReviewService
 from sot_tui.engine.git.status import GitStatusService
+from sot_tui.engine.history import commands as history_commands
 from sot_tui.engine.home_watch import MailboxChangeTracker, watch_comm_home
 from sot_tui.engine.hosting import HOST_TRY_SECS, HostLock
 from sot_tui.engine.limits import commands as limit_commands
 from sot_tui.engine.mail import commands as mail_commands
 from sot_tui.engine.mail.mail_service import MailService
-from sot_tui.engine.maintenance import commands as upkeep_commands, free_memory, stay_awake
+from sot_tui.engine.maintenance import commands as upkeep_commands, free_memory, machine_setup, stay_awake
 from sot_tui.engine.maintenance.comm_home import CommHomeInitializer
 from sot_tui.engine.maintenance.heartbeats import RegistryHeartbeats
 from sot_tui.engine.maintenance.notifications import NotificationServices
@@ -71,7 +72,9 @@ T = TypeVar("T")
 HANDLER_MODULES = (
     door_commands,
     git_commands,
+    history_commands,
     limit_commands,
+    machine_setup,
     mail_commands,
     merge_commands,
     prompt_commands,
@@ -135,7 +138,12 @@ class Engine:
         self._tick_s = tick_s
         self.config = config.load_config(environ)
         doubt_secs = self.config.get_seconds("doubt_secs")
-        initial = Fleet(home=home.path, host=_get_host_name(home, environ), doubt_secs=doubt_secs)
+        initial = Fleet(
+            home=home.path,
+            host=_get_host_name(home, environ),
+            doubt_secs=doubt_secs,
+            user_home=paths.home_folder(environ),
+        )
         initial = initial._replace(stance=EngineRole.VIEWER, stance_why="the engine has not begun yet")
         if last is not None:
             initial = initial._replace(**{name: getattr(last, name) for name in _INHERITED_FIELDS})

@@ -423,6 +423,8 @@ class Fleet(NamedTuple):
     """The git status of the folders of this machine's agents. Empty while no dashboard is open."""
     pull_requests: Mapping[str, PullRequestStatus] = MappingProxyType({})
     """The pull requests of this machine's agents, by the agent's folder."""
+    user_home: str = ""
+    """The user's home folder on this machine, which `~` stands for; empty if unknown."""
 
     def get_mail(self, handle: str) -> Mail:
         """Return the mail counts of an address (handle), or an empty `Mail` if its inbox has not been counted."""

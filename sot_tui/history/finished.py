@@ -6,15 +6,15 @@ a prompt is not counted.
 
 from __future__ import annotations
 
-import time
 from functools import cache, partial
 from itertools import groupby
 
 from sot_tui.agents.conversations import is_valid_conversation_id
 from sot_tui.agents.sessions.session import parse_timestamp
-from sot_tui.agents.transcripts import events
+from sot_tui.agents.transcripts import events, text_search
+from sot_tui.base import clock
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.history import merge_status, search, wording
+from sot_tui.history import merge_status, search
 from sot_tui.history.files import parse_events
 
 if TYPE_CHECKING:
@@ -23,7 +23,6 @@ if TYPE_CHECKING:
     from sot_tui.history.files import TranscriptArchive, TranscriptEvent, TranscriptFile
 
 TODAY, THIS_WEEK = "Today", "Earlier this week"
-NO_PROMPT = "(went on without a prompt)"
 _MAX_TEXT_CHARS = 1000
 
 
@@ -43,7 +42,7 @@ class FinishedTurn(NamedTuple):
         """The turn's duration, number of changed files and merge status, on one line."""
         files = self.files and f"{len(self.files):,} file{'s' * (len(self.files) > 1)}"
         state = "merge not known" if self.state == merge_status.UNKNOWN else self.state
-        return " · ".join(part for part in (wording.format_duration(self.secs), files, state) if part)
+        return " · ".join(part for part in (clock.format_duration(self.secs), files, state) if part)
 
 
 class TurnGroup(NamedTuple):
@@ -54,10 +53,14 @@ class TurnGroup(NamedTuple):
     turns: list[FinishedTurn]
 
 
-def list_finished_turns(archive: TranscriptArchive, *, only_today: bool = False) -> list[TurnGroup]:
-    """Return today's finished turns, then the earlier ones since Monday, each grouped by project."""
-    day = time.localtime(archive.home.clock.now())
-    today, monday = (time.mktime((*day[:2], day[2] - days_back, 0, 0, 0, 0, 0, -1)) for days_back in (0, day.tm_wday))
+def list_finished_turns(
+    archive: TranscriptArchive, *, only_today: bool = False, period_starts: tuple[float, float] | None = None
+) -> list[TurnGroup]:
+    """Return today's finished turns, then the earlier ones since Monday, each grouped by project.
+
+    `period_starts` says when today and the week began, if not in this machine's time zone.
+    """
+    today, monday = period_starts or clock.start_of_day_and_week(archive.home.clock.now())
     since = today if only_today else monday
     files = (file for file in archive.list_files() if file.modified_at >= since and is_valid_conversation_id(file.id))
     # Deduplicate by key, because not every forked conversation marks the turns that it copied.
@@ -88,7 +91,7 @@ def _read_finished_turns(archive: TranscriptArchive, file: TranscriptFile) -> It
                 turn_events[:-1] if turn_events and turn_events[-1].text.startswith(("/", "<")) else turn_events
             )
         elif event.kind != events.NAME:
-            turn_events.append(event._replace(text=search.clip_around_match(event.text, (), _MAX_TEXT_CHARS, 0)))
+            turn_events.append(event._replace(text=text_search.clip_around_match(event.text, (), _MAX_TEXT_CHARS, 0)))
         if event.kind == events.ENDED:
             if turn := _build_finished_turn(file, folder, branch, turn_events):
                 yield (event.timestamp, turn.hit.text, turn.answer), turn
@@ -108,7 +111,7 @@ def _build_finished_turn(
         if event_time := parse_timestamp(event.timestamp):
             secs += max(0.0, event_time - last) if last and event.kind not in {events.USER, events.WOKEN} else 0.0
             last = event_time
-    prompt = search.clip_around_match("\n".join(event.text for event in prompts), (), _MAX_TEXT_CHARS, 0)
+    prompt = text_search.clip_around_match("\n".join(event.text for event in prompts), (), _MAX_TEXT_CHARS, 0)
     hit = search.ConversationHit(
         file, folder, "", events.USER, prompt, first.line, parse_timestamp(first.timestamp) or last
     )

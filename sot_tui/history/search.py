@@ -10,6 +10,7 @@ import re
 from sot_tui.agents.conversations import is_valid_conversation_id
 from sot_tui.agents.sessions.session import parse_timestamp
 from sot_tui.agents.transcripts import events
+from sot_tui.agents.transcripts.text_search import contains_all_terms, make_excerpt
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.history import index
 from sot_tui.history.files import TranscriptEvent, parse_events
@@ -19,7 +20,6 @@ if TYPE_CHECKING:
 
     from sot_tui.history.files import TranscriptArchive, TranscriptFile
 
-EXCERPT_CHARS = 200
 _HEAD_BYTES = 1 << 18
 """How many bytes from the start of a file are kept to find its folder and first prompt."""
 _DIRECT_READ_DIVISOR, _DIRECT_READ_BYTES = 500, 5 << 20
@@ -38,12 +38,6 @@ class ConversationHit(NamedTuple):
     text: str
     line: int
     at: float
-
-
-def parse_query(query: str) -> tuple[str, ...]:
-    """Split a search query into lower-case terms. Text in double quotes is one term."""
-    matches = re.findall(r'"([^"]+)"(?!\S)|(\S+)', query.lower())
-    return tuple(dict.fromkeys(quoted or word for quoted, word in matches))
 
 
 def search_conversations(
@@ -90,20 +84,6 @@ def search_conversations(
             index_reader.close()
         if may_index and terms:
             index.update_index_in_background(archive, read_bytes)
-
-
-def contains_all_terms(text: str, terms: tuple[str, ...]) -> bool:
-    """Return whether `text` contains all of the search terms, ignoring case."""
-    text = text.lower()
-    return bool(text) and all(term in text or _find_term(text, term) >= 0 for term in terms)
-
-
-def _find_term(text: str, term: str) -> int:
-    """Return the index of a search term in `text`, or -1. A space in a phrase matches any whitespace."""
-    if " " not in term.strip():
-        return text.find(term)
-    match = re.search(r"\s+".join(map(re.escape, re.split(r"(?<=\S) +(?=\S)", term))), text)
-    return match.start() if match else -1
 
 
 def _find_first_hit(
@@ -155,18 +135,3 @@ def _folder_and_first_prompt(all_events: Iterable[TranscriptEvent]) -> tuple[str
         elif event.kind in {events.USER, events.MAIL} and not re.fullmatch(r"/\S+", event.text):
             return folder, make_excerpt(event.text)
     return folder, ""
-
-
-def clip_around_match(text: str, terms: tuple[str, ...], chars: int, lead: int) -> str:
-    """Return `chars` characters of `text`, starting at most `lead` before the first search term.
-
-    Ellipses mark the cuts.
-    """
-    position = _find_term(text.lower(), terms[0]) if terms else 0
-    start = 0 if position <= lead else text.find(" ", position - lead, position) + 1 or position - lead
-    return "…" * (start > 0) + text[start : start + chars] + "…" * (start + chars < len(text))
-
-
-def make_excerpt(text: str, terms: tuple[str, ...] = ()) -> str:
-    """Return a one-line excerpt of `text` that includes the first search term."""
-    return " ".join(clip_around_match(text, terms if len(text) > EXCERPT_CHARS else (), EXCERPT_CHARS, 40).split())

@@ -8,22 +8,31 @@ from __future__ import annotations
 import os
 
 from sot_tui.base import paths
+from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
     from sot_tui.agents.conversations import PastConversation
 
 
-def path_for_conversation(conversation: PastConversation) -> str:
+def _parent_folder(environ: Mapping[str, str]) -> str:
+    return f"{paths.home_folder(environ)}/conversations"
+
+
+def path_for_conversation(environ: Mapping[str, str], conversation: PastConversation) -> str:
     """Return the substitute folder for a conversation: always the same one, but a new one for each fork."""
     name = conversation.id[-8:] + f"-fork-{os.urandom(2).hex()}" * conversation.fork  # Codex ids begin with a timestamp
-    return f"{paths.home_folder(os.environ)}/conversations/{name}"
+    return f"{_parent_folder(environ)}/{name}"
 
 
-def create_folder(folder: str) -> str:
-    """Create a folder and its parents. Return an error message, or "" on success."""
+def create_folder(environ: Mapping[str, str], folder: str) -> None:
+    """Create a folder that `path_for_conversation` returned. Raises RefusedError for any other, and on failure."""
+    parent, _, name = folder.rpartition("/")
+    if parent != _parent_folder(environ) or not name.strip(".") or not name.isprintable():
+        raise RefusedError(f"{folder} is not a folder for a conversation")
     try:
         os.makedirs(folder, exist_ok=True)
     except OSError as error:
-        return f"Could not make {folder}: {error.strerror}"
-    return ""
+        raise RefusedError(f"Could not make {folder}: {error.strerror}") from error

@@ -364,6 +364,7 @@ _ACTIONS = (
     UserAction(
         KeyContext.HISTORY, "headless", ("full_stop",), "headless", "Show or hide runs by scripts, such as claude -p."
     ),
+    UserAction(KeyContext.HISTORY, "next_machine", ("at",), "machine", "Look on the next machine."),
     UserAction(KeyContext.HISTORY, "reload", ("R",), "", "Read the conversations again."),
     UserAction(KeyContext.HISTORY, "back", ("escape",), "back", "Go back."),
     UserAction(KeyContext.MAIL, "reply", ("r",), "reply", "Reply to the selected message.", writes=True),

@@ -83,11 +83,13 @@ class ScreenOpener:
 
         return self._app.push_screen(SentMessagesScreen(self._window_state, owner))
 
-    def open_history(self, terminal: tuple[int, int], go_to: Callable[[str], None], *, finished: bool) -> AwaitMount:
-        """Open the screen that lists past conversations or finished work."""
+    def open_history(
+        self, terminal: tuple[int, int], go_to: Callable[[str], None], *, finished: bool, query: str = ""
+    ) -> AwaitMount:
+        """Open the screen that lists past conversations or finished work, optionally with a search already typed."""
         from sot_tui.screens.history.conversations import ConversationsScreen
         from sot_tui.screens.history.finished import FinishedWorkScreen
 
         return self._app.push_screen(
-            (FinishedWorkScreen if finished else ConversationsScreen)(self._window_state, terminal, go_to)
+            (FinishedWorkScreen if finished else ConversationsScreen)(self._window_state, terminal, go_to, query)
         )

@@ -62,14 +62,12 @@ _SERVICE_ADVICE = {
 class _PerMachineState:
     """The attributes that each machine has for itself. All others are in one `__dict__`, which the machines share."""
 
-    __slots__ = ("__dict__", "_overview_cache", "answered", "client", "form", "machine", "open", "outage")
+    __slots__ = ("__dict__", "_overview_cache", "answered", "client", "machine", "open", "outage")
 
     def _bind_to_machine(self, machine: str, client: EngineClient) -> None:
         self.machine, self.client = machine, client
         self.answered: dict[str, tuple[object, float]] = {}
         """For each blocked handle that the user has answered: its verdict at that time, and the time."""
-        self.form: StartAgentForm | None = None
-        """The new-agent form as the user left it. After a start, an empty form for the same kind of agent."""
         self.outage: Outage | None = None
         """Set while there is no connection to this machine."""
         self._overview_cache = OverviewCache(machine)
@@ -106,6 +104,8 @@ class WindowState(_PerMachineState):
     home: CommHome | None = None
     """Set only in the real dashboard, which can therefore set up hooks and pushes."""
     connections: MachineConnections | None = None
+    form: StartAgentForm | None = None
+    """The new-agent form as the user left it. After a start, an empty form for the same kind of agent."""
     only_machine: str = ""
     """The machine that `--on` names. Then no other machine's agents are listed, not even this one's."""
     viewer: str = ""

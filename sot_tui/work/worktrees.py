@@ -10,6 +10,7 @@ from __future__ import annotations
 import os
 import re
 
+from sot_tui.base import paths
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -17,9 +18,9 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.registry import Registry
 
+BRANCH_PREFIX = paths.WORKTREE_BRANCH_PREFIX
 ORIGIN_FILE = "sot-tui-worktree"
 """The file in a worktree's git folder that records that `worktree-new` created it, and from which base and commit."""
-BRANCH_PREFIX = "wt/"
 """The prefix of a worktree's branch name (NAM-08)."""
 
 _SHORTNAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,39}")

@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+import asyncio
+import os
 from dataclasses import replace
-from types import MappingProxyType
-from typing import TYPE_CHECKING, TypeVar, cast
+from types import MappingProxyType, SimpleNamespace
+from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.process_proof import ProcessRecord
+from sot_tui.comm.home import current_home
 from sot_tui.comm.lock_files import LockFileState
 from sot_tui.comm.lock_inspection import ReclaimMarker, ReclaimMarkers
 from sot_tui.engine.client import (
+    IN_PROCESS,
     AllLockStates,
     BranchSuggestions,
     BroadcastResult,
@@ -51,6 +55,11 @@ from sot_tui.engine.client import (
     TerminalUnavailable,
     TerminalViewer,
 )
+from sot_tui.engine.commands import HANDLERS
+from sot_tui.engine.history import commands as history_commands
+from sot_tui.engine.history.service import HistoryService
+from sot_tui.engine.machines.caller_environments import CallerEnvironments
+from sot_tui.engine.maintenance import machine_setup
 from sot_tui.fleet.proc_locks import InboxLockHolders, InboxLocks, LockProcess
 from sot_tui.fleet.registry_entry import parse_agent
 from sot_tui.fleet.values import (
@@ -282,6 +291,16 @@ HAPPENINGS = (
 )
 
 
+_READ_THE_DISK = (
+    history_commands.SearchConversations,
+    history_commands.ListFinishedWork,
+    machine_setup.PreviewHookSetup,
+    machine_setup.ApplyHookSetup,
+    machine_setup.PreviewPushSetup,
+)
+"""The commands that need no running engine, so their real handlers answer from the test's home folder."""
+
+
 class FakeClient:
     """A client over a value: commands are kept, and answered with what the test laid out."""
 
@@ -305,6 +324,7 @@ class FakeClient:
             CreateRow: StartRowResult(good=True, sentence="started agent 'Api' in /home/me/src/Api", row="ws-api-77"),
             SendBroadcast: BroadcastResult(good=True, sentence="Broadcast to 9 agent(s)."),
         }
+        self._history: HistoryService | None = None
         self.kept: dict[str, SavedDraft] = {}
         self.viewers: dict[str, TerminalViewer | TerminalUnavailable] = {}
         self.locks = AllLockStates(shown.lock, MARKERS, INBOXES)
@@ -327,6 +347,8 @@ class FakeClient:
             return cast(
                 "T", EventLogPage(tuple(line for line in HAPPENINGS if line.number > command.after), EVENTS_FILE)
             )
+        if isinstance(command, _READ_THE_DISK) and type(command) not in self.answers:
+            return cast("T", await self._run_real_handler(command))
         answer = self.answers.get(type(command), CommandOutcome(good=True))
         if isinstance(command, SaveDraft):
             self.kept[command.draft.slot] = command.draft
@@ -341,6 +363,20 @@ class FakeClient:
             newest = tuple(replace(one, inbox=command.handle) for one in there[-command.newest :])
             return cast("T", replace(answer, handle=command.handle, letters=newest, batch=7 if command.poll else 0))
         return cast("T", answer)
+
+    async def _run_real_handler(self, command: Command[Any]) -> object:
+        home, threads = current_home(), cast("Any", asyncio.to_thread)
+        self._history = self._history or HistoryService()
+        context = SimpleNamespace(
+            home=home,
+            environ=os.environ,
+            in_thread=threads,
+            core=self,
+            origin=IN_PROCESS,
+            history=self._history,
+            callers=CallerEnvironments(home, os.environ, threads),
+        )
+        return await HANDLERS[type(command)].run(cast("Any", context), command)
 
     async def open_viewer(self, row: str) -> TerminalViewer | TerminalUnavailable:
         return self.viewers.get(row) or TerminalUnavailable("it has never run")

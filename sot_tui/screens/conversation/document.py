@@ -1,55 +1,71 @@
-"""A conversation with a scroll position and a search. All calls block, and run in the view's worker thread.
+"""A conversation with a scroll position and a search. Calls may block, and run in the view's worker thread.
 
 The position is a block (a message or tool calls) and a line offset from its top. Scrolling only changes the offset;
 `render_frame` then loads and renders just enough to show that position. So only a search, which runs in small steps,
-takes longer on a larger log.
+takes longer on a larger log. While a page from another machine is on its way, the previous frame stays.
 """
 
 from __future__ import annotations
 
+from collections.abc import Generator
+from functools import partial
 from time import monotonic
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TypeVar
 
 from sot_tui.agents.transcripts.reading import logs
 from sot_tui.agents.transcripts.reading.entries import (
     ANSWER,
     NOTE,
-    RESULT,
     InMemoryTranscript,
     LogReplacedError,
+    PageNotReadyError,
     TranscriptEntry,
+    entry_matches,
+    normalize_for_search,
 )
 from sot_tui.screens.conversation.rendering import BLANK, EntryRenderer
 from sot_tui.screens.conversation.values import ConversationFrame
 from sot_tui.screens.conversation.window import ConversationBlock, EntryKey, LogWindow
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Callable
 
     from textual.strip import Strip
 
+    from sot_tui.agents.transcripts.reading.entries import TranscriptReader
     from sot_tui.screens.conversation.values import RenderOptions, Transcript
 
 SLICE_SECS = 0.04
 """Time budget for one frame. When it runs out, a partial frame is returned."""
 EMPTY_NOTICE = "Nothing has been said yet."
-_STRIP_MARKDOWN = str.maketrans("", "", "*`")
+
+_T = TypeVar("_T")
+_Steps = Generator[bool, None, _T]
+"""Work that is done in small steps. It yields whether it is waiting for a page from another machine."""
 
 
-def _normalize_for_search(text: str) -> str:
-    """Normalize text for searching: lowercase it, collapse whitespace and drop Markdown emphasis and code marks."""
-    return " ".join(text.lower().translate(_STRIP_MARKDOWN).split())
+def _repeat_until_ready(read: Callable[[], _T]) -> _Steps[_T]:
+    while True:
+        try:
+            return read()
+        except PageNotReadyError:
+            yield True
+
+
+def _open_local_log(transcript: Transcript) -> TranscriptReader:
+    if transcript.path and transcript.remote_client is None:
+        return logs.open_transcript(transcript.agent, transcript.path, transcript.id)
+    return InMemoryTranscript(transcript.excerpt)
 
 
 class ConversationDocument:
     """The scroll position, search state and rendered lines of one open conversation."""
 
-    def __init__(self, transcript: Transcript, options: RenderOptions) -> None:
+    def __init__(self, transcript: Transcript, options: RenderOptions, remote: TranscriptReader | None = None) -> None:
+        """`remote` reads the log if it is on another machine."""
         self._transcript, self._options = transcript, options
-        agent, path, conversation = transcript[:3]
-        self._window = LogWindow(
-            logs.open_transcript(agent, path, conversation) if path else InMemoryTranscript(transcript.excerpt)
-        )
+        self._window = LogWindow(remote or _open_local_log(transcript))
+        self._last_frame: ConversationFrame | None = None
         self._renderer = EntryRenderer(options, transcript.speaker)
         self._rendered: dict[ConversationBlock, list[Strip]] = {}
         self._is_following = True
@@ -60,13 +76,13 @@ class ConversationDocument:
         self._search_terms, self._query = transcript.search_terms, ""
         self._match: tuple[EntryKey, int] | None = None
         self._search_state = ""
-        self._task: Iterator[None] | None = self._scroll_to_initial_line() if transcript.line else None
+        self._task: _Steps[None] | None = self._scroll_to_initial_line() if transcript.line else None
         """The jump or search in progress: a generator that yields after each page of the log."""
         self._deadline = 0.0
         self._opening = self._task
         """The task that finds the initial line. Nothing is drawn until it ends, because drawing would move the window.
         """
-        if not path:
+        if not transcript.path:
             self.go_to_start()
 
     # -- commands ------------------------------------------------------------------------------------------------------
@@ -107,7 +123,7 @@ class ConversationDocument:
 
     def search(self, query: str) -> None:
         """Go to the last match in the whole conversation. An empty query ends the search."""
-        self._query, self._match, self._task, self._search_state = _normalize_for_search(query), None, None, ""
+        self._query, self._match, self._task, self._search_state = normalize_for_search(query), None, None, ""
         self._search_terms = (self._query,) if self._query else ()
         self.next_match(-1)
 
@@ -116,56 +132,53 @@ class ConversationDocument:
         if self._query and self._task is None:
             self._task, self._search_state = self._find_next_match(direction), "Searching …"
 
-    def _find_next_match(self, direction: int) -> Iterator[None]:
-        key, line = self._match or (None, 0)
-        if key is not None:
-            self._ensure_entry_loaded(key)
+    def _find_next_match(self, direction: int) -> _Steps[None]:
+        log, (key, line) = self._window.log, self._match or (None, 0)
+        if key is None:
+            page = yield from _repeat_until_ready(partial(log.next_page_to_search, None, -1, self._query))
+        else:
+            yield from self._ensure_entry_loaded(key)
             further = [y for y in self._matching_lines(key)[::direction] if (y - line) * direction > 0]
             if further:
                 self._show_match(key, further[0])
                 return
-        for entry in self._iter_entries_from(key, direction):
-            if entry is None:
-                yield
-            elif entry.kind != RESULT and self._query in _normalize_for_search(f"{entry.verb} {entry.text}"):
-                self._ensure_entry_loaded(entry.key)
-                block = self._block_for_key(entry.key)
-                if block.group and not block.is_open:
-                    self._window.toggle_group(block)
-                if self._block_for_key(entry.key).entry.key == entry.key:  # else it repeats an earlier entry
-                    self._show_match(entry.key, self._matching_lines(entry.key)[::direction][0])
+            page = yield from _repeat_until_ready(partial(log.page_after, key[0]))
+        while key is not None or direction < 0:
+            for entry in page.entries[::direction]:
+                is_further = key is None or (entry.key > key if direction > 0 else entry.key < key)
+                if is_further and entry_matches(entry, self._query) and (yield from self._show_entry(entry, direction)):
                     return
+            if not (page.has_more if direction > 0 else page.start > 0):
+                break
+            yield False
+            position = page.end if direction > 0 else page.start
+            page = yield from _repeat_until_ready(partial(log.next_page_to_search, position, direction, self._query))
         self._search_state = "No more matches" if self._match else "No matches"
 
-    def _iter_entries_from(self, key: EntryKey | None, direction: int) -> Iterator[TranscriptEntry | None]:
-        """Yield the log entries after a key (or before it, for direction -1), and None after each page."""
-        log = self._window.log
-        page = log.page_before(None) if key is None else log.page_after(key[0])
-        if key is None and direction > 0:
-            return
-        while True:
-            for entry in page.entries[::direction]:
-                if key is None or (entry.key > key if direction > 0 else entry.key < key):
-                    yield entry
-            if not (page.has_more if direction > 0 else page.start > 0):
-                return
-            yield None
-            page = log.page_after(page.end) if direction > 0 else log.page_before(page.start)
+    def _show_entry(self, entry: TranscriptEntry, direction: int) -> _Steps[bool]:
+        """Scroll to the match in an entry. Return False if the entry only repeats an earlier one."""
+        yield from self._ensure_entry_loaded(entry.key)
+        block = self._block_for_key(entry.key)
+        if block.group and not block.is_open:
+            self._window.toggle_group(block)
+        if self._block_for_key(entry.key).entry.key != entry.key:
+            return False
+        self._show_match(entry.key, self._matching_lines(entry.key)[::direction][0])
+        return True
 
-    def _scroll_to_initial_line(self) -> Iterator[None]:
-        key = (logs.position_of_line(self._transcript.path, self._transcript.line), 0)
-        self._window.move_to(key[0])
-        while self._window.has_later and not self._window.blocks:
-            self._window.load_later()
-            yield
-        if self._window.blocks:
-            key = self._window.blocks[0].entry.key
+    def _scroll_to_initial_line(self) -> _Steps[None]:
+        window = self._window
+        window.move_to((yield from _repeat_until_ready(partial(window.log.position_of_line, self._transcript.line))))
+        while window.has_later and not window.blocks:
+            yield from _repeat_until_ready(window.load_later)
+            yield False
+        if window.blocks:
+            key = window.blocks[0].entry.key
             self._show_match(key, self._matching_lines(key)[0])
 
-    def _ensure_entry_loaded(self, key: EntryKey) -> None:
+    def _ensure_entry_loaded(self, key: EntryKey) -> _Steps[None]:
         if not self._window.is_loaded(key):
-            self._window.move_to(key[0])
-            self._window.load_later()
+            yield from _repeat_until_ready(partial(self._window.load_from, key[0]))
             self._is_following, self._key, self._offset, self._visible = False, key, 0, []
         if not self._window.blocks:
             raise LogReplacedError
@@ -179,7 +192,7 @@ class ConversationDocument:
         A phrase that wraps across lines is located by its first word.
         """
         block = self._block_for_key(key)
-        texts = list(enumerate(_normalize_for_search(line.text) for line in self._render_block(block)))
+        texts = list(enumerate(normalize_for_search(line.text) for line in self._render_block(block)))
         texts = texts[1:] if block.group or not (block.is_open or block.entry.kind == NOTE) else texts  # skip heading
         for needle in (*self._search_terms[:1], *" ".join(self._search_terms).split()[:1]):
             if lines := [y for y, text in texts if needle in text]:
@@ -197,6 +210,14 @@ class ConversationDocument:
         """Load new log entries, continue any search, and return the visible lines."""
         self._deadline = monotonic() + SLICE_SECS
         try:
+            self._last_frame = self._build_frame_or_error_notice()
+        except PageNotReadyError:
+            frame = self._last_frame or self._build_notice_frame("Loading …")
+            return frame._replace(search_state=self._search_state, is_partial=False)
+        return self._last_frame
+
+    def _build_frame_or_error_notice(self) -> ConversationFrame:
+        try:
             return self._build_frame()
         except OSError as error:
             self._window.move_to(None)
@@ -210,10 +231,13 @@ class ConversationDocument:
 
     def _build_frame(self) -> ConversationFrame:
         window, height = self._window, self._options.height
-        while self._task is not None and monotonic() < self._deadline:
-            if next(self._task, True):
+        is_waiting: bool | None = False
+        while self._task is not None and not is_waiting and monotonic() < self._deadline:
+            if (is_waiting := next(self._task, None)) is None:
                 self._task = None
         if self._task is not None and self._task is self._opening:
+            if is_waiting:
+                raise PageNotReadyError
             return ConversationFrame(is_partial=True)
         if self._is_following:
             window.load_later()
@@ -226,7 +250,7 @@ class ConversationDocument:
             self._is_following = True
         if self._is_following:
             is_complete = self._fill_viewport_from_end(height)
-        is_partial = not is_complete or self._task is not None
+        is_partial = not is_complete or (self._task is not None and not is_waiting)
         if not window.blocks:
             return ConversationFrame(is_partial=True) if is_partial else self._build_notice_frame(EMPTY_NOTICE)
         del self._visible[height:]

@@ -16,8 +16,9 @@ if TYPE_CHECKING:
     from textual.strip import Strip
 
     from sot_tui.agents.transcripts.reading.entries import TranscriptEntry
+    from sot_tui.engine.client import EngineClient
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.screens.window_state import WindowState
 
 
 class Transcript(NamedTuple):
@@ -32,6 +33,8 @@ class Transcript(NamedTuple):
     """The line of the log file to open at, or 0 for the end."""
     search_terms: tuple[str, ...] = ()
     """Lowercase words to highlight."""
+    remote_client: EngineClient | None = None
+    """The engine that reads the log, if it is on another machine. `path` is then never opened here."""
 
     @property
     def speaker(self) -> str:
@@ -39,12 +42,18 @@ class Transcript(NamedTuple):
         return catalog.get_agent_definition(self.agent).name
 
 
-def transcript_for_agent(fleet: Fleet, line: AgentListEntry | None) -> Transcript | None:
+def get_remote_client(machine: WindowState) -> EngineClient | None:
+    """Return the client through which a machine's conversation logs are read, or None if they are on this disk."""
+    return machine.client if machine.machine else None
+
+
+def transcript_for_agent(window_state: WindowState, line: AgentListEntry | None) -> Transcript | None:
     """Return an agent's conversation, or None if it has no log in a supported format."""
-    session = rules.find_session(fleet, line.agent) if line and not line.machine else None
+    machine = window_state.local.for_entry(line)
+    session = rules.find_session(machine.fleet, line.agent) if line else None
     if session is None or not session.transcript or not logs.has_transcript_reader(session.agent):
         return None
-    return Transcript(session.agent, session.transcript, session.id)
+    return Transcript(session.agent, session.transcript, session.id, remote_client=get_remote_client(machine))
 
 
 class RenderOptions(NamedTuple):

@@ -17,6 +17,7 @@ from textual.strip import Strip
 from textual.widget import Widget
 
 from sot_tui.screens import actions, show
+from sot_tui.screens.conversation.remote_log import RemoteTranscriptReader
 from sot_tui.screens.conversation.values import ConversationFrame, RenderOptions
 from sot_tui.screens.widgets.step_keys import ScrollKeysMixin
 
@@ -44,11 +45,15 @@ _WITHOUT_COLOUR = {
 
 
 def _apply_commands_and_render(
-    document: ConversationDocument | None, transcript: Transcript, options: RenderOptions, commands: list[Command]
+    document: ConversationDocument | None,
+    transcript: Transcript,
+    remote: RemoteTranscriptReader | None,
+    options: RenderOptions,
+    commands: list[Command],
 ) -> tuple[ConversationDocument, ConversationFrame]:
     from sot_tui.screens.conversation.document import ConversationDocument  # noqa: PLC0415  (too slow to import at startup)
 
-    document = document or ConversationDocument(transcript, options)
+    document = document or ConversationDocument(transcript, options, remote)
     document.set_render_options(options)
     for command in commands:
         command(document)
@@ -93,6 +98,7 @@ class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
         self.frame = ConversationFrame()
         self.unfolded = False
         self._document: ConversationDocument | None = None
+        self._remote: RemoteTranscriptReader | None = None
         self._commands: list[Command] = []
         self._is_stale = self._is_updating = self._is_preloaded = False
         self._role_styles: dict[str, Style] = {}
@@ -102,15 +108,33 @@ class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
         """Show a conversation, or check the current one for new messages. With `is_growing`, keep polling its log."""
         if transcript != self.transcript:
             self.transcript, self._document, self._commands = transcript, None, []
+            self._close_remote_log()
+            if transcript and transcript.remote_client:
+                self._remote = RemoteTranscriptReader(transcript.remote_client, transcript, self._request_frame)
             self._set_frame(ConversationFrame())
             if unfolded := self.unfolded:
                 self._commands.append(lambda document: document.unfold_all(unfolded=unfolded))
         if transcript and is_growing:
-            self._poll_timer = self._poll_timer or self.set_interval(POLL_SECS, self._request_frame)
+            self._poll_timer = self._poll_timer or self.set_interval(POLL_SECS, self._poll_log)
         elif self._poll_timer:
             self._poll_timer.stop()
             self._poll_timer = None
+        if self._remote:
+            self._remote.expire_if_engine_changed()
         self._request_frame()
+
+    def _poll_log(self) -> None:
+        if self._remote:
+            self._remote.expire()
+        self._request_frame()
+
+    def _close_remote_log(self) -> None:
+        if self._remote:
+            self._remote.close()
+        self._remote = None
+
+    def on_unmount(self) -> None:
+        self._close_remote_log()
 
     def preload(self) -> None:
         """Import the Markdown renderer in the background after a delay, so the first conversation opens quickly."""
@@ -134,7 +158,7 @@ class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
                 self._is_stale, commands, self._commands = False, self._commands, []
                 options, before = RenderOptions(*self.size, self._styles_by_role()), self._document
                 document, frame = await asyncio.to_thread(
-                    _apply_commands_and_render, before, transcript, options, commands
+                    _apply_commands_and_render, before, transcript, self._remote, options, commands
                 )
                 if transcript is self.transcript and before is self._document:
                     self._document = document

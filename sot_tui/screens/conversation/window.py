@@ -55,6 +55,13 @@ class LogWindow:
         self._start = self._end = position
         self.has_earlier, self.has_later = position != 0, position is not None
 
+    def load_from(self, position: int) -> None:
+        """Replace the loaded entries by the page that starts at a position. If reading it fails, they are kept."""
+        page = self.log.page_after(position)
+        self.move_to(position)
+        self._end, self.has_later = page.end, page.has_more
+        self._add_log_page(page)
+
     def is_loaded(self, key: EntryKey) -> bool:
         return key in self._entries
 

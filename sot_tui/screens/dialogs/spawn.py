@@ -1,7 +1,7 @@
 """The "Start an agent" dialog: a task, plus folder, agent, arguments, worktree and name, all with defaults.
 
-An error is shown in the form and focuses the field that caused it. The form's values survive closing the dialog. Folder
-names are completed from disk in a thread; until the user types one, recent projects are suggested. A worktree is
+An error is shown in the form and focuses the field that caused it. The form's values survive closing the dialog. The
+chosen machine's engine completes folder names; until the user types one, recent projects are suggested. A worktree is
 created only if the form showed that choice. The engine queues the task as the agent's first prompt.
 """
 
@@ -16,6 +16,8 @@ from textual.content import Content
 from textual.widgets import Button, Input, TextArea
 
 from sot_tui.agents import catalog
+from sot_tui.base.paths import WORKTREE_BRANCH_PREFIX
+from sot_tui.comm.names import is_file_safe_handle
 from sot_tui.engine.client import BranchSuggestions, CreateRow, FolderSuggestions, ListBranches, ListFolders
 from sot_tui.fleet import state as rules
 from sot_tui.screens import show
@@ -24,10 +26,12 @@ from sot_tui.screens.base_screen import OPENING, Dialog
 from sot_tui.screens.dialogs.spawn_form import (
     FOLDER_IN_USE_CODES,
     HERE,
+    REMOTE_HOME,
     WORKTREE,
     FormError,
     StartAgentForm,
     explain_start_failure,
+    get_known_environment,
     to_absolute_path,
 )
 from sot_tui.screens.messages.compose import SanitizedTextArea
@@ -36,7 +40,6 @@ from sot_tui.screens.widgets.lines import LineList, LineSpan
 from sot_tui.screens.widgets.radio_choice import RadioGroup, RadioOption
 from sot_tui.screens.widgets.status_lines import KeyLine
 from sot_tui.screens.widgets.suggestions import Autocomplete
-from sot_tui.work.worktrees import BRANCH_PREFIX
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -64,7 +67,10 @@ def _build_form_row(name: str, *widgets: Widget, label: bool = True) -> Horizont
 
 
 class StartAgentDialog(Dialog[str]):
-    """The form for starting an agent. Returns the id of its new terminal (row), or "" if cancelled."""
+    """The form for starting an agent. Returns the id of its new terminal (row), or "" if cancelled.
+
+    `window_state` is that of the machine chosen in the form.
+    """
 
     WHERE = KeyContext.SPAWN
     AUTO_FOCUS = ""
@@ -72,7 +78,9 @@ class StartAgentDialog(Dialog[str]):
     def __init__(self, window_state: WindowState, folder: str, size: tuple[int, int]) -> None:
         super().__init__(window_state)
         self._form = window_state.form = window_state.form or StartAgentForm()
+        self._form.move_to_machine(window_state.machine, folder)
         self._form.prefill(folder)
+        self._machines = {} if window_state.only_machine else dict(window_state.machines)
         self._terminal_size = size
         self._folders = FolderSuggestions()
         self._listed_path: str | None = None
@@ -88,6 +96,14 @@ class StartAgentDialog(Dialog[str]):
         form = self._form
         with Vertical(id="spawn"):
             yield show.SafeText(Content.styled("Start an agent", "b"), id="spawn-title")
+            if len(self._machines) > 1:
+                machines = [RadioOption(name, name or "this machine") for name in self._machines]
+                yield _build_form_row(
+                    "machine",
+                    RadioGroup(
+                        machines, form.machine, self._handle_machine_change, self._focus_next_field, id="spawn-machine"
+                    ),
+                )
             yield _build_form_row("folder", TextField(form.folder, "/ or ~ …", id="spawn-folder", compact=True))
             yield _build_form_row("known", LineList(self._paint_suggestion, id="spawn-known"), label=False)
             yield SanitizedTextArea(form.task, id="spawn-task", show_line_numbers=False)
@@ -110,7 +126,7 @@ class StartAgentDialog(Dialog[str]):
                     _LOCATION_OPTIONS, HERE, self._handle_location_change, self._focus_next_field, id="spawn-where"
                 ),
             )
-            prefix = show.SafeText(Content(BRANCH_PREFIX), id="spawn-prefix")
+            prefix = show.SafeText(Content(WORKTREE_BRANCH_PREFIX), id="spawn-prefix")
             yield _build_form_row("branch", prefix, TextField(form.branch, id="spawn-branch", compact=True))
             yield _build_form_row("base", TextField(form.base, id="spawn-base", compact=True))
             yield _build_form_row("bases", LineList(self._paint_suggestion, id="spawn-bases"), label=False)
@@ -167,6 +183,23 @@ class StartAgentDialog(Dialog[str]):
     def on_resize(self) -> None:
         self._show_suggestions()
 
+    def _handle_machine_change(self, name: str) -> None:
+        if self._starting:
+            self.get_cached_child("spawn-machine", RadioGroup).set_selected(self._form.machine)
+            return
+        self.window_state = self._machines[name]
+        self._form.move_to_machine(name)
+        self._folders, self._listed_path = FolderSuggestions(), None
+        self._branches, self._branches_project = BranchSuggestions(), ""
+        self.workers.cancel_group(self, "branches")
+        self.get_cached_child("spawn-base", TextField).placeholder = ""
+        folder = self.get_cached_child("spawn-folder", TextField)
+        with folder.prevent(Input.Changed):
+            folder.value = self._form.folder
+        self._show_error("")
+        self._show_folder_defaults()
+        self._load_folders_in_background(folder.value)
+
     # -- folder --------------------------------------------------------------------------------------------------------
 
     @work(group="folders", exclusive=True, exit_on_error=False)
@@ -174,23 +207,40 @@ class StartAgentDialog(Dialog[str]):
         await self._load_folders(typed)
 
     async def _load_folders(self, typed: str) -> None:
-        folders = await self.window_state.client.run_command(ListFolders(to_absolute_path(typed)))
-        if self.is_open and typed == self.get_cached_child("spawn-folder", TextField).value:
-            self._folders, self._listed_path = folders, typed
-            self.get_cached_child("spawn-agent", RadioGroup).add_options(
-                RadioOption(*agent) for agent in self._folders.agents
-            )
-            self._form.propose_agent(folders)
-            self.get_cached_child("spawn-agent", RadioGroup).set_selected(self._form.agent)
-            self._update_arguments_field()
-            self._show_applicable_fields()
-            self._show_suggestions()
+        machine = self.window_state
+        folders = await machine.client.run_command(ListFolders(to_absolute_path(typed, get_known_environment(machine))))
+        if (
+            self.is_open
+            and machine is self.window_state
+            and typed == self.get_cached_child("spawn-folder", TextField).value
+        ):
+            # A key becomes part of a click action, so another machine must not be free to choose it.
+            agents = tuple(agent for agent in folders.agents if is_file_safe_handle(agent[0]))
+            self._folders, self._listed_path = replace(folders, agents=agents), typed
+            self._form.propose_agent(self._folders)
+            self._show_folder_defaults()
+
+    def _show_folder_defaults(self) -> None:
+        """Show the agents, arguments and suggestions that the engine has reported for the folder."""
+        form, group = self._form, self.get_cached_child("spawn-agent", RadioGroup)
+        options = [*AGENTS, *(RadioOption(*agent) for agent in self._folders.agents)]
+        if form.chose_agent or self._listed_path is None or self._folders.fault:
+            options += [option for option in group.options if option.key == form.agent]
+        elif form.agent not in dict(options):
+            form.agent = catalog.DEFAULT.key
+        group.set_options(options)
+        group.set_selected(form.agent)
+        self._update_arguments_field()
+        self._show_applicable_fields()
+        self._show_suggestions()
 
     def _folder_suggestions(self) -> tuple[str, ...]:
         """Return the completions for the folder field, or the recent projects if the user has not edited it."""
         typed = self.get_cached_child("spawn-folder", TextField).value.strip()
         matches = self._folders.names
-        if typed in {"", self._form.prefilled}:
+        if typed == self._form.prefilled == REMOTE_HOME:
+            matches = tuple(dict.fromkeys((*self._folders.recent, *matches)))
+        elif typed in {"", self._form.prefilled}:
             matches = tuple(dict.fromkeys(filter(None, (typed, *self._folders.recent))))
         return () if matches == (typed.rstrip("/"),) else matches
 
@@ -236,7 +286,7 @@ class StartAgentDialog(Dialog[str]):
             self.get_cached_child("spawn-known", LineList).selected,
         )
         is_first = marked == field.value or self._listed_path != field.value
-        return field.has_focus and field.value == self._form.prefilled and is_first
+        return field.has_focus and field.value == self._form.prefilled != REMOTE_HOME and is_first
 
     @property
     def _active_autocomplete(self) -> Autocomplete:
@@ -468,7 +518,9 @@ class StartAgentDialog(Dialog[str]):
     def _show_result(self) -> None:
         result = self.get_cached_child("spawn-result", show.SafeText)
         listing = self._folders.fault if self.get_cached_child("spawn-folder", TextField).has_focus else ""
-        if name := self._find_folder_occupant():
+        if outage := self.window_state.outage:
+            listing = outage.explain(self.window_state.clock())
+        elif name := self._find_folder_occupant():
             listing = f"This folder is in use by {name}"
         result.display = self._starting or bool(self._error or listing)
         if self._starting:
@@ -502,13 +554,13 @@ class StartAgentDialog(Dialog[str]):
 
         `where` is the location choice (such as a new worktree) that the form showed when the user pressed the key.
         """
-        typed = self._form.folder
+        typed, machine = self._form.folder, self.window_state
         await self._load_folders(typed)
-        if self.is_open and not self._starting and self._listed_path == typed:
+        if self.is_open and machine is self.window_state and not self._starting and self._listed_path == typed:
             self._validate_and_start(where)
 
     def _validate_and_start(self, where: str) -> None:
-        request = self._form.build_request(self._folders)
+        request = self._form.build_request(self._folders, get_known_environment(self.window_state))
         if isinstance(request, FormError):
             self._show_field_error(request.message, request.field)
             return
@@ -516,7 +568,7 @@ class StartAgentDialog(Dialog[str]):
             if self._listed_path == self._form.folder and self._folders.project and not self._folders.in_git:
                 self._show_field_error("A worktree needs a git repository, and this folder is not in one", "where")
                 return
-            branch = "-".join(self._form.branch.split()).removeprefix(BRANCH_PREFIX)
+            branch = "-".join(self._form.branch.split()).removeprefix(WORKTREE_BRANCH_PREFIX)
             request = replace(request, worktree=branch or self.get_cached_child("spawn-branch", TextField).placeholder)
             request = replace(request, base=self.get_cached_child("spawn-base", TextField).value.strip())
         self._starting = True
@@ -540,7 +592,11 @@ class StartAgentDialog(Dialog[str]):
         finally:
             self._starting = False
         field, message = explain_start_failure(
-            result, request, self._find_folder_occupant(), in_git=self._folders.in_git
+            result,
+            request,
+            self._find_folder_occupant(),
+            in_git=self._folders.in_git,
+            machine=self.window_state.machine,
         )
         if result.worktree:  # a retry reuses this worktree instead of creating another
             self._form.folder, self._form.where, self._form.branch = result.worktree, "", ""

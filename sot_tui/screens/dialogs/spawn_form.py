@@ -11,24 +11,42 @@ from itertools import count
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.agents import arguments, catalog
-from sot_tui.base.user_input import parse_path, split_command as command_words
+from sot_tui.base.user_input import RemoteEnvironment, parse_path, split_command as command_words
 from sot_tui.engine.client import CreateRow
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
     from sot_tui.engine.client import FolderSuggestions, StartRowResult
     from sot_tui.fleet.values import Fleet
+    from sot_tui.screens.window_state import WindowState
 
 HERE, WORKTREE = "here", "worktree"
 FOLDER_IN_USE_CODES = frozenset({"duplicate_root", "label_in_use", "handle_in_use"})
 """Error codes which mean that the folder already has an agent."""
 
 
-def to_absolute_path(text: str) -> str:
-    """Make a typed path absolute. The daemon cannot do this, because its working directory is different."""
+REMOTE_HOME = "~/"
+"""The folder that the form proposes on another machine if no agent there is selected."""
+
+
+def get_known_environment(machine: WindowState) -> Mapping[str, str]:
+    """Return the variables with which typed paths and commands are expanded. Of another machine, only HOME is known."""
+    if not machine.machine:
+        return os.environ
+    return RemoteEnvironment({"HOME": home} if (home := machine.fleet.user_home) else {})
+
+
+def to_absolute_path(text: str, environ: Mapping[str, str] = os.environ) -> str:
+    """Make a typed path absolute, from the working directory or, on another machine, from the home folder.
+
+    The daemon cannot do this, because its working directory is different.
+    """
     try:
-        resolved = parse_path(text, os.environ, os.getcwd())
+        base = environ.get("HOME", "") if isinstance(environ, RemoteEnvironment) else os.getcwd()
     except OSError:  # the working directory was deleted
-        resolved = parse_path(text, os.environ)
+        base = ""
+    resolved = parse_path(text, environ, base)
     return os.path.normpath(resolved) if text.strip() in {".", ".."} else resolved.replace("/./", "/")
 
 
@@ -58,6 +76,10 @@ class StartAgentForm:
     """Until the user chooses, the form proposes the agent that was last used in the project."""
     typed_arguments: dict[str, str] = dataclass_field(default_factory=dict)
     """Arguments typed by the user, per agent. Without an entry, the project's remembered arguments are proposed."""
+    machine: str = ""
+    """The name of the machine to start on; empty for this one."""
+    prefilled_by_machine: dict[str, str] = dataclass_field(default_factory=dict)
+    """The folders that were proposed on the machines that were chosen before."""
 
     @property
     def is_agent(self) -> bool:
@@ -77,9 +99,19 @@ class StartAgentForm:
         """Prefill the folder, defaulting to the working directory. A form that the user has edited keeps its folder."""
         untouched = self.folder == self.prefilled and not (self.task or self.name or self.command or self.branch)
         if untouched or not self.folder:
-            with suppress(OSError):  # the working directory was deleted
-                folder = folder or os.getcwd()
-            self.folder = self.prefilled = folder if folder.isprintable() else ""
+            self.folder = self.prefilled = self._choose_default_folder(folder)
+
+    def _choose_default_folder(self, folder: str) -> str:
+        with suppress(OSError):  # the working directory was deleted
+            folder = folder or (REMOTE_HOME if self.machine else os.getcwd())
+        return folder if folder.isprintable() else ""
+
+    def move_to_machine(self, machine: str, folder: str = "") -> None:
+        """Choose another machine. What the user typed is kept, but a folder that was only proposed is replaced."""
+        if machine != self.machine:
+            self.prefilled_by_machine[self.machine], self.machine = self.prefilled, machine
+            proposed = self._choose_default_folder(folder or self.prefilled_by_machine.get(machine, ""))
+            self.folder, self.prefilled = proposed if self.folder in {"", self.prefilled} else self.folder, proposed
 
     def proposed_branch(self, fleet: Fleet) -> str:
         """Suggest a short branch name from the agent's name or task, or else the first unused number."""
@@ -87,14 +119,16 @@ class StartAgentForm:
         used = {row.root.rpartition("-wt-")[2] for row in fleet.rows.values()}
         return "-".join(words[:3]) or next(name for name in map(str, count(2)) if name not in used)
 
-    def build_request(self, folders: FolderSuggestions) -> CreateRow | FormError:
+    def build_request(
+        self, folders: FolderSuggestions, environ: Mapping[str, str] = os.environ
+    ) -> CreateRow | FormError:
         """Validate the form and return the command that starts the agent, or the first error."""
         command: tuple[str, ...] = ()
         if not self.folder.strip():
             return FormError("folder", "Choose a folder first")
         if self.agent == "command":
             try:
-                command = tuple(command_words(self.command, os.environ))
+                command = tuple(command_words(self.command, environ))
             except ValueError as error:
                 return FormError("command", f"Check the command: {error}")
             if not command:
@@ -102,14 +136,14 @@ class StartAgentForm:
             if self.task.strip() and not arguments.detect_interactive_agent(command, catalog.BUILT_IN):
                 return FormError("task", "This command is not a known agent, so it cannot take a task. Leave it empty")
         try:
-            extra = tuple(command_words(self.arguments_text(folders), os.environ)) if self.is_agent else ()
+            extra = tuple(command_words(self.arguments_text(folders), environ)) if self.is_agent else ()
         except ValueError as error:
             return FormError("arguments", f"Check the arguments: {error}")
         if self.agent == "none" and self.task.strip():
             return FormError("task", "A shell cannot take a task. Leave it empty, or choose an agent")
         return CreateRow(
             "",
-            to_absolute_path(self.folder).rstrip("/") or "/",
+            to_absolute_path(self.folder, environ).rstrip("/") or "/",
             "none" if self.agent == "command" else self.agent,
             task=self.task.strip(),
             account=self.account.strip() if catalog.get_agent_definition(self.agent).accounts else "",
@@ -118,13 +152,16 @@ class StartAgentForm:
         )
 
 
-def explain_start_failure(result: StartRowResult, request: CreateRow, occupant: str, *, in_git: bool) -> FormError:
+def explain_start_failure(
+    result: StartRowResult, request: CreateRow, occupant: str, *, in_git: bool, machine: str = ""
+) -> FormError:
     """Turn the engine's error into a form error. Unknown error codes keep the engine's message."""
     program = "command" if request.command else "agent"
     missing, searched, _ = result.sentence.partition(" not found (searched")
-    not_found = f"{missing} was not found on your PATH. Install it, or choose another {program}"
+    there = machine and f" on {machine}"
+    not_found = f"{missing} was not found on your PATH{there}. Install it, or choose another {program}"
     field, message = {
-        "no_such_path": ("folder", f"There is no folder {request.root}"),
+        "no_such_path": ("folder", f"There is no folder {request.root}{there}"),
         "not_a_directory": ("folder", f"{request.root} is not a folder"),
         "state_root_inside_project": ("folder", "This folder contains sot-tui's own files. Choose a project folder"),
         "registry_unread": ("", "The address book cannot be read. Run sot-tui doctor"),
@@ -132,9 +169,9 @@ def explain_start_failure(result: StartRowResult, request: CreateRow, occupant: 
             "base" if request.base and " to start from" in result.sentence else "branch",
             f"Could not create the worktree: {result.sentence}",
         ),
-        "unknown_account": ("account", f"There is no account named {request.account}"),
+        "unknown_account": ("account", f"There is no account named {request.account}{there}"),
         "bad_arguments": ("command" if request.command else "arguments", f"Check the arguments: {result.sentence}"),
-        "bad_agent": ("agent", f"There is no agent named {request.agent}"),
+        "bad_agent": ("agent", f"There is no agent named {request.agent}{there}"),
         "unsupported_agent_on_this_host": (program, not_found if searched else result.sentence),
     }.get(result.code, ("folder" if result.code in FOLDER_IN_USE_CODES else "", f"Not started: {result.sentence}"))
     if result.worktree:

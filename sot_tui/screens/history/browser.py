@@ -1,12 +1,11 @@
 """The base class of the two history screens: a search field, a result list and a conversation preview.
 
-Conversation logs belong to the account that runs this window, so they are read in local threads, not by the engine.
+Each screen shows one machine, whose engine searches the logs.
 """
 
 from __future__ import annotations
 
 import asyncio
-import os
 from typing import TYPE_CHECKING, ClassVar
 
 from textual import on, work
@@ -14,10 +13,10 @@ from textual.containers import Vertical
 from textual.content import Content
 from textual.widgets import Input
 
+from sot_tui.agents import catalog
+from sot_tui.agents.transcripts import text_search
 from sot_tui.agents.transcripts.reading.entries import NOTE, TranscriptEntry
-from sot_tui.comm.home import current_home
-from sot_tui.history import search, wording
-from sot_tui.history.files import TranscriptArchive
+from sot_tui.base import paths
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import OPENING, BaseScreen
@@ -34,6 +33,7 @@ if TYPE_CHECKING:
 
     from textual.app import ComposeResult
 
+    from sot_tui.engine.client import FoundConversation
     from sot_tui.screens.window_state import WindowState
 
 DEBOUNCE_SECS = 0.12
@@ -51,18 +51,20 @@ class HistoryBrowser(BaseScreen[None]):
     HEADING: ClassVar[str]
     HINT: ClassVar[str]
 
-    def __init__(self, window_state: WindowState, terminal: tuple[int, int], go_to: Callable[[str], None]) -> None:
+    def __init__(
+        self, window_state: WindowState, terminal: tuple[int, int], go_to: Callable[[str], None], query: str = ""
+    ) -> None:
         super().__init__(window_state)
         self.terminal, self.go_to = terminal, go_to
-        self.hits: dict[str, search.ConversationHit] = {}
-        self.search_terms: tuple[str, ...] = ()
+        self.hits: dict[str, FoundConversation] = {}
+        self._initial_query, self.search_terms = query, text_search.parse_query(query)
         self.shows_headless = False
         self._is_starting = False
 
     def compose(self) -> ComposeResult:
         """Use the same widget ids as the message screens, to share their style sheet."""
         yield show.SafeText(id="mail-title")
-        field = TextField(id="search-words", placeholder=self.HINT, compact=True, max_length=200)
+        field = TextField(self._initial_query, id="search-words", placeholder=self.HINT, compact=True, max_length=200)
         field.intercepted_keys, field.key_handler = frozenset({"enter", "down"}), self._leave_field
         yield field
         with SplitView(id="mail"):
@@ -75,7 +77,7 @@ class HistoryBrowser(BaseScreen[None]):
 
     # -- hooks for subclasses ------------------------------------------------------------------------------------------
 
-    async def load_results(self, archive: TranscriptArchive) -> None:
+    async def load_results(self) -> None:
         """Search past conversations for the current terms and fill the result list."""
         raise NotImplementedError
 
@@ -104,9 +106,21 @@ class HistoryBrowser(BaseScreen[None]):
     def show_title(self, state: str, hidden: int = 0) -> None:
         """Update the title with the search status and the number of hidden headless (scripted) conversations."""
         state += f" · {show.pluralize(hidden, 'headless run')} hidden" if hidden else ""
+        name = f"{self.HEADING} on {self.machine_name}" if len(self.window_state.machines) > 1 else self.HEADING
         self.set_text(
-            "mail-title", show.fill_markup_template(" [b]$name[/]  [$faint]$state[/]", name=self.HEADING, state=state)
+            "mail-title", show.fill_markup_template(" [b]$name[/]  [$faint]$state[/]", name=name, state=state)
         )
+
+    def show_failure(self, reason: str) -> None:
+        """Say that the results are missing or incomplete, so that they are not taken for all there is."""
+        self.show_title("incomplete" if self.hits else "not available")
+        self.window_state.show_error(f"Could not read the conversations: {reason}. Press R to try again")
+        if not self.hits:
+            self.show_note(f"Could not read the conversations: {reason}.")
+
+    @property
+    def machine_name(self) -> str:
+        return self.window_state.machine or "this machine"
 
     def on_mount(self) -> None:
         self.action_reload()
@@ -116,7 +130,7 @@ class HistoryBrowser(BaseScreen[None]):
 
     @on(Input.Changed)
     def _handle_query_change(self, event: Input.Changed) -> None:
-        if (terms := search.parse_query(event.value)) != self.search_terms:
+        if (terms := text_search.parse_query(event.value)) != self.search_terms:
             self.search_terms = terms
             self._restart_search(DEBOUNCE_SECS)
 
@@ -131,21 +145,23 @@ class HistoryBrowser(BaseScreen[None]):
     @work(group="fill", exclusive=True, exit_on_error=False)
     async def _search_after_delay(self, delay: float) -> None:
         await asyncio.sleep(delay)
-        with TranscriptArchive(self.window_state.home or current_home(), os.environ) as archive:
-            await self.load_results(archive)
-        self.window_state.show_error(archive.describe_skipped_files())
+        await self.load_results()
 
     @on(LineList.Moved)
     def _show_selected(self) -> None:
         key, head = self.result_list.selected or "", Content("")
         if hit := self.hits.get(key):
             agent, now = (
-                hit.file.source.format.table.name,
+                catalog.get_agent_definition(hit.agent).name,
                 " · open now" * bool(resuming.find_open_session(self.window_state, hit)),
             )
             template = "[b]$agent[/]$now [$faint]$id[/]\n[$second]$folder[/]"
             head = show.fill_markup_template(
-                template, agent=agent, now=now, id=hit.file.id, folder=wording.abbreviate_home(hit.folder)[-200:]
+                template,
+                agent=agent,
+                now=now,
+                id=hit.id,
+                folder=paths.abbreviate_home(hit.folder, self.window_state.fleet.user_home)[-200:],
             )
         self.set_text("letter-head", head)
         if key:
@@ -160,6 +176,8 @@ class HistoryBrowser(BaseScreen[None]):
             return "Select a conversation first"
         if name in {"take_up", "fork"} and self._is_starting:
             return "Starting …"
+        if name == "next_machine" and (len(self.window_state.machines) == 1 or self.window_state.only_machine):
+            return "This window shows no other machine"
         return "You are there already" if name == self.NAME else ""
 
     def typing_context(self) -> KeyContext | None:
@@ -199,6 +217,18 @@ class HistoryBrowser(BaseScreen[None]):
 
     action_conversations = action_finished
 
+    def action_next_machine(self) -> None:
+        """Open the same screen, with the same search, for the next machine."""
+        machines, query = (
+            list(self.window_state.machines.values()),
+            self.get_cached_child("search-words", TextField).value,
+        )
+        index = machines.index(self.window_state) + 1 if self.window_state in machines else 0
+        self.dismiss()
+        machines[index % len(machines)].open.open_history(
+            self.terminal, self.go_to, finished=self.NAME == "finished", query=query
+        )
+
     def action_headless(self) -> None:
         """Show or hide headless runs, which were started by scripts."""
         self.shows_headless = not self.shows_headless
@@ -215,7 +245,7 @@ class HistoryBrowser(BaseScreen[None]):
 
     def action_copy(self) -> None:
         """Copy the selected conversation's id."""
-        conversation = self.hits[self.result_list.selected or ""].file.id
+        conversation = self.hits[self.result_list.selected or ""].id
         self.app.copy_to_clipboard(conversation)
         self.window_state.show_success(show.format_clipboard_notice(conversation))
 
@@ -232,10 +262,10 @@ class HistoryBrowser(BaseScreen[None]):
         hit = self.hits[self.result_list.selected or ""]
         self.app.run_worker(self._resume_conversation(hit, fork=fork), group=OPENING, exit_on_error=False)
 
-    async def _resume_conversation(self, hit: search.ConversationHit, *, fork: bool) -> None:
+    async def _resume_conversation(self, hit: FoundConversation, *, fork: bool) -> None:
         try:
             if (key := await resuming.resume_conversation(self, hit, self.terminal, fork=fork)) and self.is_open:
-                self.go_to(key)
+                self.go_to(self.window_state.qualify_key(key))
         finally:
             self._is_starting = False
             self.update_key_line()

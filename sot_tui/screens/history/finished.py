@@ -2,19 +2,21 @@
 
 from __future__ import annotations
 
-import asyncio
 import os
+import time
 from typing import TYPE_CHECKING
 
+from sot_tui.agents.transcripts import text_search
 from sot_tui.agents.transcripts.reading.entries import ANSWER, NOTE, PROMPT, TranscriptEntry
-from sot_tui.history import finished, merge_status, search, wording
+from sot_tui.base import clock, paths
+from sot_tui.engine.client import ListFinishedWork
 from sot_tui.screens import show
 from sot_tui.screens.conversation.values import Transcript
 from sot_tui.screens.history.browser import HistoryBrowser
 from sot_tui.screens.widgets.lines import LineSpan
 
 if TYPE_CHECKING:
-    from sot_tui.history.files import TranscriptArchive
+    from sot_tui.engine.client import FinishedTask, FinishedTaskGroup, FinishedWork
 
 _FILES_CHARS = 20_000
 
@@ -25,63 +27,82 @@ class FinishedWorkScreen(HistoryBrowser):
     NAME, HEADING, HINT = "finished", "Finished work", 'Press / to filter: project, file, "not merged"'
     AUTO_FOCUS = "#index"
 
-    _all_groups: list[finished.TurnGroup] | None = None
-    _headless: frozenset[str] = frozenset()
-    """Paths of the logs that come from headless runs."""
-    _groups: tuple[finished.TurnGroup, ...] = ()
+    _work: FinishedWork | None = None
+    _groups: tuple[FinishedTaskGroup, ...] = ()
 
     def action_reload(self) -> None:
         """Reread the conversation logs. Changing only the filter does not reread them."""
-        self._all_groups = None
+        self._work = None
         super().action_reload()
 
-    async def load_results(self, archive: TranscriptArchive) -> None:
+    async def load_results(self) -> None:
         """List the turns that match all search terms."""
-        if self._all_groups is None:
-            groups, self._headless = await asyncio.to_thread(_load_finished_turns, archive)
-            self._all_groups = groups
+        if (work := self._work) is None:
+            work = await self.window_state.client.run_command(
+                ListFinishedWork(*clock.start_of_day_and_week(time.time()))
+            )
+            if work.fault:
+                self.show_failure(work.fault)
+                return
+            self._work = work
+            self.window_state.show_error(work.warning)
         filtered = (
-            candidate._replace(turns=[turn for turn in candidate.turns if self._matches_filter(candidate, turn)])
-            for candidate in self._all_groups
+            candidate._replace(tasks=tuple(turn for turn in candidate.tasks if self._matches_filter(candidate, turn)))
+            for candidate in work.groups
         )
-        self._groups, keys = tuple(group for group in filtered if group.turns), []
+        self._groups, keys = tuple(group for group in filtered if group.tasks), []
         for number, group in enumerate(self._groups):
-            hits = {f"{number}/{index}": turn.hit for index, turn in enumerate(group.turns)}
+            hits = {f"{number}/{index}": turn.conversation for index, turn in enumerate(group.tasks)}
             self.hits |= hits
             keys += [str(number), *hits]
         self.result_list.show(keys, "0/0")
-        today = sum(len(group.turns) for group in self._groups if group.period == finished.TODAY)
+        today = sum(len(group.tasks) for group in self._groups if group.is_today)
+        headless = {turn.conversation.path for group in work.groups for turn in group.tasks if turn.is_headless}
+        left_out = f", {work.left_out:,} more not listed" if work.left_out else ""
         self.show_title(
-            f"{today:,} today, {len(self.hits):,} this week", 0 if self.shows_headless else len(self._headless)
+            f"{today:,} today, {len(self.hits):,} this week{left_out}", 0 if self.shows_headless else len(headless)
         )
         if not keys:
-            self.show_note("Nothing matches." if self._all_groups else "Nothing was finished since Monday.")
+            self.show_note("Nothing matches." if work.groups else "Nothing was finished since Monday.")
 
-    def _matches_filter(self, group: finished.TurnGroup, turn: finished.FinishedTurn) -> bool:
-        if not self.shows_headless and turn.hit.file.path in self._headless:
+    def _matches_filter(self, group: FinishedTaskGroup, turn: FinishedTask) -> bool:
+        if not self.shows_headless and turn.is_headless:
             return False
-        parts = (group.period, group.project, turn.hit.text, turn.answer, turn.branch, turn.state, *turn.files)
-        return not self.search_terms or search.contains_all_terms("\n".join(parts), self.search_terms)
+        parts = (
+            group.period,
+            group.project,
+            turn.conversation.text,
+            turn.answer,
+            turn.branch,
+            turn.merge_status,
+            *turn.files,
+        )
+        return not self.search_terms or text_search.contains_all_terms("\n".join(parts), self.search_terms)
 
-    def _group_and_turn_for_key(self, key: str) -> tuple[finished.TurnGroup, finished.FinishedTurn | None]:
+    def _group_and_turn_for_key(self, key: str) -> tuple[FinishedTaskGroup, FinishedTask | None]:
         number, _, index = key.partition("/")
         group = self._groups[int(number)]
-        return group, group.turns[int(index)] if index else None
+        return group, group.tasks[int(index)] if index else None
 
     def transcript_for_key(self, key: str) -> Transcript:
         """Return a preview of a turn and its changed files or, for a heading, the project's totals."""
         group, turn = self._group_and_turn_for_key(key)
-        entries = [TranscriptEntry(NOTE, f"{_format_totals(group)}\n{wording.abbreviate_home(group.project)}")]
+        entries = [
+            TranscriptEntry(
+                NOTE,
+                f"{_format_totals(group)}\n{paths.abbreviate_home(group.project, self.window_state.fleet.user_home)}",
+            )
+        ]
         if turn:
             entries = [
                 TranscriptEntry(NOTE, " · ".join(filter(None, (turn.summary, turn.branch)))),
-                TranscriptEntry(PROMPT, turn.hit.text, turn.hit.at),
+                TranscriptEntry(PROMPT, turn.conversation.text, turn.conversation.at),
                 TranscriptEntry(ANSWER, turn.answer, turn.ended),
             ]
-        if files := turn.files if turn else sorted({path for item in group.turns for path in item.files}):
+        if files := turn.files if turn else sorted({path for item in group.tasks for path in item.files}):
             listed = "\n".join(["Changed", *map(show.sanitize, files)])
-            entries.append(TranscriptEntry(NOTE, search.clip_around_match(listed, (), _FILES_CHARS, 0)))
-        agent = turn.hit.file.source.format.table.key if turn else ""
+            entries.append(TranscriptEntry(NOTE, text_search.clip_around_match(listed, (), _FILES_CHARS, 0)))
+        agent = turn.conversation.agent if turn else ""
         return Transcript(
             agent, excerpt=tuple(entry for entry in entries if entry.text), search_terms=self.search_terms
         )
@@ -91,26 +112,25 @@ class FinishedWorkScreen(HistoryBrowser):
         (group, turn), bar = self._group_and_turn_for_key(key), LineSpan("▌" if selected else " ", "bar")
         if turn is None:
             name = show.sanitize(os.path.basename(group.project) or "Folder not known")
-            return bar, LineSpan(f"{group.period} · {name}  ", "strong"), LineSpan(_format_totals(group), "dim")
+            return (
+                bar,
+                LineSpan(f"{show.sanitize(group.period)} · {name}  ", "strong"),
+                LineSpan(_format_totals(group), "dim"),
+            )
         return (
             bar,
-            LineSpan(wording.format_time(turn.ended, " %H:%M " if group.period == finished.TODAY else " %a   "), "dim"),
+            LineSpan(clock.format_time(turn.ended, " %H:%M " if group.is_today else " %a   "), "dim"),
             LineSpan(
-                show.fit_to_width(show.sanitize(search.make_excerpt(turn.hit.text) or finished.NO_PROMPT), width - 30)
+                show.fit_to_width(
+                    show.sanitize(text_search.make_excerpt(turn.conversation.text) or text_search.NO_PROMPT), width - 30
+                )
             ),
-            LineSpan(show.align_right(wording.format_duration(turn.secs), 7) + " ", "dim"),
-            LineSpan(turn.state, "done" if turn.state in {merge_status.MERGED, merge_status.COMMITTED} else "second"),
+            LineSpan(show.align_right(clock.format_duration(turn.secs), 7) + " ", "dim"),
+            LineSpan(show.sanitize(turn.merge_status), "done" if turn.is_saved else "second"),
         )
 
 
-def _load_finished_turns(archive: TranscriptArchive) -> tuple[list[finished.TurnGroup], frozenset[str]]:
-    groups = finished.list_finished_turns(archive)
-    files = {turn.hit.file.path: turn.hit.file for group in groups for turn in group.turns}
-    return groups, frozenset(path for path, file in files.items() if archive.is_headless(file))
-
-
-def _format_totals(group: finished.TurnGroup) -> str:
+def _format_totals(group: FinishedTaskGroup) -> str:
     return (
-        f"{show.pluralize(len(group.turns), 'task')} in "
-        f"{wording.format_duration(sum(turn.secs for turn in group.turns))}"
+        f"{show.pluralize(len(group.tasks), 'task')} in {clock.format_duration(sum(turn.secs for turn in group.tasks))}"
     )

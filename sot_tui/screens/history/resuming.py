@@ -3,27 +3,26 @@
 from __future__ import annotations
 
 import os
-from asyncio import to_thread
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from sot_tui.agents.conversations import PastConversation
-from sot_tui.engine.client import CreateRow, ListFolders
+from sot_tui.base import paths
+from sot_tui.engine.client import CreateRow, CreateSubstituteFolder, FindResumeFolders, ListFolders
 from sot_tui.fleet import explanation, state as rules
-from sot_tui.history import merge_status, substitute_folder, wording
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 
 if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session
+    from sot_tui.engine.client import FoundConversation
     from sot_tui.fleet.values import RowSnapshot
-    from sot_tui.history.search import ConversationHit
     from sot_tui.screens.base_screen import BaseScreen
     from sot_tui.screens.window_state import WindowState
 
 
-def find_open_session(window_state: WindowState, hit: ConversationHit) -> Session | None:
+def find_open_session(window_state: WindowState, hit: FoundConversation) -> Session | None:
     """Return the running session that has this conversation open, preferring one in a dashboard terminal."""
-    rows, conversation_id = window_state.fleet.rows, hit.file.id
+    rows, conversation_id = window_state.fleet.rows, hit.id
     sessions = (
         session
         for session in window_state.fleet.sessions.values()
@@ -33,10 +32,10 @@ def find_open_session(window_state: WindowState, hit: ConversationHit) -> Sessio
 
 
 async def resume_conversation(
-    screen: BaseScreen[None], hit: ConversationHit, size: tuple[int, int], *, fork: bool
+    screen: BaseScreen[None], hit: FoundConversation, size: tuple[int, int], *, fork: bool
 ) -> str:
     """Resume or fork a conversation. Return the agent's list key, or an empty string if nothing was started."""
-    window_state, source = screen.window_state, hit.file.source
+    window_state = screen.window_state
     if not fork and (session := find_open_session(window_state, hit)):
         if session.row in window_state.fleet.rows:
             window_state.show_success("This conversation is open here already")
@@ -54,19 +53,24 @@ async def resume_conversation(
         if not choice:
             return ""
         fork = choice == 1
-    past = PastConversation(hit.file.id, source.folder, fork)
-    return await _start_agent(screen, CreateRow("", hit.folder, source.format.table.key, size=size, past=past), past)
+    past = PastConversation(hit.id, hit.agent_folder, fork)
+    return await _start_agent(screen, CreateRow("", hit.folder, hit.agent, size=size, past=past), past)
 
 
 async def _start_agent(
     screen: BaseScreen[None], original: CreateRow, past: PastConversation, *, may_move: bool = True
 ) -> str:
-    window_state, request = screen.window_state, await _choose_resume_folder(screen, original)
+    window_state = screen.window_state
+    alternatives = await window_state.client.run_command(FindResumeFolders(original.root, past))
+    if alternatives.fault:
+        window_state.show_error(f"Not started: {alternatives.fault}")
+        return ""
+    request = await _choose_resume_folder(screen, original, alternatives.repository)
     if request is None:
         return ""
     result = await window_state.client.run_command(request)
     if result.code == "state_root_inside_project" and may_move:
-        folder = await _offer_dedicated_folder(screen, request.root, past)
+        folder = await _offer_dedicated_folder(screen, request.root, alternatives.substitute)
         return folder and await _start_agent(screen, replace(original, root=folder), past, may_move=False)
     if not result.good:
         window_state.show_error(result.sentence)
@@ -74,21 +78,22 @@ async def _start_agent(
     await window_state.wait_until_listed(result.row)
     window_state.show_success(
         f"{'Forked' if past.fork else 'Resumed'} the conversation in "
-        f"{wording.abbreviate_home(result.worktree or request.root)}"
+        f"{_abbreviate_home(screen, result.worktree or request.root)}"
     )
     return rules.row_key(result.row)
 
 
-async def _choose_resume_folder(screen: BaseScreen[None], request: CreateRow) -> CreateRow | None:
+async def _choose_resume_folder(screen: BaseScreen[None], request: CreateRow, repository: str) -> CreateRow | None:
     """Choose a folder for the resumed agent that exists and is not in use.
 
+    `repository` is set if the conversation's worktree was removed.
     Return the updated request, or None if there is no such folder or the user cancels.
     """
     window_state = screen.window_state
-    if repository := (await to_thread(merge_status.locate_removed_worktree, request.root))[1]:
+    if repository:
         lines = (
-            ("Was in", wording.abbreviate_home(request.root)),
-            ("Continue in", wording.abbreviate_home(repository)),
+            ("Was in", _abbreviate_home(screen, request.root)),
+            ("Continue in", _abbreviate_home(screen, repository)),
         )
         if not await screen.push_and_wait(
             ConfirmDialog(screen.window_state, "Its worktree was removed", lines, "Continue", focus_confirm=True)
@@ -122,20 +127,23 @@ async def _choose_resume_folder(screen: BaseScreen[None], request: CreateRow) ->
     return replace(request, instead_of=row.id) if choice else None
 
 
-async def _offer_dedicated_folder(screen: BaseScreen[None], old_folder: str, past: PastConversation) -> str:
+async def _offer_dedicated_folder(screen: BaseScreen[None], old_folder: str, folder: str) -> str:
     """Offer to create a dedicated folder for the conversation. Return its path, or "" if declined or it fails."""
-    folder = substitute_folder.path_for_conversation(past)
     lines = (
-        ("Was in", f"{wording.abbreviate_home(old_folder)}, which holds sot-tui's own files"),
-        ("Continue in", wording.abbreviate_home(folder)),
+        ("Was in", f"{_abbreviate_home(screen, old_folder)}, which holds sot-tui's own files"),
+        ("Continue in", _abbreviate_home(screen, folder)),
     )
     if not await screen.push_and_wait(
         ConfirmDialog(screen.window_state, "It needs a folder of its own", lines, "Continue", focus_confirm=True)
     ):
         return ""
-    if error := await to_thread(substitute_folder.create_folder, folder):
-        screen.window_state.show_error(error)
-    return "" if error else folder
+    outcome = await screen.window_state.client.run_command(CreateSubstituteFolder(folder))
+    screen.window_state.show_outcome(outcome)
+    return folder if outcome.good else ""
+
+
+def _abbreviate_home(screen: BaseScreen[None], folder: str) -> str:
+    return paths.abbreviate_home(folder, screen.window_state.fleet.user_home)
 
 
 async def _ask_worktree_or_replace(screen: BaseScreen[None], row: RowSnapshot, *, can_branch: bool) -> int:

@@ -134,12 +134,12 @@ class ActionAvailability:
     def _terminal_refusal_reason(self, name: str, line: AgentListEntry) -> str:
         fleet, agent = self._selection.machine.fleet, line.agent
         row = rules.find_row(fleet, agent)
-        if name == "switch_view" and not transcript_for_agent(fleet, line):
+        if name == "switch_view" and not transcript_for_agent(self._selection.machine, line):
             return f"{line.name} has no conversation to show"
         if row is None:
             is_possible = (
                 (name == "type" and self._selection.outside_session)
-                or (name in _READING and transcript_for_agent(fleet, line))
+                or (name in _READING and transcript_for_agent(self._selection.machine, line))
                 or (
                     name == "end" and not agent.label and not rules.is_live(fleet, agent, self._selection.machine.now())
                 )

@@ -28,8 +28,9 @@ async def start_agent(
     """Open the start form in the selected agent's project, and select the agent that it starts."""
     line = selection.line if selection.machine is machine else None
     root = line.agent.root if line and line.state is not State.YOU and rules.is_local(machine.fleet, line.agent) else ""
-    if row := await screen.push_and_wait(StartAgentDialog(machine, root, size)):
-        selection.select(machine.qualify_key(rules.row_key(row)))
+    dialog = StartAgentDialog(machine, root, size)
+    if row := await screen.push_and_wait(dialog):
+        selection.select(dialog.window_state.qualify_key(rules.row_key(row)))
 
 
 async def open_shell(

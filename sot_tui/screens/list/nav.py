@@ -577,10 +577,7 @@ class NavScreen(BaseScreen[None]):
         self._open_history(finished=True)
 
     def _open_history(self, *, finished: bool) -> None:
-        machine = self.selection.machine
-        machine.open.open_history(
-            self.terminal_size(), lambda key: self.go_to(machine.qualify_key(key)), finished=finished
-        )
+        self.selection.machine.open.open_history(self.terminal_size(), self.go_to, finished=finished)
 
     def action_hooks(self) -> None:
         self._open_hook_or_push_setup(hooks=True)
@@ -595,6 +592,4 @@ class NavScreen(BaseScreen[None]):
         if self.window_state.home is None:
             self.window_state.show_error("Nothing can be set up from this window")
         else:
-            await (set_up.confirm_hook_setup if hooks else set_up.confirm_push_setup)(
-                self.app, self.window_state, self.window_state.home
-            )
+            await (set_up.confirm_hook_setup if hooks else set_up.confirm_push_setup)(self.app, self.selection.machine)

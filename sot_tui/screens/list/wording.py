@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from textual.content import Content
 
+from sot_tui.base import paths
 from sot_tui.base.clock import format_age, parse_timestamp
 from sot_tui.base.program import executable_command
 from sot_tui.comm.home import PROTOCOL_VERSION
@@ -133,7 +134,7 @@ def format_pane_header(
     folder = work_folder(fleet, agent)
     if folder == agent.root:
         folder = (row and (row.folder or row.root)) or (session and session.folder) or agent.root
-    home = "~" if line.machine else os.path.expanduser("~")
+    home = fleet.user_home or ("" if line.machine else os.path.expanduser("~"))
     state_name = STATE_LABELS[line.state] + "?" * rules.display_status(fleet, agent, now).word.endswith("?")
     program = session.agent if session else rules.program_name(row)
     is_outside = bool(line.label.place)
@@ -143,7 +144,7 @@ def format_pane_header(
         line.label.kind_and_location if is_outside else "",
         *git,
         "" if is_outside or program == state_name.lower() else program,
-        "~" + folder[len(home) :] if folder.startswith(f"{home}/") else folder,
+        paths.abbreviate_home(folder, home),
     ]
     details = [*([] if line.state is State.YOU else details), "" if agent.label else f"@{agent.handle}"]
     left = Content("  ").join(

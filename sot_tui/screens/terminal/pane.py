@@ -171,7 +171,7 @@ class Pane(Horizontal):
 
     def _choose_terminal_or_transcript(self) -> None:
         fleet, line = self._window_state.fleet, self._line
-        transcript = None if self._window_state.outage else transcript_for_agent(fleet, line)
+        transcript = None if self._window_state.outage else transcript_for_agent(self._window_state, line)
         if line is None or line.key != self._scrolled_back or self.view.typing:
             self._scrolled_back = ""
         if line and transcript and rules.find_row(fleet, line.agent):

@@ -54,7 +54,7 @@ def _can_show_on_wall(machine: WindowState, line: AgentListEntry) -> bool:
     return not machine.outage and (
         not rules.describe_how_row_ended(row)
         if row
-        else line.state is not State.ENDED and bool(transcript_for_agent(fleet, line))
+        else line.state is not State.ENDED and bool(transcript_for_agent(machine, line))
     )
 
 
@@ -148,7 +148,7 @@ class WallScreen(BaseScreen[tuple[str, list[str]]]):
             view.display, conversation.display = row is not None, row is None
             view.follow_agent_terminal(row, machine.client)
             is_growing = line is not None and line.state is State.WORKING
-            conversation.show(None if row else transcript_for_agent(fleet, line), is_growing=is_growing)
+            conversation.show(None if row else transcript_for_agent(machine, line), is_growing=is_growing)
             if line is not None:
                 tile_rows = (height - 3) // math.ceil(len(shown) / self._grid_columns) - 2
                 question = self._question_preview(line, width // self._grid_columns - 2, tile_rows)

@@ -51,7 +51,7 @@ class RadioGroup(show.SafeText, can_focus=True):
         reveals. `leave` moves focus to the next widget.
         """
         super().__init__(id=id)
-        self._options = tuple(options)
+        self.options = tuple(options)
         self.selected_key = chosen
         """The key of the selected option."""
         self._changed, self._leave = changed, leave
@@ -68,15 +68,21 @@ class RadioGroup(show.SafeText, can_focus=True):
 
     def add_options(self, options: Iterable[RadioOption]) -> None:
         """Append the options that are not in the group yet."""
-        keys = {option.key for option in self._options}
-        self._options += tuple(option for option in options if option.key not in keys)
+        self.set_options((*self.options, *options))
+
+    def set_options(self, options: Iterable[RadioOption]) -> None:
+        """Replace the options. Of several with one key, the first is kept."""
+        by_key: dict[str, RadioOption] = {}
+        for option in options:
+            by_key.setdefault(option.key, option)
+        self.options = tuple(by_key.values())
         self._draw_options()
 
     async def _on_key(self, event: Key) -> None:
         if event.key in {"enter", "tab"}:
             self._leave()
         elif event.key in _STEPS:
-            keys = [option.key for option in self._options]
+            keys = [option.key for option in self.options]
             self._select_option(
                 keys[
                     ((keys.index(self.selected_key) if self.selected_key in keys else -1) + _STEPS[event.key])
@@ -99,7 +105,7 @@ class RadioGroup(show.SafeText, can_focus=True):
 
     def _draw_options(self) -> None:
         lines: list[Content] = []
-        for option in self._options:
+        for option in self.options:
             mark, style = ("●", "b") if option.key == self.selected_key else ("○", "$second")
             item = show.fill_markup_template(
                 f"[@click=choose('{option.key}')][{style}]$words[/][/]", words=f"{mark} {option.label}"

@@ -6,7 +6,8 @@ import gc
 import os
 from itertools import islice
 
-from sot_tui.base import jsonline, options
+from sot_tui.agents.transcripts import text_search
+from sot_tui.base import clock, jsonline, options
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import ExitCode
 from sot_tui.base.text import sanitize
@@ -41,7 +42,7 @@ def main(argv: list[str]) -> int:
     if argv == ["--index"]:
         write_stdout(f"{index.update_index(archive):,} files are indexed in {index.index_path(os.environ)}\n")
         return ExitCode.OK
-    terms, limit = search.parse_query(" ".join(args.positionals)), args.values.get("--limit", "9" * 9)
+    terms, limit = text_search.parse_query(" ".join(args.positionals)), args.values.get("--limit", "9" * 9)
     error = (
         "--index takes no other arguments" if args.has("--index") else "" if terms else "say which words to look for"
     )
@@ -83,7 +84,5 @@ def _search_hit_as_json(hit: search.ConversationHit) -> dict[str, object]:
 
 
 def _format_search_hit(hit: search.ConversationHit) -> str:
-    head = (
-        f"{hit.file.id}  {wording.format_time(hit.file.modified_at)}  {hit.file.source.format.table.key}  {hit.folder}"
-    )
+    head = f"{hit.file.id}  {clock.format_time(hit.file.modified_at)}  {hit.file.source.format.table.key}  {hit.folder}"
     return f"{sanitize(head)}\n    {wording.speaker_name(hit, hit.role)}, line {hit.line}: {sanitize(hit.text)}\n"

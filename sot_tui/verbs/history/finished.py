@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base import options
+from sot_tui.agents.transcripts import text_search
+from sot_tui.base import clock, options
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import ExitCode
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize
 from sot_tui.comm.home import current_home
-from sot_tui.history import finished, search, wording
+from sot_tui.history import finished, wording
 from sot_tui.history.files import TranscriptArchive
 from sot_tui.verbs.shared.console import print_json, print_stderr, report_usage_error, write_stdout
 
@@ -65,8 +66,8 @@ def _turn_as_json(group: finished.TurnGroup, turn: finished.FinishedTurn) -> dic
 def _format_turn_group(group: finished.TurnGroup) -> Iterator[str]:
     yield f"{group.period}: {group.project or 'folder not known'}"
     for turn in group.turns:
-        yield f"  {wording.format_time(turn.ended, '%a %H:%M')}  {turn.summary}  {turn.branch}  {turn.hit.file.id}"
-        yield f"    Asked     {search.make_excerpt(turn.hit.text) or finished.NO_PROMPT}"
-        yield f"    Answered  {search.make_excerpt(turn.answer)}"
+        yield f"  {clock.format_time(turn.ended, '%a %H:%M')}  {turn.summary}  {turn.branch}  {turn.hit.file.id}"
+        yield f"    Asked     {text_search.make_excerpt(turn.hit.text) or text_search.NO_PROMPT}"
+        yield f"    Answered  {text_search.make_excerpt(turn.answer)}"
         if turn.files:
-            yield f"    Changed   {search.make_excerpt(', '.join(turn.files))}"
+            yield f"    Changed   {text_search.make_excerpt(', '.join(turn.files))}"

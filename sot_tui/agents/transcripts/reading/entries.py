@@ -11,7 +11,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-PROMPT, ANSWER, MAIL, CALL, RESULT, NOTE = "prompt", "answer", "mail", "call", "result", "note"
+PROMPT, ANSWER, MAIL, CALL, RESULT, NOTE = ENTRY_KINDS = ("prompt", "answer", "mail", "call", "result", "note")
 RAN, READ, EDITED, SEARCHED, USED = "Ran", "Read", "Edited", "Searched", "Used"
 PENDING, TRIED = "Pending:", "Tried"
 INTERRUPTED, COMPACTED = "Interrupted", "The conversation was compacted"
@@ -28,6 +28,7 @@ _VERBS = {
 }
 _VERB_OF_TOOL = {tool: verb for verb, tools in _VERBS.items() for tool in tools.split()}
 _SUBJECT_KEYS = "pattern query file_path filePath notebook_path path dir_path url description input"
+_STRIP_MARKDOWN = str.maketrans("", "", "*`")
 _PATCHED_FILE = re.compile(r"^\*\*\* (?:Add|Update|Delete) File: (.+)", re.MULTILINE)
 
 
@@ -57,7 +58,10 @@ class TranscriptPage(NamedTuple):
 
 
 class TranscriptReader:
-    """Base class for reading a transcript page by page from any position. Methods block, and raise OSError."""
+    """Base class for reading a transcript page by page from any position. Methods raise OSError."""
+
+    file_identity = ""
+    """Identifies the file that was last read, so that its replacement is noticed. Empty if unknown."""
 
     def page_before(self, position: int | None) -> TranscriptPage:
         """Return the page that ends at `position`, or the last page if it is None."""
@@ -66,6 +70,20 @@ class TranscriptReader:
     def page_after(self, position: int) -> TranscriptPage:
         """Return the page that starts at `position`."""
         raise NotImplementedError
+
+    def next_page_to_search(self, position: int | None, direction: int, query: str) -> TranscriptPage:
+        """Return the page after `position` or, for direction -1, before it. Entries without `query` may be left out."""
+        del query
+        return self.page_before(position) if direction < 0 or position is None else self.page_after(position)
+
+    def position_of_line(self, line: int) -> int:
+        """Return the position at which a line of the log starts, counting from 1. The start, if it has no lines."""
+        del line
+        return 0
+
+
+class PageNotReadyError(Exception):
+    """A page has been requested from another machine and has not arrived. The same call can be repeated later."""
 
 
 class LogReplacedError(OSError):
@@ -97,6 +115,16 @@ def prepare_entries_for_display(entries: Iterable[TranscriptEntry], position: in
         for index, entry in enumerate(entries)
         if entry.text.strip() or entry.kind in {CALL, RESULT}
     ]
+
+
+def normalize_for_search(text: str) -> str:
+    """Normalize text for searching: lowercase it, collapse whitespace and drop Markdown emphasis and code marks."""
+    return " ".join(text.lower().translate(_STRIP_MARKDOWN).split())
+
+
+def entry_matches(entry: TranscriptEntry, query: str) -> bool:
+    """Return whether a message or tool call contains a normalized query. Tool output is not searched."""
+    return entry.kind != RESULT and query in normalize_for_search(f"{entry.verb} {entry.text}")
 
 
 def _truncate_middle(text: str, limit: int) -> str:

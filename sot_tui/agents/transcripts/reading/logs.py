@@ -79,7 +79,9 @@ class JsonLinesTranscript(TranscriptReader):
 
     def __init__(self, path: str, parse: Parser) -> None:
         self._path, self._parse = path, parse
-        self._inode = 0
+
+    def position_of_line(self, line: int) -> int:
+        return position_of_line(self._path, line)
 
     def page_before(self, position: int | None) -> TranscriptPage:
         with _open_regular_file(self._path) as (descriptor, status):
@@ -112,8 +114,8 @@ class JsonLinesTranscript(TranscriptReader):
                 size *= 4
 
     def _raise_if_replaced(self, status: os.stat_result, position: int | None) -> None:
-        previous_inode, self._inode = self._inode, status.st_ino
-        if position is not None and (position > status.st_size or previous_inode not in {0, status.st_ino}):
+        previous, self.file_identity = self.file_identity, str(status.st_ino)
+        if position is not None and (position > status.st_size or previous not in {"", self.file_identity}):
             raise LogReplacedError
 
     def _parse_entries(self, data: bytes, position: int) -> list[TranscriptEntry]:

@@ -1,0 +1,44 @@
+"""Parses a search query, matches it against a message, and cuts excerpts around the match."""
+
+from __future__ import annotations
+
+import re
+
+EXCERPT_CHARS = 200
+NO_PROMPT = "(went on without a prompt)"
+"""Shown in place of the excerpt of a prompt, for a turn that had none."""
+
+
+def parse_query(query: str) -> tuple[str, ...]:
+    """Split a search query into lower-case terms. Text in double quotes is one term."""
+    matches = re.findall(r'"([^"]+)"(?!\S)|(\S+)', query.lower())
+    return tuple(dict.fromkeys(quoted or word for quoted, word in matches))
+
+
+def contains_all_terms(text: str, terms: tuple[str, ...]) -> bool:
+    """Return whether `text` contains all of the search terms, ignoring case."""
+    text = text.lower()
+    return bool(text) and all(term in text or _find_term(text, term) >= 0 for term in terms)
+
+
+def _find_term(text: str, term: str) -> int:
+    """Return the index of a search term in `text`, or -1. A space in a phrase matches any whitespace."""
+    if " " not in term.strip():
+        return text.find(term)
+    match = re.search(r"\s+".join(map(re.escape, re.split(r"(?<=\S) +(?=\S)", term))), text)
+    return match.start() if match else -1
+
+
+def clip_around_match(text: str, terms: tuple[str, ...], chars: int, lead: int) -> str:
+    """Return `chars` characters of `text`, starting at most `lead` before the first search term.
+
+    Ellipses mark the cuts.
+    """
+    position = _find_term(text.lower(), terms[0]) if terms else 0
+    start = 0 if position <= lead else text.find(" ", position - lead, position) + 1 or position - lead
+    return "…" * (start > 0) + text[start : start + chars] + "…" * (start + chars < len(text))
+
+
+def make_excerpt(text: str, terms: tuple[str, ...] = ()) -> str:
+    """Return a one-line excerpt of `text` that includes the first search term."""
+    return " ".join(clip_around_match(text, terms if len(text) > EXCERPT_CHARS else (), EXCERPT_CHARS, 40).split())

@@ -1,0 +1,166 @@
+"""Commands that read conversation logs, search past conversations and list finished work."""
+
+from __future__ import annotations
+
+from sot_tui.agents.conversations import PastConversation  # noqa: TC001  (the socket reads a command by its types)
+from sot_tui.agents.transcripts.reading.entries import TranscriptEntry  # noqa: TC001  (as above)
+from sot_tui.base.light_typing import NamedTuple
+from sot_tui.engine.command_types.command import READS, WRITES, Command, CommandOutcome, ResultWithError
+from sot_tui.engine.command_types.frozen_dataclass import frozen
+from sot_tui.engine.command_types.rows import UsesCallerEnvironment
+
+CONVERSATIONS_LIMIT, FINISHED_TASKS_LIMIT = 1000, 10_000
+"""The most results of one search, and the most tasks in the list of finished work."""
+
+
+@frozen
+class ConversationPage(ResultWithError):
+    """Consecutive entries of a conversation log, oldest first, and the positions between which they were read."""
+
+    entries: tuple[TranscriptEntry, ...] = ()
+    start: int = 0
+    end: int = 0
+    has_more: bool = False
+    """Whether the log goes on in the direction in which it was read."""
+    file_identity: str = ""
+    was_replaced: bool = False
+    """The log was truncated or replaced, so earlier positions mean nothing."""
+    is_missing: bool = False
+    fault: str = ""
+
+
+@frozen
+class ReadConversationPage(Command[ConversationPage], name="read_conversation", access=READS):
+    """Return a part of the log of a listed agent, or of a conversation that a search has found."""
+
+    agent: str
+    path: str
+    conversation: str
+    position: int | None = None
+    """Where to read from; None is the end of the log."""
+    forward: bool = False
+    line: int = 0
+    """If not 0, read forward from this line of the file instead."""
+    query: str = ""
+    """If not empty, skip ahead to the entries that contain this normalized text, and return only those."""
+    file_identity: str = ""
+    """As the previous page reported it."""
+
+
+class FoundConversation(NamedTuple):
+    """A past conversation, and the message in it that a search or a listing found."""
+
+    agent: str
+    id: str
+    path: str
+    agent_folder: str
+    """The agent's config folder that holds the log."""
+    modified_at: float
+    folder: str
+    """The folder that the agent worked in."""
+    title: str
+    text: str
+    line: int
+    at: float
+
+
+@frozen
+class ConversationSearchResults(ResultWithError):
+    """The next results of a search that may still be running, newest first."""
+
+    found: tuple[FoundConversation, ...] = ()
+    has_more: bool = False
+    hidden_headless: int = 0
+    warning: str = ""
+    """Which logs could not be read in full."""
+    fault: str = ""
+
+
+@frozen
+class SearchConversations(
+    UsesCallerEnvironment, Command[ConversationSearchResults], name="search_conversations", access=READS
+):
+    """Search past conversations, or fetch more results. A search stops when nobody fetches them."""
+
+    search_id: str
+    """Chosen by the caller. The first command with an id starts the search."""
+    terms: tuple[str, ...] = ()
+    includes_headless: bool = False
+    offset: int = 0
+    """How many results the caller already has."""
+    replaces: str = ""
+    """The id of an earlier search to stop."""
+    may_index: bool = False
+    """Whether the search may update the index afterwards."""
+
+
+class FinishedTask(NamedTuple):
+    """One finished turn of an agent. `conversation` holds its prompt."""
+
+    conversation: FoundConversation
+    answer: str
+    ended: float
+    secs: float
+    branch: str
+    files: tuple[str, ...]
+    merge_status: str
+    is_saved: bool
+    """Whether its changes are merged, or committed on the main branch."""
+    summary: str
+    is_headless: bool
+
+
+class FinishedTaskGroup(NamedTuple):
+    """The finished tasks of one project in one period, newest first."""
+
+    period: str
+    is_today: bool
+    project: str
+    tasks: tuple[FinishedTask, ...]
+
+
+@frozen
+class FinishedWork(ResultWithError):
+    """The tasks that agents finished this week: today's first, each period grouped by project."""
+
+    groups: tuple[FinishedTaskGroup, ...] = ()
+    left_out: int = 0
+    """How many tasks are beyond `FINISHED_TASKS_LIMIT`."""
+    warning: str = ""
+    """Which logs could not be read in full."""
+    fault: str = ""
+
+
+@frozen
+class ListFinishedWork(UsesCallerEnvironment, Command[FinishedWork], name="list_finished_work", access=READS):
+    """Return the tasks that agents finished today and this week."""
+
+    today_start: float
+    week_start: float
+    """When the day and the week began for the caller, whose time zone may differ."""
+
+
+@frozen
+class ResumeFolders(ResultWithError):
+    """Where a past conversation can continue if its own folder will not do."""
+
+    repository: str = ""
+    """If its folder was in a worktree that has been removed, that worktree's repository."""
+    substitute: str = ""
+    """A folder of its own, for use if agents may not be started in the original one."""
+    fault: str = ""
+
+
+@frozen
+class FindResumeFolders(Command[ResumeFolders], name="find_resume_folders", access=READS):
+    """Return the other folders in which a past conversation could continue."""
+
+    folder: str
+    past: PastConversation
+
+
+@frozen
+class CreateSubstituteFolder(Command[CommandOutcome], name="create_substitute_folder", access=WRITES):
+    """Create the substitute folder that `find_resume_folders` proposed."""
+
+    folder: str

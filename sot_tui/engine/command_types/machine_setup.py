@@ -1,0 +1,58 @@
+"""Commands that set up agents' hooks and push notifications on the engine's machine."""
+
+from __future__ import annotations
+
+from sot_tui.engine.command_types.command import READS, USER_ONLY, Command, CommandOutcome, ResultWithError
+from sot_tui.engine.command_types.frozen_dataclass import frozen
+from sot_tui.engine.command_types.rows import UsesCallerEnvironment
+
+
+@frozen
+class HookSetupPreview(ResultWithError):
+    """What `sot-tui setup` would change."""
+
+    summary: tuple[tuple[str, str], ...] = ()
+    """Labelled lines for the user to confirm; empty if there is nothing to do."""
+    has_agents: bool = False
+    """Whether any agent has settings on the machine."""
+    notes: tuple[str, ...] = ()
+    fault: str = ""
+
+
+@frozen
+class PreviewHookSetup(UsesCallerEnvironment, Command[HookSetupPreview], name="preview_hook_setup", access=READS):
+    """Return what `sot-tui setup` would change."""
+
+
+@frozen
+class ApplyHookSetup(UsesCallerEnvironment, Command[CommandOutcome], name="apply_hook_setup", access=USER_ONLY):
+    """Do what `sot-tui setup` does, unless that differs from the summary that the user confirmed."""
+
+    confirmed: tuple[tuple[str, str], ...]
+
+
+@frozen
+class PushSetupPreview(ResultWithError):
+    """The current push settings, and what saving an address would change."""
+
+    saved_address: str = ""
+    address_file: str = ""
+    agents_without_hooks: str = ""
+    """The names of the agents that would also get hooks."""
+    unavailable: str = ""
+    """Why pushes are not set up this way here, such as an environment variable that overrides the address."""
+    fault: str = ""
+
+
+@frozen
+class PreviewPushSetup(UsesCallerEnvironment, Command[PushSetupPreview], name="preview_push_setup", access=READS):
+    """Return the saved push address, and what saving one would change."""
+
+
+@frozen
+class ApplyPushSetup(UsesCallerEnvironment, Command[CommandOutcome], name="apply_push_setup", access=USER_ONLY):
+    """Save a push address, add the hooks that pushes need, and send a test."""
+
+    address: str
+    confirmed_agents: str
+    """`agents_without_hooks` as the user saw it. If that has changed, nothing is done."""

@@ -1,0 +1,152 @@
+"""Runs dashboards' searches of past conversations, and decides which logs they may read.
+
+A log is opened only if it belongs to a listed agent, or if a search has reported it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from functools import partial
+from typing import TYPE_CHECKING
+
+from sot_tui.agents.transcripts.reading import logs
+from sot_tui.base.errors import RefusedError
+from sot_tui.engine.client import (
+    CONVERSATIONS_LIMIT,
+    FINISHED_TASKS_LIMIT,
+    ConversationSearchResults,
+    FinishedTask,
+    FinishedTaskGroup,
+    FinishedWork,
+    FoundConversation,
+)
+from sot_tui.engine.executors import GrowingThreadPool
+from sot_tui.engine.history import log_pages
+from sot_tui.history import finished, merge_status, search
+
+if TYPE_CHECKING:
+    from sot_tui.engine.client import ConversationPage, ListFinishedWork, ReadConversationPage, SearchConversations
+    from sot_tui.fleet.values import Fleet
+    from sot_tui.history.files import TranscriptArchive
+
+ABANDONED_SECS = 10.0
+"""A search is stopped when nobody has fetched its results for this long."""
+_CHECK_SECS, _LONGEST_WAIT_SECS = 0.02, 1.0
+"""How often a waiting request looks for new results, and when it returns without any."""
+_RESULTS_PER_REPLY = 250
+_THREADS = 4
+
+
+class _RunningSearch:
+    """A search whose thread appends to `found`."""
+
+    def __init__(self, archive: TranscriptArchive, request: SearchConversations, pool: GrowingThreadPool) -> None:
+        self.archive = archive
+        self.found: list[FoundConversation] = []
+        self.hidden_headless = 0
+        self.abandon_timer: asyncio.TimerHandle | None = None
+        self.task = asyncio.create_task(pool.run(partial(self._collect_results, request)), name="sot-search")
+
+    def _collect_results(self, request: SearchConversations) -> None:
+        for hit in search.search_conversations(self.archive, request.terms, may_index=request.may_index):
+            if not request.includes_headless and self.archive.is_headless(hit.file):
+                self.hidden_headless += 1
+                continue
+            self.found.append(_describe_hit(hit))
+            if len(self.found) == CONVERSATIONS_LIMIT:
+                return
+
+
+class HistoryService:
+    """Serves conversation logs, searches and finished work from its own threads."""
+
+    def __init__(self) -> None:
+        self._search_pool = GrowingThreadPool("history", _THREADS)
+        self._page_pool = GrowingThreadPool("conversation", _THREADS)
+        self._searches: dict[str, _RunningSearch] = {}
+        self._reported_logs: set[tuple[str, str]] = set()
+        """The agent and path of every log that a search has returned."""
+
+    def close(self) -> None:
+        for search_id in tuple(self._searches):
+            self._stop_search(search_id)
+        self._search_pool.close()
+        self._page_pool.close()
+
+    async def read_page(self, fleet: Fleet, request: ReadConversationPage) -> ConversationPage:
+        """Read a part of a conversation log. Raises RefusedError for any other file."""
+        wanted = (request.agent, request.path)
+        is_listed = any((session.agent, session.transcript) == wanted for session in fleet.sessions.values())
+        if not (is_listed or wanted in self._reported_logs) or not logs.has_transcript_reader(request.agent):
+            raise RefusedError("it is not a listed agent's conversation, or one that a search has found")
+        if not 0 <= (request.position or 0) < 1 << 62 or request.line < 0:
+            raise RefusedError("there is no such position in a log")
+        return await self._page_pool.run(partial(log_pages.read_page, request))
+
+    def has_search(self, search_id: str) -> bool:
+        return search_id in self._searches
+
+    def start_search(self, archive: TranscriptArchive, request: SearchConversations) -> None:
+        """Start a search, and stop the one that it replaces."""
+        self._stop_search(request.replaces)
+        self._stop_search(request.search_id)
+        self._searches[request.search_id] = _RunningSearch(archive, request, self._search_pool)
+
+    async def fetch_results(self, search_id: str, offset: int) -> ConversationSearchResults:
+        """Return a search's results from `offset` on, waiting briefly for some. Raises RefusedError if it is gone."""
+        loop, running = asyncio.get_running_loop(), self._searches.get(search_id)
+        if running is not None:
+            if running.abandon_timer:
+                running.abandon_timer.cancel()
+            running.abandon_timer = loop.call_later(ABANDONED_SECS, self._stop_search, search_id)
+            deadline = loop.time() + _LONGEST_WAIT_SECS
+            while not running.task.done():
+                await asyncio.wait([running.task], timeout=_CHECK_SECS)
+                if len(running.found) > offset or loop.time() > deadline:
+                    break
+        if running is None or running.archive.stopped:
+            raise RefusedError("the search was interrupted")
+        batch = tuple(running.found[offset : offset + _RESULTS_PER_REPLY])
+        self._reported_logs.update((found.agent, found.path) for found in batch)
+        if not running.task.done() or offset + len(batch) < len(running.found):
+            return ConversationSearchResults(batch, has_more=True)
+        self._stop_search(search_id)
+        running.task.result()  # raises the thread's exception, if any
+        warning = running.archive.describe_skipped_files()
+        return ConversationSearchResults(batch, hidden_headless=running.hidden_headless, warning=warning)
+
+    def _stop_search(self, search_id: str) -> None:
+        if running := self._searches.pop(search_id, None):
+            running.archive.stopped = True
+            running.task.cancel()
+            if running.abandon_timer:
+                running.abandon_timer.cancel()
+
+    async def list_finished_work(self, archive: TranscriptArchive, request: ListFinishedWork) -> FinishedWork:
+        with archive:
+            return await self._search_pool.run(partial(_collect_finished_work, archive, request))
+
+
+def _describe_hit(hit: search.ConversationHit) -> FoundConversation:
+    file, source = hit.file, hit.file.source
+    log = (source.format.table.key, file.id, file.path, source.folder, file.modified_at)
+    return FoundConversation(*log, hit.folder, hit.title, hit.text, hit.line, hit.at)
+
+
+def _collect_finished_work(archive: TranscriptArchive, request: ListFinishedWork) -> FinishedWork:
+    groups = finished.list_finished_turns(archive, period_starts=(request.today_start, request.week_start))
+    files = {turn.hit.file.path: turn.hit.file for group in groups for turn in group.turns}
+    headless = {path for path, file in files.items() if archive.is_headless(file)}
+    described, room = [], FINISHED_TASKS_LIMIT
+    for group in groups:
+        turns = group.turns[: max(0, room)]
+        room -= len(group.turns)
+        if tasks := tuple(_describe_turn(turn, is_headless=turn.hit.file.path in headless) for turn in turns):
+            described.append(FinishedTaskGroup(group.period, group.period == finished.TODAY, group.project, tasks))
+    return FinishedWork(tuple(described), max(0, -room), archive.describe_skipped_files())
+
+
+def _describe_turn(turn: finished.FinishedTurn, *, is_headless: bool) -> FinishedTask:
+    is_saved = turn.state in {merge_status.MERGED, merge_status.COMMITTED}
+    work = (turn.answer, turn.ended, turn.secs, turn.branch, turn.files)
+    return FinishedTask(_describe_hit(turn.hit), *work, turn.state, is_saved, turn.summary, is_headless)

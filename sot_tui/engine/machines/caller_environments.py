@@ -1,0 +1,40 @@
+"""The environment in which a dashboard's command looks for agents, their settings and their conversations."""
+
+from __future__ import annotations
+
+import asyncio
+from functools import partial
+from typing import TYPE_CHECKING
+
+from sot_tui.engine.rows import environment_origin
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from sot_tui.comm.home import CommHome
+    from sot_tui.engine.client import CommandOrigin
+    from sot_tui.engine.executors import ThreadRunner
+
+KEPT_SECS = 60.0
+
+
+class CallerEnvironments:
+    """Finds the environment that an agent started by a caller would get.
+
+    For a caller on another machine that takes a login shell, which is too slow for each key, so it is kept briefly.
+    """
+
+    def __init__(self, home: CommHome, engine_environ: Mapping[str, str], in_thread: ThreadRunner) -> None:
+        self._home, self._engine_environ, self._in_thread = home, engine_environ, in_thread
+        self._by_pid: dict[int, asyncio.Task[dict[str, str]]] = {}
+
+    async def get_environment(self, origin: CommandOrigin, caller_pid: int) -> Mapping[str, str]:
+        if not caller_pid:
+            return self._engine_environ
+        resolve = partial(environment_origin.resolve_environment, self._home, self._engine_environ, caller_pid)
+        if not origin.machine:
+            return await self._in_thread(resolve)
+        if caller_pid not in self._by_pid:
+            self._by_pid[caller_pid] = asyncio.create_task(self._in_thread(resolve), name="sot-login-environment")
+            asyncio.get_running_loop().call_later(KEPT_SECS, self._by_pid.pop, caller_pid)
+        return await asyncio.shield(self._by_pid[caller_pid])

@@ -1,0 +1,174 @@
+"""Handlers of the commands behind the dashboard's two set-up dialogs: agents' hooks, and push notifications."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING
+
+from sot_tui.base import paths
+from sot_tui.base.errors import RefusedError, SotError
+from sot_tui.engine.client import (
+    ApplyHookSetup,
+    ApplyPushSetup,
+    CommandOutcome,
+    HookSetupPreview,
+    PreviewHookSetup,
+    PreviewPushSetup,
+    PushSetupPreview,
+)
+from sot_tui.engine.commands import CommandContext, handles
+from sot_tui.hooks import disabled_hooks, install_targets
+from sot_tui.notify import settings
+from sot_tui.setup import missing_steps, other_terminals
+from sot_tui.setup.other_terminals import SetupComponent
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from sot_tui.comm.home import CommHome
+    from sot_tui.hooks.install_targets import InstallTarget
+    from sot_tui.setup.other_terminals import SetupPlan
+
+_GRANTED_PERMISSIONS = {
+    SetupComponent.PLUGIN: "Claude Code join and read its messages unasked",
+    SetupComponent.SANDBOX_RULES: "Codex message from outside its sandbox",
+}
+_SETTINGS_CHANGED = "The agents' settings have changed since you were asked, so nothing was set up. Press {key} again"
+
+
+@handles(PreviewHookSetup, rescan=False)
+async def _handle_hook_preview(context: CommandContext, command: PreviewHookSetup) -> HookSetupPreview:
+    environ = await context.callers.get_environment(context.origin, command.asker)
+    return await context.in_thread(partial(_preview_hook_setup, context.home, environ))
+
+
+@handles(ApplyHookSetup, rescan=False)
+async def _handle_hook_setup(context: CommandContext, command: ApplyHookSetup) -> CommandOutcome:
+    environ = await context.callers.get_environment(context.origin, command.asker)
+    return await context.in_thread(partial(_apply_hook_setup, context.home, environ, command))
+
+
+@handles(PreviewPushSetup, rescan=False)
+async def _handle_push_preview(context: CommandContext, command: PreviewPushSetup) -> PushSetupPreview:
+    environ = await context.callers.get_environment(context.origin, command.asker)
+    return await context.in_thread(partial(_preview_push_setup, context.home, environ))
+
+
+@handles(ApplyPushSetup, rescan=False)
+async def _handle_push_setup(context: CommandContext, command: ApplyPushSetup) -> CommandOutcome:
+    environ = await context.callers.get_environment(context.origin, command.asker)
+    return await context.in_thread(partial(_save_and_test_push, context.home, environ, command))
+
+
+def _format_agent_names(targets: list[InstallTarget]) -> str:
+    return ", ".join(dict.fromkeys(target.table.name for target in targets))
+
+
+# -- hooks -------------------------------------------------------------------------------------------------------------
+
+
+def _plan_hook_setup(home: CommHome, environ: Mapping[str, str]) -> SetupPlan:
+    return other_terminals.plan_setup(home, environ, notify=settings.read_push_target(home, environ) is not None)
+
+
+def _preview_hook_setup(home: CommHome, environ: Mapping[str, str]) -> HookSetupPreview:
+    plan = _plan_hook_setup(home, environ)
+    if not plan.is_empty:
+        return HookSetupPreview(_summarize_setup_plan(plan, environ), has_agents=True)
+    has_agents = bool(install_targets.existing_install_targets(environ))
+    return HookSetupPreview((), has_agents, plan.notes, ". ".join(plan.problems))
+
+
+def _summarize_setup_plan(plan: SetupPlan, environ: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
+    """Summarize a setup plan for the confirmation dialog. With four agents, it fits in 50 by 20 cells."""
+    parts = {part for change in plan.changes for part in change.parts}
+    added = [part.label for part in SetupComponent if part in parts] + ["script names"] * bool(plan.scripts)
+    folders = [change.target.folder for change in plan.changes] + [plan.scripts] * bool(plan.scripts)
+    rights = [text for part, text in _GRANTED_PERMISSIONS.items() if part in parts]
+    lines = (
+        ("Adds", ", ".join(added).capitalize()),
+        ("In", ", ".join(paths.abbreviate_home(folder, paths.home_folder(environ)) for folder in folders)),
+        ("Lets", "; ".join(rights)),
+        ("Undo", "sot-tui setup --remove"),
+    )
+    return tuple(line for line in lines if line[1])
+
+
+def _apply_hook_setup(home: CommHome, environ: Mapping[str, str], command: ApplyHookSetup) -> CommandOutcome:
+    plan = _plan_hook_setup(home, environ)
+    if _summarize_setup_plan(plan, environ) != command.confirmed:
+        raise RefusedError(_SETTINGS_CHANGED.format(key="H"))
+    try:
+        result = other_terminals.apply_plan(home, environ, plan)
+    except SotError as error:
+        return CommandOutcome(good=False, sentence=error.message)
+    names = _format_agent_names([change.target for change in result.done])
+    done = (
+        [f"Set up {names}. Restart running agents"] if names else [] if result.problems else ["Added the script names"]
+    )
+    problems = (*plan.problems, *result.problems)
+    messages = (*done, *problems, *result.next_steps, *plan.notes)
+    return CommandOutcome(not problems, ". ".join(message.removesuffix(".") for message in messages))
+
+
+# -- pushes ------------------------------------------------------------------------------------------------------------
+
+
+def _find_targets_without_push_hooks(home: CommHome, environ: Mapping[str, str]) -> list[InstallTarget]:
+    targets = missing_steps.find_targets_without_hooks(home, environ, notify=True)
+    return [target for target in targets if target.table.push_hooks]
+
+
+def _preview_push_setup(home: CommHome, environ: Mapping[str, str]) -> PushSetupPreview:
+    if reason := missing_steps.why_push_setup_is_unavailable(environ):
+        return PushSetupPreview(unavailable=reason)
+    return PushSetupPreview(
+        settings.read_saved_topic(home, environ),
+        paths.abbreviate_home(paths.ntfy_url_file(environ), paths.home_folder(environ)),
+        _format_agent_names(_find_targets_without_push_hooks(home, environ)),
+    )
+
+
+def _save_and_test_push(home: CommHome, environ: Mapping[str, str], command: ApplyPushSetup) -> CommandOutcome:
+    from sot_tui.notify import sample_push  # noqa: PLC0415  (most users do not use push notifications)
+
+    if reason := missing_steps.why_push_setup_is_unavailable(environ):
+        raise RefusedError(reason)
+    if not missing_steps.is_push_address(command.address):
+        raise RefusedError("That is not an address like https://server/topic")
+    lacking = _find_targets_without_push_hooks(home, environ)
+    if _format_agent_names(lacking) != command.confirmed_agents:
+        raise RefusedError(_SETTINGS_CHANGED.format(key="P"))
+    try:
+        settings.save_topic(home, environ, command.address)
+    except OSError as error:
+        raise RefusedError(f"Could not save {paths.ntfy_url_file(environ)}: {error.strerror}") from error
+    hooks_outcome = _install_push_hooks(home, lacking)
+    sent, _, _ = sample_push.send_test_push(
+        home, environ, settings.read_push_target(home, environ) or settings.PushTarget(command.address, "")
+    )
+    reason = sent.failure if sent.status or sent.cause else "the server did not answer"
+    summary = "Pushes are on, and a test was sent" if sent.delivered else f"Saved, but {reason}. Press P to try again"
+    return CommandOutcome(
+        sent.delivered and hooks_outcome.good, ". ".join(filter(None, (summary, hooks_outcome.sentence)))
+    )
+
+
+def _install_push_hooks(home: CommHome, targets: list[InstallTarget]) -> CommandOutcome:
+    installed, errors = [], []
+    for target in targets:
+        try:
+            install_targets.install(home, target, notify=True)
+        except SotError as error:
+            errors.append(f"{target.table.name}: {error.message}")
+        else:
+            installed.append(target)
+            errors += [
+                f"But {off.reason}; next: {off.fix}"
+                for off in disabled_hooks.find_hook_blockers(home, target.environ, target.table)
+            ]
+    added = (
+        [f"Added hooks to {_format_agent_names(installed)}. Restart running agents to use them"] if installed else []
+    )
+    steps = dict.fromkeys(target.table.after_install for target in installed if target.table.after_install)
+    return CommandOutcome(not errors, ". ".join((*added, *errors, *steps)))

@@ -1,0 +1,206 @@
+"""Reads a conversation log on another machine, without ever waiting for the network.
+
+Pages are cached, and the next one is requested before it is needed. A page that is missing raises `PageNotReadyError`,
+and the view is told when it has arrived. Reading runs in the view's worker thread, and the rest on the UI loop.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import errno
+import threading
+from collections import deque
+from dataclasses import replace
+from time import monotonic
+from typing import TYPE_CHECKING
+
+from sot_tui.agents.transcripts.reading.entries import (
+    ENTRY_KINDS,
+    MESSAGE_CHARS,
+    LogReplacedError,
+    PageNotReadyError,
+    TranscriptPage,
+    TranscriptReader,
+)
+from sot_tui.engine.client import ReadConversationPage
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sot_tui.engine.client import ConversationPage, EngineClient
+    from sot_tui.screens.conversation.values import Transcript
+
+CACHED_PAGES = 16
+IDLE_CHECK_SECS = 15.0
+"""How often the log of an agent that seems to be idle is checked for new messages."""
+
+
+class RemoteTranscriptReader(TranscriptReader):
+    """Serves a conversation's pages from a cache that another machine's engine fills."""
+
+    def __init__(self, client: EngineClient, transcript: Transcript, on_arrival: Callable[[], object]) -> None:
+        self._client, self._on_arrival = client, on_arrival
+        self._log = ReadConversationPage(transcript.agent, transcript.path, transcript.id)
+        self._loop, self._lock = asyncio.get_running_loop(), threading.Lock()
+        self._pages = deque[TranscriptPage](maxlen=CACHED_PAGES)
+        self._last_page: TranscriptPage | None = None
+        """The newest page that reached the end of the log."""
+        self._replies: dict[ReadConversationPage, TranscriptPage] = {}
+        """Replies that cannot be looked up by position, such as search results. Each is used once."""
+        self._error: OSError | None = None
+        self._pending: set[ReadConversationPage] = set()
+        self._tasks: set[asyncio.Task[None]] = set()
+        self._may_have_grown = self._is_closed = False
+        self._expired_at, self._seen_revision = monotonic(), client.fleet.revision
+
+    def expire(self) -> None:
+        """Make the next read at the end of the log check for new messages, and try again after an error."""
+        self._expired_at, self._seen_revision = monotonic(), self._client.fleet.revision
+        with self._lock:
+            self._may_have_grown = True
+            if not isinstance(self._error, LogReplacedError):
+                self._error = None
+
+    def expire_if_engine_changed(self) -> None:
+        """Like `expire`, but rarely while nothing changes on that machine, to keep an idle link quiet."""
+        if self._client.fleet.revision != self._seen_revision or monotonic() - self._expired_at > IDLE_CHECK_SECS:
+            self.expire()
+
+    def close(self) -> None:
+        self._is_closed = True
+        for task in self._tasks:
+            task.cancel()
+
+    # -- reading, in the worker thread ---------------------------------------------------------------------------------
+
+    def page_before(self, position: int | None) -> TranscriptPage:
+        with self._lock:
+            self._raise_stored_error()
+            request = replace(self._log, position=position)
+            page = self._take_reply(request) if position is None else self._find_before(position)
+            if page is None:
+                self._request(request)
+                raise PageNotReadyError
+            if page.has_more and self._find_before(page.start) is None:
+                self._request(replace(self._log, position=page.start))
+            return page
+
+    def page_after(self, position: int) -> TranscriptPage:
+        with self._lock:
+            self._raise_stored_error()
+            request, page = replace(self._log, position=position, forward=True), self._find_after(position)
+            if page is None:
+                self._request(request)
+                if self._find_before(position) is None:  # after a jump, the lines above are needed too
+                    self._request(replace(self._log, position=position))
+                raise PageNotReadyError
+            request = replace(request, position=page.end)
+            if page.has_more and self._find_after(page.end) is None:
+                self._request(request)
+            elif not page.has_more and self._may_have_grown and request not in self._pending:
+                self._may_have_grown = False
+                self._request(request)
+            return page
+
+    def next_page_to_search(self, position: int | None, direction: int, query: str) -> TranscriptPage:
+        with self._lock:
+            self._raise_stored_error()
+            find_cached = self._find_after if direction > 0 else self._find_before
+            cached = None if position is None else find_cached(position)
+            return cached or self._take_reply(replace(self._log, position=position, forward=direction > 0, query=query))
+
+    def position_of_line(self, line: int) -> int:
+        with self._lock:
+            self._raise_stored_error()
+            return self._take_reply(replace(self._log, forward=True, line=line)).start
+
+    def _find_before(self, position: int) -> TranscriptPage | None:
+        if position <= 0:
+            return TranscriptPage([], 0, 0, has_more=False)
+        for page in reversed(self._pages):
+            if page.start < position <= page.end:
+                entries = [entry for entry in page.entries if entry.key[0] < position]
+                return TranscriptPage(entries, page.start, position, page.start > 0)
+        return None
+
+    def _find_after(self, position: int) -> TranscriptPage | None:
+        last = self._last_page
+        covering = (page for page in reversed(self._pages) if page.start <= position < page.end)
+        page = last if last and position >= last.start else next(covering, None)
+        if page is None:
+            return None
+        entries = [entry for entry in page.entries if entry.key[0] >= position]
+        if last and page is not last and page.end >= last.start:  # join them, or the view would think it is far behind
+            entries = [entry for entry in entries if entry.key[0] < last.start] + last.entries
+            page = last
+        return TranscriptPage(entries, position, max(position, page.end), has_more=page is not last)
+
+    def _take_reply(self, request: ReadConversationPage) -> TranscriptPage:
+        if request not in self._replies:
+            self._request(request)
+            raise PageNotReadyError
+        return self._replies.pop(request)
+
+    def _raise_stored_error(self) -> None:
+        if error := self._error:
+            if isinstance(error, LogReplacedError):
+                self._error = None
+            raise error.with_traceback(None)
+
+    def _request(self, request: ReadConversationPage) -> None:
+        if request not in self._pending and not self._is_closed:
+            self._pending.add(request)
+            self._loop.call_soon_threadsafe(self._start_fetch, request)
+
+    # -- fetching, on the UI loop --------------------------------------------------------------------------------------
+
+    def _start_fetch(self, request: ReadConversationPage) -> None:
+        if not self._is_closed:
+            task = asyncio.create_task(self._fetch(request), name="sot-conversation-page")
+            self._tasks.add(task)
+            task.add_done_callback(self._tasks.discard)
+
+    async def _fetch(self, request: ReadConversationPage) -> None:
+        identity = self.file_identity
+        reply = await self._client.run_command(replace(request, file_identity=identity))
+        with self._lock:
+            self._pending.discard(request)
+            try:
+                if identity in {"", self.file_identity}:  # otherwise it is about a file that has been replaced
+                    self._store_reply(request, reply)
+            except OSError as error:
+                self._error, self._last_page, self.file_identity = error, None, ""
+                self._pages.clear()
+                self._replies.clear()
+        self._on_arrival()
+
+    def _store_reply(self, request: ReadConversationPage, reply: ConversationPage) -> None:
+        page = _validate_reply(request, reply)
+        if self.file_identity not in {"", reply.file_identity}:
+            raise LogReplacedError
+        self.file_identity = reply.file_identity
+        if request.query or request.position is None:
+            self._replies = {**dict(list(self._replies.items())[-2:]), request: page}
+        if request.query:
+            return
+        if page.start < page.end:
+            self._pages.append(page)
+        is_last = not page.has_more if request.forward else request.position is None
+        if self._last_page is None or page.end > self._last_page.end or (is_last and page.end == self._last_page.end):
+            self._last_page = page if is_last else None
+
+
+def _validate_reply(request: ReadConversationPage, reply: ConversationPage) -> TranscriptPage:
+    """Return the page in an untrusted reply. Raises OSError if it reports a failure or does not answer the request."""
+    if reply.was_replaced:
+        raise LogReplacedError
+    if reply.fault:
+        raise OSError(errno.ENOENT if reply.is_missing else errno.EIO, reply.fault)
+    start, end = reply.start if request.forward or reply.has_more else 0, reply.end
+    if request.position is not None:
+        start, end = (request.position, end) if request.forward else (start, request.position)
+    if not 0 <= start <= end or (start == end and reply.has_more):
+        raise OSError(errno.EIO, "its machine sent an invalid page")
+    entries = (entry for entry in reply.entries if entry.kind in ENTRY_KINDS)
+    shortened = [entry._replace(text=entry.text[: 2 * MESSAGE_CHARS]) for entry in entries]
+    return TranscriptPage(shortened, start, end, reply.has_more)

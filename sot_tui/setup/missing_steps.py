@@ -1,0 +1,40 @@
+"""Tells whether agents' hooks and push notifications still need to be set up on this machine."""
+
+from __future__ import annotations
+
+import re
+
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.hooks import install_targets
+from sot_tui.notify import settings
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from sot_tui.comm.home import CommHome
+    from sot_tui.hooks.install_targets import InstallTarget
+
+
+def find_targets_without_hooks(home: CommHome, environ: Mapping[str, str], *, notify: bool) -> list[InstallTarget]:
+    """Return the agents' settings folders that lack our hooks. With `notify`, the hooks for pushes count too."""
+    targets = install_targets.existing_install_targets(environ)
+    return [target for target in targets if install_targets.lacks_hooks(home, target, notify=notify)]
+
+
+def needs_push_setup(home: CommHome, environ: Mapping[str, str]) -> bool:
+    return not (why_push_setup_is_unavailable(environ) or settings.read_push_target(home, environ))
+
+
+def why_push_setup_is_unavailable(environ: Mapping[str, str]) -> str:
+    """Return why a saved push address would have no effect in this environment; empty if it would."""
+    if settings.is_disabled(environ):
+        return "Pushes are turned off here by STEWARD_NTFY_DISABLED"
+    name = settings.topic_override_env_var(environ)
+    if name == "SOT_WORKSPACE_ID":
+        return "Set up pushes from a dashboard outside an agent's terminal"
+    return name and f"Pushes are already set up by {name}. To try them, run sot-tui notify test"
+
+
+def is_push_address(text: str) -> bool:
+    """Return whether a string is an ntfy address with a topic, such as `https://server/topic`."""
+    return bool(re.fullmatch(r"https?://[^\s/]+/\S+", text))
