@@ -10,7 +10,7 @@ from sot_tui.base import config, crash_log, jsonline, log_file, paths
 from sot_tui.comm import facts, names, poll_pages, questions, registry
 from sot_tui.engine import event_log, screen_verb, waking, window_state_store
 from sot_tui.engine.answers import hook_requests, requests
-from sot_tui.engine.client import CONVERSATIONS_LIMIT
+from sot_tui.engine.client import CONVERSATIONS_LIMIT, FINISHED_TASKS_LIMIT
 from sot_tui.engine.command_types import mail as mail_commands, prompts as prompt_commands
 from sot_tui.engine.control import connection, server
 from sot_tui.engine.machines import decoding
@@ -72,6 +72,7 @@ LIMITS = {
     "Record in a conversation's log": [logs.RECORD_BYTES],
     "Message in a conversation": [rendering.MARKDOWN_CHARS, entries.MESSAGE_CHARS],
     "Hits of a conversation search": [CONVERSATIONS_LIMIT],
+    "Tasks in finished work": [FINISHED_TASKS_LIMIT],
     "Changed file": [changes.MAX_FILE_BYTES],
     "Uncommitted changes": [changes.MAX_TOTAL_BYTES, changes.MAX_FILES],
     "Diff": [diff.MAX_LINES, diff.MAX_PATCH_CHARS],

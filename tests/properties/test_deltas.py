@@ -110,6 +110,7 @@ def mapping(of: st.SearchStrategy[Any]) -> st.SearchStrategy[Mapping[str, Any]]:
 FLEET = st.builds(
     Fleet,
     home=TEXT,
+    user_home=TEXT,
     host=TEXT,
     operator=TEXT,
     revision=COUNT,
@@ -152,7 +153,7 @@ def test_fleet_when_a_field_is_new_then_it_is_drawn_here_too() -> None:
     drawn = {"home", "host", "operator", "revision", "agents", "mail", "registry", "lock", "faults", "live_secs"}
     drawn |= {"doubt_secs", "aside", "stance", "stance_why", "events", "rows", "unwoken", "sessions", "links"}
     drawn |= {"requests", "away", "lock_cleared", "queues"}
-    drawn |= {"git", "pull_requests", "merges"}
+    drawn |= {"git", "pull_requests", "merges", "user_home"}
     assert set(Fleet._fields) == drawn
 
 
