@@ -12,11 +12,12 @@ from contextlib import suppress
 
 from sot_tui import cli, sotd
 from sot_tui.agents import catalog
-from sot_tui.base.errors import ExitCode
+from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.comm import names, registry
 from sot_tui.comm.home import current_home
 from sot_tui.manual import usage
 from sot_tui.verbs.shared.console import print_help_if_requested, report_usage_error, write_stdout
+from sot_tui.wire.machines import stored
 
 USAGE = """\
 Examples:
@@ -50,6 +51,10 @@ def read_completion_script(shell: str) -> str:
 
 def list_completions(program: str, before: list[str], word: str) -> list[str]:
     """Return the completions of `word`, given the arguments `before` it."""
+    if program != "sotd" and before[:1] == [cli.ON_MACHINE]:
+        if before[1:]:
+            return list_completions(program, before[2:], word)
+        return [name for name in _list_machine_names() if name.startswith(word.lower())]
     option, equals, value = word.partition("=")
     if equals and option.startswith("--"):
         return [
@@ -63,12 +68,19 @@ def list_completions(program: str, before: list[str], word: str) -> list[str]:
     return [candidate for candidate in visible if candidate[0] == ":" or candidate.lower().startswith(word.lower())]
 
 
+def _list_machine_names() -> list[str]:
+    with suppress(SotError):
+        return [machine.name for machine in stored.list_machines(current_home(), os.environ)]
+    return []
+
+
 def _complete_subcommand(program: str) -> list[str]:
     if program == "sotd":
         return [*(form.split()[0] for form in usage.extract_usage_lines(sotd.USAGE, program)), "--help"]
     return [
         *(f"{verb}\t{description}" for verb, description in cli.VERBS.items()),
         cli.READ_ONLY,
+        cli.ON_MACHINE,
         "--help",
         "--help-all",
         "--version",

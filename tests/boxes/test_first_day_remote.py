@@ -202,10 +202,8 @@ def test_first_day_with_the_agent_on_a_server_behind_a_flaky_link(world):  # noq
         screen.hides("enter send")
 
     def choose_merge():
-        if not screen.says("Cancel"):
-            screen.press("M")
+        screen.press("M")
         screen.shows("1 commit")
-        screen.press("Right")
 
     screen.shows("shell>")
     screen.press("sot-tui machine add atlas", "Enter")
@@ -241,7 +239,7 @@ def test_first_day_with_the_agent_on_a_server_behind_a_flaky_link(world):  # noq
     screen.shows("made")
     screen.press("Escape")
     screen.shows(REPLY)
-    link.send_despite_cuts(choose_merge, "Enter", retry=lambda: None)
+    link.send_despite_cuts(choose_merge, "C-s", retry=lambda: screen.shows("^s confirm"))
     screen.until((server.project / "one").exists, "the work is merged")
     assert (server.project / "one").read_text() == "made\n", "the command was allowed once"
     assert git(server, "log", "--format=%s", "--", "one").splitlines() == ["One"]

@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import json
 import secrets
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple, Self, TypeVar, cast
 
@@ -335,15 +336,7 @@ class RemoteEngineClient:
     async def _ask_for_fate(self, sent: _CutOffCommand) -> tuple[bool | None, object]:
         """Wait for the machine, and return whether a command ran there (None if unknown) and its result."""
         name, command = self.machine.name, sent.command
-        while True:
-            await self._connected.wait()
-            try:
-                if self._connection is not None:
-                    age = self._home.clock.now() - sent.sent_at
-                    reply = await self._connection.request("tui.fate", {"once": sent.id, "age": age})
-                    break
-            except MachineUnreachable:
-                await asyncio.sleep(RECONNECT_PAUSES[0])
+        reply = await self._request_receipt(sent)
         fate = reply.response.payload.get("fate") if self._daemon.session == sent.session else None
         self._log_command(command, command_log.describe_fate(fate))
         if fate == "ran":
@@ -351,6 +344,15 @@ class RemoteEngineClient:
         if fate == "not_run":
             return False, command.refused(f"the connection was lost before this reached {name}")
         return None, command.failed(f"the daemon on {name} has restarted, so check whether this arrived")
+
+    async def _request_receipt(self, sent: _CutOffCommand) -> RemoteReply:
+        while True:
+            await self._connected.wait()
+            with suppress(MachineUnreachable):
+                if self._connection is not None:
+                    age = self._home.clock.now() - sent.sent_at
+                    return await self._connection.request("tui.fate", {"once": sent.id, "age": age})
+            await asyncio.sleep(RECONNECT_PAUSES[0])
 
     def _announce_fate(self, command: Command[Any], asking: asyncio.Task[tuple[bool | None, object]]) -> None:
         if asking.cancelled():
@@ -371,6 +373,7 @@ class RemoteEngineClient:
         task = asyncio.create_task(work, name="sot-machine-task")
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
+        task.add_done_callback(lambda done: done.cancelled() or done.exception())  # its caller may have given up
         return task
 
     # -- terminals -----------------------------------------------------------------------------------------------------
@@ -392,7 +395,7 @@ class RemoteEngineClient:
             await terminal.close()
             return TerminalUnavailable(f"the connection to {self.machine.name} was lost")
         except asyncio.CancelledError:
-            opening.add_done_callback(lambda done: (done.cancelled() or done.exception(), terminal.disconnect("")))
+            opening.add_done_callback(lambda _: terminal.disconnect("it is no longer needed"))
             raise
         if reply.response.payload.get("ok") is True:
             return terminal

@@ -45,7 +45,8 @@ def _compute_record_patch(before: Any, after: Any) -> dict[str, Any]:
 def _apply_record_patch(before: Any, patch: Any) -> Any:
     if not _is_record(before) or not isinstance(patch, dict):
         raise JsonDecodingError("it is no change of a record")
-    kinds = json_values.get_field_types(type(before))
+    record_type: Any = type(before)
+    kinds = json_values.get_field_types(record_type)
     known = patch.keys() & kinds.keys()
     return before._replace(**{name: json_values.decode_value(kinds[name], patch[name], lenient=True) for name in known})
 

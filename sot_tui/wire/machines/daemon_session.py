@@ -141,7 +141,7 @@ class RemoteDaemonSession:
 
     def _ask_for_fate(self, name: str, command_id: str, session: str, sent_at: float) -> dict[str, Any]:
         """Return the reply to a command that was cut off, if it ran. Else raise RefusedError with what is known."""
-        clock, fate, reply = self._home.clock, None, {}
+        clock, fate, reply = self._home.clock, None, dict[str, object]()
         deadline = clock.monotonic() + FATE_SECS
         while not reply and clock.monotonic() < deadline:
             try:
