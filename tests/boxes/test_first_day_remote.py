@@ -169,15 +169,19 @@ def test_first_day_with_the_agent_on_a_server_behind_a_flaky_link(world):  # noq
     user, server, link = world
     screen, api = user.terminal, user.api
 
+    def open_start_form():
+        if not screen.says("^s start"):
+            screen.press("@")
+            screen.shows("connected")
+            screen.press("n")
+        screen.shows("● atlas")
+
     def fill_in_start_form():
-        screen.press("@")
-        screen.shows("connected")
-        screen.press("n")
-        screen.shows("^s start")
+        open_start_form()
         user.write(TASK)
         screen.press("BTab", "C-e", "C-u")
-        screen.type(str(server.project))
-        screen.shows("home/shop")
+        screen.type("~/shop")
+        screen.shows("~/shop")
         screen.until(lambda: screen.click("a new worktree") or screen.says("● a new worktree"), "a worktree is chosen")
 
     def read_request():
@@ -209,9 +213,8 @@ def test_first_day_with_the_agent_on_a_server_behind_a_flaky_link(world):  # noq
     screen.press("sot-tui machine add atlas", "Enter")
     screen.shows("Added atlas")
     user.open_dashboard()
-    link.send_despite_cuts(fill_in_start_form, "C-s", retry=lambda: screen.shows("^s start"))
-    if screen.says("^s start"):
-        screen.press("Escape")
+    link.send_despite_cuts(fill_in_start_form, "C-s", retry=open_start_form)
+    screen.hides("^s start")
     screen.shows("1 needs you")
     screen.press("Space")
     link.send_despite_cuts(read_request, "1")

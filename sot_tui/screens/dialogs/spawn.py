@@ -40,6 +40,7 @@ from sot_tui.screens.widgets.lines import LineList, LineSpan
 from sot_tui.screens.widgets.radio_choice import RadioGroup, RadioOption
 from sot_tui.screens.widgets.status_lines import KeyLine
 from sot_tui.screens.widgets.suggestions import Autocomplete
+from sot_tui.wire.machines.status import FATE_FOLLOWS
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -600,7 +601,10 @@ class StartAgentDialog(Dialog[str]):
         )
         if result.worktree:  # a retry reuses this worktree instead of creating another
             self._form.folder, self._form.where, self._form.branch = result.worktree, "", ""
-        if self.is_open:
+        if self.is_open and result.sentence.endswith(FATE_FOLLOWS):  # trying again could start a second agent
+            self.window_state.show_error(message)
+            self.dismiss("")
+        elif self.is_open:
             self.get_cached_child("spawn-folder", TextField).value = self._form.folder
             self._show_applicable_fields()
             self._show_field_error(message, field)

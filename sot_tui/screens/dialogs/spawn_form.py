@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from sot_tui.agents import arguments, catalog
 from sot_tui.base.user_input import RemoteEnvironment, parse_path, split_command as command_words
 from sot_tui.engine.client import CreateRow
+from sot_tui.wire.machines.status import format_failure
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -173,7 +174,10 @@ def explain_start_failure(
         "bad_arguments": ("command" if request.command else "arguments", f"Check the arguments: {result.sentence}"),
         "bad_agent": ("agent", f"There is no agent named {request.agent}{there}"),
         "unsupported_agent_on_this_host": (program, not_found if searched else result.sentence),
-    }.get(result.code, ("folder" if result.code in FOLDER_IN_USE_CODES else "", f"Not started: {result.sentence}"))
+    }.get(
+        result.code,
+        ("folder" if result.code in FOLDER_IN_USE_CODES else "", format_failure("started", result.sentence)),
+    )
     if result.worktree:
         return FormError(field, f"{message}. The worktree was created; ^s tries again there")
     if result.code in FOLDER_IN_USE_CODES and occupant:

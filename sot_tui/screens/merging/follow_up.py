@@ -10,6 +10,7 @@ from sot_tui.fleet.merges import find_unresolved_merge
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.prompts.recipients import recipient_for_agent
 from sot_tui.screens.prompts.sending import AGENT_REMOVED_MESSAGE, describe_successful_send, send_text
+from sot_tui.wire.machines.status import format_failure
 
 if TYPE_CHECKING:
     from sot_tui.screens.base_screen import BaseScreen
@@ -31,7 +32,7 @@ async def send_fix_prompt(machine: WindowState, agent: str, prompt: str, source:
         await machine.client.run_command(MarkTurnSeen(line.agent.handle))
     sent = await send_text(machine, recipient_for_agent(machine.fleet, line), prompt, source)
     if not sent.good:
-        return CommandOutcome.failure(f"Not sent: {sent.sentence}")
+        return CommandOutcome.failure(format_failure("sent", sent.sentence))
     failure = find_unresolved_merge(machine.fleet.merges, overview.identity(machine.fleet, line.agent))
     if failure and not failure.is_pending:
         await machine.client.run_command(DismissMerge(failure.id, handed_back=True))

@@ -12,7 +12,7 @@ from sot_tui.engine.client import CommandOutcome, PromptOutcome, SendMessage, Se
 from sot_tui.fleet.machine_keys import split_key
 from sot_tui.screens import show
 from sot_tui.screens.prompts.recipients import find_recipient_entry, is_mail_recipient
-from sot_tui.wire.machines.status import FATE_FOLLOWS
+from sot_tui.wire.machines.status import format_failure
 
 if TYPE_CHECKING:
     from sot_tui.screens.messages.drafts import Draft
@@ -122,7 +122,9 @@ class PromptSender:
         outcomes = dict(zip(draft.recipients, sent, strict=True))
         if failed := {key: outcome.sentence for key, outcome in outcomes.items() if not outcome.good}:
             draft.recipients = tuple(failed)
-            draft.send_error = "\n".join(_describe_failed_send(names[key], reason) for key, reason in failed.items())
+            draft.send_error = "\n".join(
+                format_failure(f"sent to {names[key]}", reason) for key, reason in failed.items()
+            )
             await window_state.drafts.save(draft)
             summary = draft.send_error if len(sent) == 1 else f"Not sent to {len(failed)} of {len(sent)} agents"
             return CommandOutcome(good=False, sentence=f"{summary.rstrip('.')}. Your text is kept in the drafts (u)")
@@ -132,10 +134,6 @@ class PromptSender:
                 good=True, sentence=describe_successful_send(sent[0], "your prompt", names[draft.recipients[0]])
             )
         return CommandOutcome(good=True, sentence=_summarize_send_results(sent))
-
-
-def _describe_failed_send(name: str, reason: str) -> str:
-    return f"{'Perhaps not' if reason.endswith(FATE_FOLLOWS) else 'Not'} sent to {name}: {reason}"
 
 
 def _summarize_send_results(outcomes: list[PromptOutcome]) -> str:

@@ -11,6 +11,11 @@ FATE_FOLLOWS = "once it is back, you will be told whether this arrived"
 """Ends the failure message of a command that was cut off, and so may have run."""
 
 
+def format_failure(action: str, reason: str) -> str:
+    """Return a line such as "Not sent: REASON", which says "Perhaps not" if the command may have run after all."""
+    return f"{'Perhaps not' if reason.endswith(FATE_FOLLOWS) else 'Not'} {action}: {reason}"
+
+
 class ConnectionState(Enum):
     """Whether another machine's agents are up to date. The value is the word that is displayed."""
 
