@@ -19,6 +19,7 @@ from sot_tui.engine.limits.continuing import UsageLimitHandler
 from sot_tui.engine.machines.caller_environments import CallerEnvironments
 from sot_tui.engine.merges.queue import MergeQueue
 from sot_tui.engine.prompts.first_task import FirstTaskSender
+from sot_tui.engine.pulls.jobs import PullRequestJobs
 from sot_tui.engine.remote_rows import RemoteRowClient
 from sot_tui.fleet.values import EngineRole
 
@@ -113,6 +114,7 @@ class CommandContext:
         self.first_tasks = FirstTaskSender(core, self.run_command, running.prompts())
         self.merges = MergeQueue(core, self.run_command, work)
         self.history, self.callers = HistoryService(), CallerEnvironments(core.home, core.environ, work)
+        self.pull_request_jobs = PullRequestJobs(self.merges, self.run_command, work)
         self.opening_shell = asyncio.Lock()
 
     def close(self) -> None:
@@ -120,6 +122,7 @@ class CommandContext:
         self.remote.close()
         self.first_tasks.close()
         self.history.close()
+        self.pull_request_jobs.close()
 
     def with_origin(self, origin: CommandOrigin) -> CommandContext:
         """Return a copy of this context for another caller. All parts of the engine are shared."""

@@ -18,8 +18,7 @@ from sot_tui.engine.fleet_events import LogEvent
 from sot_tui.engine.rows import new_row, past_conversation
 from sot_tui.engine.rows.row import FINAL_PHASES, RowPhase, RowRefusal, RowSpec
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.occupants import work_folder
-from sot_tui.fleet.state import find_agent, row_key
+from sot_tui.fleet.state import find_agent, row_key, work_folder
 from sot_tui.session import spawning, start_defaults
 
 if TYPE_CHECKING:

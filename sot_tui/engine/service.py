@@ -40,6 +40,7 @@ from sot_tui.engine.maintenance.heartbeats import RegistryHeartbeats
 from sot_tui.engine.maintenance.notifications import NotificationServices
 from sot_tui.engine.merges import commands as merge_commands
 from sot_tui.engine.prompts import commands as prompt_commands
+from sot_tui.engine.pulls import commands as pull_request_commands
 from sot_tui.engine.pulls.polling import PullRequestPoller
 from sot_tui.engine.refusal_log import RefusalLog
 from sot_tui.engine.registry_observer import RegistryObserver
@@ -78,6 +79,7 @@ HANDLER_MODULES = (
     mail_commands,
     merge_commands,
     prompt_commands,
+    pull_request_commands,
     row_commands,
     upkeep_commands,
 )

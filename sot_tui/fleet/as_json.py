@@ -9,7 +9,7 @@ from __future__ import annotations
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import explanation, labels, prompts, state as rules, usage
-from sot_tui.fleet.occupants import work_folder
+from sot_tui.fleet.state import work_folder
 from sot_tui.fleet.values import LockPhase, MailCountStatus
 
 if TYPE_CHECKING:

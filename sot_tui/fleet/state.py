@@ -175,10 +175,22 @@ def find_session(fleet: Fleet, agent: Agent) -> Session | None:
     return fleet.sessions.get(row_key(agent.workspace_id) if agent.workspace_id else agent.handle)
 
 
+def work_folder(fleet: Fleet, agent: Agent) -> str:
+    """Return the checkout that holds an agent's work: a worktree that it has moved into, or else its project.
+
+    An agent that has ended keeps the last worktree that its hooks reported.
+    """
+    if not is_local(fleet, agent):
+        return agent.root
+    session, link = find_session(fleet, agent), fleet.links.get(agent.handle)
+    entered = session.worktree if session and session.worktree != agent.root else ""
+    return entered or (link.worktree if link else "") or agent.root
+
+
 def find_pull_request_status(fleet: Fleet, agent: Agent) -> PullRequestStatus:
     """Return what is known about the pull request of a local agent's branch."""
     is_possible = fleet.pull_requests and agent.handle != fleet.operator and is_local(fleet, agent)
-    return fleet.pull_requests.get(agent.root, NO_PULL_REQUEST) if is_possible else NO_PULL_REQUEST
+    return fleet.pull_requests.get(work_folder(fleet, agent), NO_PULL_REQUEST) if is_possible else NO_PULL_REQUEST
 
 
 def _pull_request_with_feedback(fleet: Fleet, agent: Agent, state: State) -> PullRequest | None:

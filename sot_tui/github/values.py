@@ -53,6 +53,7 @@ class PullRequest(NamedTuple):
     merge_state: str = ""
     """GitHub's `mergeStateStatus` in lower case, such as `clean`, `blocked` or `dirty`."""
     auto_merge: bool = False
+    merge_commit: str = ""
     by_someone_else: bool = False
     """It was not opened by the account that gh is signed in to."""
     feedback: tuple[str, ...] = ()

@@ -37,6 +37,9 @@ class KeyContext(Enum):
     MERGE = "when you merge"
     PICK_TARGET = "while you choose a branch to merge into"
     MERGE_QUEUE = "in the merge queue"
+    PULL_REQUEST = "at a pull request"
+    PULL_REQUEST_TEXT = "while you edit a pull request's text"
+    FEEDBACK = "at a pull request's feedback"
     RECOVER = "when you clear a lock"
     LOCKS = "in the list of locks"
     EVENTS = "in the event log"
@@ -112,6 +115,14 @@ _ACTIONS = (
         KeyContext.NAV, "clear_done", ("d",), "mark seen", "Mark finished work as seen, as a click does.", writes=True
     ),
     UserAction(KeyContext.NAV, "unclear", ("backspace",), "undo", 'Undo the last "mark seen".', writes=True),
+    UserAction(
+        KeyContext.NAV,
+        "feedback",
+        ("E",),
+        "feedback",
+        "Read its pull request's failed checks and comments, and send them to it.",
+        writes=True,
+    ),
     UserAction(KeyContext.NAV, "next_need", ("space",), "next need", "Go to the next agent who needs you."),
     UserAction(KeyContext.NAV, "changes", ("f",), "changes", "Show what this agent has changed, and comment on it."),
     UserAction(
@@ -455,6 +466,50 @@ _ACTIONS = (
     UserAction(KeyContext.MERGE_QUEUE, "delete", ("delete", "D"), "dismiss", "Take a finished merge off the list."),
     UserAction(KeyContext.MERGE_QUEUE, "back", ("escape",), "close", "Close; the merges continue."),
     UserAction(KeyContext.MERGE_QUEUE, "keys", ("question_mark",), "help", _KEYS_HELP),
+    UserAction(
+        KeyContext.PULL_REQUEST,
+        "start",
+        ("ctrl+s",),
+        "confirm",
+        "Do what the dialog says. If part of it is hidden, show that first.",
+        writes=True,
+    ),
+    UserAction(
+        KeyContext.PULL_REQUEST, "reply", ("r",), "ask agent", "Ask the agent to resolve, fix or commit.", writes=True
+    ),
+    UserAction(KeyContext.PULL_REQUEST, "back", ("escape",), "cancel", "Close, and stop a running check."),
+    UserAction(KeyContext.PULL_REQUEST, "merge", ("M",), "merge locally", "Merge on this machine instead."),
+    UserAction(KeyContext.PULL_REQUEST, "reload", ("R",), "refresh", "Ask GitHub again."),
+    UserAction(KeyContext.PULL_REQUEST, "up", ("up",), "", "Go to the previous field."),
+    UserAction(KeyContext.PULL_REQUEST, "down", ("down",), "", "Go to the next field."),
+    UserAction(KeyContext.PULL_REQUEST, "other", ("left",), "", "Go to the button or choice on the left."),
+    UserAction(KeyContext.PULL_REQUEST, "other_next", ("right",), "", "Go to the button or choice on the right."),
+    UserAction(KeyContext.PULL_REQUEST, "page_up", ("pageup",), "", "One page up."),
+    UserAction(KeyContext.PULL_REQUEST, "page_down", ("pagedown",), "", "One page down."),
+    UserAction(KeyContext.PULL_REQUEST, "keys", ("question_mark",), "help", _KEYS_HELP),
+    UserAction(KeyContext.PULL_REQUEST_TEXT, "start", ("ctrl+s",), "confirm", "Push, and open the pull request."),
+    UserAction(KeyContext.PULL_REQUEST_TEXT, "down", ("tab",), "next field", "Go to the next field."),
+    UserAction(KeyContext.PULL_REQUEST_TEXT, "back", ("escape",), "cancel", "Close without opening it."),
+    UserAction(
+        KeyContext.FEEDBACK,
+        "send",
+        ("ctrl+s",),
+        "send",
+        "Send it as your prompt. If part of it is hidden, show that first.",
+        writes=True,
+    ),
+    UserAction(
+        KeyContext.FEEDBACK, "clear_done", ("d",), "mark seen", "Take it off the list without sending it.", writes=True
+    ),
+    UserAction(KeyContext.FEEDBACK, "back", ("escape",), "cancel", "Close; it still needs you."),
+    UserAction(KeyContext.FEEDBACK, "copy", ("y",), "copy", "Copy the prompt, to edit it yourself."),
+    UserAction(KeyContext.FEEDBACK, "up", ("up", "k"), "", "One line up."),
+    UserAction(KeyContext.FEEDBACK, "down", ("down", "j"), "", "One line down."),
+    UserAction(KeyContext.FEEDBACK, "other", ("left",), "", "Go to the button or choice on the left."),
+    UserAction(KeyContext.FEEDBACK, "other_next", ("right",), "", "Go to the button or choice on the right."),
+    UserAction(KeyContext.FEEDBACK, "page_up", ("pageup",), "", "One page up."),
+    UserAction(KeyContext.FEEDBACK, "page_down", ("pagedown",), "", "One page down."),
+    UserAction(KeyContext.FEEDBACK, "keys", ("question_mark",), "help", _KEYS_HELP),
     UserAction(KeyContext.RECOVER, "back", ("escape",), "close", "Close; nothing changes."),
     UserAction(
         KeyContext.RECOVER,
@@ -499,6 +554,8 @@ DIALOGS = frozenset(
         KeyContext.MERGE,
         KeyContext.PICK_TARGET,
         KeyContext.MERGE_QUEUE,
+        KeyContext.PULL_REQUEST,
+        KeyContext.FEEDBACK,
         KeyContext.RECOVER,
         KeyContext.HELP,
         KeyContext.OWN_WORDS,
@@ -521,6 +578,7 @@ TYPING = frozenset(
         KeyContext.COMMENT,
         KeyContext.PROMPT,
         KeyContext.EDIT_PROMPT,
+        KeyContext.PULL_REQUEST_TEXT,
     }
 )
 """Contexts in which a text field has focus: keys insert text, except those that end the input."""

@@ -123,20 +123,6 @@ def test_include_when_the_branch_has_a_link_there_then_nothing_is_written_throug
     assert not list(tmp_path.iterdir())
 
 
-def test_pull_request_when_asked_for_then_only_the_branch_is_pushed_and_never_by_force(project, tmp_path):
-    tree = project.agent("a")
-    project.git("init", "-q", "--bare", at=tmp_path)
-    project.git("remote", "add", "origin", str(tmp_path))
-    assert "not signed in" in project.merge("a", "--pr", code=1, PATH=project.program("gh", "exit 4"))
-    assert not project.git("ls-remote", "origin")
-    path = project.program("gh", 'echo "$@"')
-    assert "request: pr create --base main --head wt/a --title Write a" in project.merge("a", "--pr", PATH=path)
-    pushed = project.tip("wt/a")
-    project.git("commit", "--amend", "-qm", "Other", at=tree)
-    assert "origin has other commits" in project.merge("a", "--pr", code=1, PATH=path)
-    assert project.git("ls-remote", "origin").split() == [pushed, "refs/heads/wt/a"]
-
-
 def test_merge_when_refused_or_not_agreed_to_then_one_sentence(project):
     tree, before = project.agent("a"), project.picture()
     assert "choose one of" in project.merge("a", "--squash", "--pr", code=2)

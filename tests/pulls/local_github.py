@@ -25,7 +25,6 @@ from sot_tui.github.cache import PullRequestCache
 
 HOST, PROJECT, USER, NAME = "github.localhost", "acme", "ann", "shop"
 _NOW = "2026-01-01T00:00:00Z"
-_SERVER_IDENTITY = ("-c", "user.name=GitHub", "-c", "user.email=noreply@example.com")
 
 
 def git(folder, *args):
@@ -64,6 +63,7 @@ class ServerPull:
     state: str = "OPEN"
     merge_state: str = "CLEAN"
     auto_merge: str = ""
+    merge_commit: str = ""
     commits: list = field(default_factory=list)
     checks: dict = field(default_factory=dict)
     """Lists of check runs, by commit."""
@@ -135,7 +135,7 @@ class LocalGitHub:
     def commit_to(self, branch, subject, owner=PROJECT):
         """Add a colleague's empty commit to a branch on the server."""
         bare = self.repository(owner)
-        commit = git(bare, *_SERVER_IDENTITY, "commit-tree", "-p", branch, "-m", subject, f"{branch}^{{tree}}")
+        commit = git(bare, "commit-tree", "-p", branch, "-m", subject, f"{branch}^{{tree}}")
         git(bare, "update-ref", f"refs/heads/{branch}", commit)
         return commit
 
@@ -143,10 +143,10 @@ class LocalGitHub:
         """Squash a pull request into its base, which must be an ancestor of it, and delete its branch."""
         bare, head = self.repository(), self._synchronize(pull).commits[-1]
         message = f"{pull.title} (#{pull.number})"
-        commit = git(bare, *_SERVER_IDENTITY, "commit-tree", "-p", pull.base, "-m", message, f"{head}^{{tree}}")
+        commit = git(bare, "commit-tree", "-p", pull.base, "-m", message, f"{head}^{{tree}}")
         git(bare, "update-ref", f"refs/heads/{pull.base}", commit)
         git(self.repository(pull.owner), "update-ref", "-d", f"refs/heads/{pull.branch}")
-        pull.state = "MERGED"
+        pull.state, pull.merge_commit = "MERGED", commit
 
     # -- the API -------------------------------------------------------------------------------------------------------
 
@@ -181,6 +181,7 @@ class LocalGitHub:
             "author": {"__typename": "User", "login": pull.author}, "viewerDidAuthor": pull.author == USER,
             "reviewDecision": None, "mergeStateStatus": pull.merge_state,
             "isInMergeQueue": False, "isMergeQueueEnabled": False,
+            "mergeCommit": {"oid": pull.merge_commit} if pull.merge_commit else None,
             "autoMergeRequest": {"enabledAt": _NOW} if pull.auto_merge else None,
             "commits": _last([{"commit": {"oid": commit}} for commit in pull.commits], items),
             "statusCheckRollup": {"nodes": [{"commit": {"statusCheckRollup": rollup}}]},
@@ -210,6 +211,12 @@ class LocalGitHub:
             fields[alias] = self._describe(self.pulls[int(number) - 1], *sizes)
         repository = self._describe_repository() | fields | {"pullRequests": page(variables.get("headBranch"))}
         return {"viewer": {"login": USER}, "repository": repository}
+
+    def _answer_PullRequest_fields(self, _, query):  # noqa: N802
+        """Answer gh's questions about the schema, as a server without merge queues."""
+        return {alias: {"fields": []} for alias in re.findall(r"(\w+): ?__type", query)}
+
+    _answer_PullRequest_fields2 = _answer_PullRequest_fields  # noqa: N815
 
     def _answer_RepositoryInfo(self, *_):  # noqa: N802
         return {"repository": self._describe_repository()}

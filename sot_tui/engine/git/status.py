@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.occupants import work_folder
+from sot_tui.fleet.state import work_folder
 from sot_tui.fleet.values import State
 from sot_tui.work import changes
 from sot_tui.work.conflict_forecast import ConflictForecast, ConflictForecaster

@@ -26,7 +26,7 @@ from sot_tui.engine.merges.worker_process import run_worker
 from sot_tui.engine.ops import json_values
 from sot_tui.fleet import labels, state as rules
 from sot_tui.fleet.merges import MergeState
-from sot_tui.fleet.occupants import work_folder
+from sot_tui.fleet.state import work_folder
 
 if TYPE_CHECKING:
     from sot_tui.fleet.values import Fleet

@@ -26,6 +26,8 @@ from sot_tui.work import project
 from sot_tui.work.merge.context import MergeContext
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from sot_tui.work.merge.context import MergeStage
 
 OUTPUT_LINES, _OUTPUT_BYTES = 500, 1 << 16
@@ -123,16 +125,17 @@ def _run_task(engine: EngineLink, task: dict[str, Any]) -> object:
     return {"ok": result.ok, "message": result.message, "fix_prompt": result.fix_prompt, "commit": result.commit}
 
 
-def main() -> None:
+def serve_one_task(run_task: Callable[[EngineLink, dict[str, Any]], object]) -> None:
+    """Receive a task from the engine on standard input, run it, and send back its result or error."""
     engine = EngineLink(socket.socket(fileno=os.dup(0)))
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)  # git and the check must not inherit the socket
     # A service manager stops the check together with us, and that must not be reported as the branch's failure.
     signal.signal(signal.SIGTERM, engine.hang_up)
     try:
-        engine.send({"value": _run_task(engine, engine.receive())})
+        engine.send({"value": run_task(engine, engine.receive())})
     except Exception as error:  # noqa: BLE001  (any error is shown to the user)
         engine.send({"error": describe_error(error)})
 
 
 if __name__ == "__main__":
-    main()
+    serve_one_task(_run_task)

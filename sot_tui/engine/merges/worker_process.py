@@ -35,6 +35,7 @@ async def run_worker(
     environ: Mapping[str, str],
     request: Mapping[str, object],
     handlers: Mapping[str, Callable[[Any], Awaitable[object]]],
+    module: str = "sot_tui.engine.merges.worker",
 ) -> Any:
     """Run one request in a new worker process and return its result as JSON data. Raises RefusedError.
 
@@ -43,7 +44,7 @@ async def run_worker(
     ours, theirs = socket.socketpair()
     with ours:
         with theirs:
-            await in_thread(lambda: _start_worker_process(theirs, environ))
+            await in_thread(lambda: _start_worker_process(theirs, environ, module))
         reader, writer = await asyncio.open_unix_connection(sock=ours, limit=_MAX_LINE_BYTES)
         try:
             reply: Mapping[str, object] = request
@@ -64,9 +65,9 @@ async def run_worker(
             writer.transport.abort()
 
 
-def _start_worker_process(connection: socket.socket, environ: Mapping[str, str]) -> None:
+def _start_worker_process(connection: socket.socket, environ: Mapping[str, str], module: str) -> None:
     # -E and -P keep the user's environment and folder from influencing what the worker imports.
-    command = [sys.executable, "-E", "-P", "-m", "sot_tui.engine.merges.worker"]
+    command = [sys.executable, "-E", "-P", "-m", module]
     try:
         process = subprocess.Popen(
             command, cwd="/", env=dict(environ), start_new_session=True,

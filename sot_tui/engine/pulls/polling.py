@@ -17,7 +17,7 @@ from sot_tui.base.errors import SotError
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.occupants import work_folder
+from sot_tui.fleet.state import work_folder
 from sot_tui.fleet.values import EngineRole
 from sot_tui.github.cache import CacheContents, CachedRepository
 from sot_tui.github.values import CLOSED

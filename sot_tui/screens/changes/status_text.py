@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from textual.content import Content
 
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.occupants import work_folder
+from sot_tui.fleet.state import work_folder
 from sot_tui.fleet.values import State
 from sot_tui.github import status_text as pull_request_text
 from sot_tui.screens import show

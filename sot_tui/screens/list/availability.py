@@ -8,6 +8,7 @@ from sot_tui.agents import catalog
 from sot_tui.comm.names import is_handle
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.prompts import get_prompt_queue
+from sot_tui.fleet.state import NeedReason
 from sot_tui.fleet.values import State
 from sot_tui.screens.changes import status_text
 from sot_tui.screens.conversation.values import transcript_for_agent
@@ -44,6 +45,7 @@ _NEED_TERMINAL = frozenset({"end", "run_again", "type"}) | _READING
 _FOR_MARKED = frozenset({"reply", "merge"})
 _NEED_ADDRESS = frozenset({"open_mail", "copy"})
 _NEED_AGENT = _NEED_TERMINAL | {"reply", "queue", "shell", "mark", "rename", "pin", "changes", "merge", "clear_done"}
+_NEED_AGENT |= {"feedback"}
 _NEED_LINE = _NEED_AGENT | _NEED_ADDRESS | {"open", "aside", "answer", "details"}
 _NEED_CONNECTION = (_NEED_LINE - {"mark", "rename", "pin", "details", "copy"}) | ON_SELECTED_MACHINE
 
@@ -115,6 +117,9 @@ class ActionAvailability:
         fleet, now, agent = self._selection.machine.fleet, self._selection.machine.now(), line.agent
         if name == "answer":
             return self._answerer.refusal_reason(line)
+        if name == "feedback":
+            pull = rules.find_pull_request_status(fleet, agent).pull
+            return "" if pull and pull.is_open else f"{line.name} has no open pull request"
         if name == "queue":
             return "" if get_prompt_queue(fleet, agent).prompts else f"No prompts are queued for {line.name}"
         if (agent.label and name in _NEED_ADDRESS) or (name == "reply" and not recipient_for_agent(fleet, line)):
@@ -177,9 +182,13 @@ class ActionAvailability:
                 return self._seen.is_latest_message  # after another message, "undo" would seem to refer to that one
             case "clear_done":
                 return not (line and line.state is State.BLOCKED)
+            case "feedback":
+                return line is not None and line.why is NeedReason.FEEDBACK
             case "changes" | "merge":
-                git = status_text.find_git_status(window_state.for_entry(line).fleet, line)
-                return bool(git and (git.top if name == "changes" else git.can_merge))
+                fleet = window_state.for_entry(line).fleet
+                git = status_text.find_git_status(fleet, line)
+                pull = line and rules.find_pull_request_status(fleet, line.agent).pull
+                return bool(git and (git.top if name == "changes" else git.can_merge or pull))
             case "go_on" if not (line and wording.is_interrupted(window_state.fleet, line, window_state.now())):
                 return any(
                     limit.until <= window_state.now()

@@ -16,8 +16,8 @@ from textual.events import DescendantFocus, Key, TextSelected
 
 from sot_tui.engine.client import CommandOutcome, SetAway, SnoozeNeed
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.occupants import work_folder
 from sot_tui.fleet.prompts import queue_key
+from sot_tui.fleet.state import work_folder
 from sot_tui.fleet.values import EngineRole, State
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, find_action
@@ -535,6 +535,11 @@ class NavScreen(BaseScreen[None]):
 
         marked = sorted(self.selection.marked, key=lambda line: line.sort_key)
         open_merge_dialog(self.app, self.window_state, marked or [self.selection.require_entry()])
+
+    def action_feedback(self) -> None:
+        from sot_tui.screens.pulls.feedback_dialog import FeedbackDialog
+
+        self.app.push_screen(FeedbackDialog(self.selection.machine, self.selection.identity))
 
     def action_merge_queue(self) -> None:
         from sot_tui.screens.merging.queue_dialog import MergeQueueDialog

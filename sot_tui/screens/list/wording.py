@@ -20,10 +20,15 @@ from sot_tui.engine.client import MessageKind
 from sot_tui.fleet import explanation, state as rules
 from sot_tui.fleet.evidence import REGISTRY
 from sot_tui.fleet.labels import SEPARATOR
-from sot_tui.fleet.occupants import work_folder
 from sot_tui.fleet.overview import STATE_LABELS
 from sot_tui.fleet.prompts import get_prompt_queue
-from sot_tui.fleet.state import MISSING_REGISTRY_ADVICE, REGISTRY_UNREADABLE, UNREADABLE_REGISTRY_ADVICE, NeedReason
+from sot_tui.fleet.state import (
+    MISSING_REGISTRY_ADVICE,
+    REGISTRY_UNREADABLE,
+    UNREADABLE_REGISTRY_ADVICE,
+    NeedReason,
+    work_folder,
+)
 from sot_tui.fleet.values import EngineRole, RegistryReadStatus, State
 from sot_tui.screens import show
 

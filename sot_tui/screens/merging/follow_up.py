@@ -22,7 +22,9 @@ def can_receive_prompt(machine: WindowState, agent: str) -> bool:
     return bool(line and recipient_for_agent(machine.fleet, line))
 
 
-async def send_fix_prompt(machine: WindowState, agent: str, prompt: str, source: str) -> CommandOutcome:
+async def send_fix_prompt(
+    machine: WindowState, agent: str, prompt: str, source: str, subject: str = "the task"
+) -> CommandOutcome:
     """Send an agent the prompt that asks it to fix its branch. The same `source` never sends the prompt twice."""
     line = machine.find_entry(agent)
     if line is None:
@@ -36,7 +38,7 @@ async def send_fix_prompt(machine: WindowState, agent: str, prompt: str, source:
     failure = find_unresolved_merge(machine.fleet.merges, overview.identity(machine.fleet, line.agent))
     if failure and not failure.is_pending:
         await machine.client.run_command(DismissMerge(failure.id, handed_back=True))
-    message = f"{describe_successful_send(sent, 'the task', line.name)}. Press M again when it has finished"
+    message = f"{describe_successful_send(sent, subject, line.name)}. Press M again when it has finished"
     return CommandOutcome(good=True, sentence=message)
 
 

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.fleet import overview
+from sot_tui.fleet import overview, state as rules
 from sot_tui.fleet.merges import find_unresolved_merge
+from sot_tui.github.values import CLOSED
 from sot_tui.screens.merging.plan_dialog import MergeDialog
 from sot_tui.screens.merging.queue_dialog import MergeQueueDialog
+from sot_tui.screens.pulls.dialog import PullRequestDialog
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -19,7 +21,10 @@ if TYPE_CHECKING:
 
 
 def open_merge_dialog(app: App[None], window_state: WindowState, entries: Sequence[AgentListEntry]) -> None:
-    """Show the plan for these agents, one machine at a time. If all are already queued, show the queue."""
+    """Show the plan for these agents, one machine at a time. If all are already queued, show the queue.
+
+    A single agent whose pull request is open or merged gets that dialog instead.
+    """
     by_machine: dict[str, list[AgentListEntry]] = {}
     for entry in entries:
         fleet = window_state.for_entry(entry).fleet
@@ -32,11 +37,20 @@ def open_merge_dialog(app: App[None], window_state: WindowState, entries: Sequen
     first, *others = by_machine.values()
     identities = [entry.identity for entry in first]
 
+    machine = window_state.for_entry(first[0])
+    pull = rules.find_pull_request_status(machine.fleet, first[0].agent).pull
+    if len(entries) == 1 and pull and pull.state != CLOSED:
+        key = identities[0]
+        app.push_screen(
+            PullRequestDialog(machine, key, "", lambda: app.push_screen(MergeDialog(machine, key, prefers_local=True)))
+        )
+        return
+
     def continue_with_next_machine(was_queued: bool | None) -> None:
         if was_queued:
             window_state.marked.difference_update(identities)
             window_state.last_outcome = None  # it still explains the marks
             open_merge_dialog(app, window_state, [entry for group in others for entry in group])
 
-    dialog = MergeDialog(window_state.for_entry(first[0]), *identities, follow=len(entries) == 1)
+    dialog = MergeDialog(machine, *identities, follow=len(entries) == 1)
     app.push_screen(dialog, continue_with_next_machine)

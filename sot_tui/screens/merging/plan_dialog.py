@@ -23,8 +23,9 @@ from sot_tui.screens.merging import follow_up
 from sot_tui.screens.merging.form import MergeForm
 from sot_tui.screens.merging.proposal import VERBS, MergeProposal
 from sot_tui.screens.merging.target_picker import TargetPicker
+from sot_tui.screens.pulls.dialog import PullRequestDialog
 from sot_tui.screens.widgets.status_lines import KeyLine
-from sot_tui.work.merge.plan import PULL_REQUEST
+from sot_tui.work.merge.plan import MERGE, PULL_REQUEST
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -48,12 +49,14 @@ class MergeDialog(Dialog[bool]):
     AUTO_FOCUS = "#merge-back"
     OFFERS = True
 
-    def __init__(self, window_state: WindowState, *keys: str, follow: bool = True) -> None:
+    def __init__(self, window_state: WindowState, *keys: str, follow: bool = True, prefers_local: bool = False) -> None:
         """`keys` are the keys or identities of the agents' list entries, in merge order.
 
-        With `follow`, the dialog stays open until its single merge has finished.
+        With `follow`, the dialog stays open until its single merge has finished. If the project's method is `pr`, it
+        hands over to the pull request dialog at once, unless `prefers_local`.
         """
         super().__init__(window_state)
+        self._prefers_local = prefers_local
         self._follows_merge = follow
         self._agents = tuple(window_state.resolve_key(key)[1] for key in keys)
         self._into = ""
@@ -99,7 +102,13 @@ class MergeDialog(Dialog[bool]):
         result = await self.window_state.client.run_command(PlanMerges(self._agents, self._into))
         if [item.shown for item in result.previews] != [item.shown for item in self._proposal.previews]:
             self._output = MergeOutput()  # a failed check's output must not hide a new plan
+        is_first_plan = not self._proposal.method
         self._proposal.set_previews(result.previews)
+        if is_first_plan and self._proposal.method == PULL_REQUEST:
+            if not self._prefers_local and self.is_active:
+                self._switch_to_pull_request()
+                return
+            self._proposal.method = MERGE
         self._busy_text, self._error = "", self._error or result.fault
         self._update_display()
 
@@ -258,9 +267,18 @@ class MergeDialog(Dialog[bool]):
     async def _handle_button_press(self, event: Button.Pressed) -> None:
         await self.action_act(str(event.button.id).removeprefix("merge-"))
 
+    def _switch_to_pull_request(self) -> None:
+        app, machine, agent = self.app, self.window_state, self._agents[0]
+        self.dismiss(result=False)
+        app.push_screen(
+            PullRequestDialog(
+                machine, agent, self._into, lambda: app.push_screen(MergeDialog(machine, agent, prefers_local=True))
+            )
+        )
+
     def action_start(self) -> None:
         if self._proposal.method == PULL_REQUEST:
-            self._error = "Use sot-tui merge --pr"
+            self._switch_to_pull_request()
             return
         self.set_focus(None)  # hiding the focused field would move the focus to Cancel
         self._busy_text = "Starting …"

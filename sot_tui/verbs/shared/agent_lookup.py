@@ -7,8 +7,8 @@ import os
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.occupants import work_folder
 from sot_tui.fleet.queries import agent_names
+from sot_tui.fleet.state import work_folder
 from sot_tui.verbs.shared import fleet_snapshot
 from sot_tui.verbs.shared.console import print_stderr
 

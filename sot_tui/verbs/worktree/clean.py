@@ -17,6 +17,7 @@ from sot_tui.comm.registry import RegistryReadFailed
 from sot_tui.session import identity
 from sot_tui.verbs.shared.console import identify_caller, print_result, print_stderr, report_failure, report_usage_error
 from sot_tui.work import git, remove_worktree, worktree_journal, worktrees
+from sot_tui.work.pulls import server_merges
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -68,6 +69,7 @@ def main(argv: list[str]) -> int:
     except SotError as error:
         return report_failure(f"{_PREFIX} {error.message}")
     trees = [tree for tree in repo.linked if worktrees.name_from_path(tree.path, repo.project) not in unfinished]
+    server_merges.record_merged_pull_requests(home, [tree.path for tree in repo.linked])
     states = [remove_worktree.read_removal_state(repo, tree, snapshot, home.clock.now()) for tree in trees]
     code = ExitCode.FAILED if wanted and not all(unfinished.values()) else ExitCode.OK
     for missing in sorted(set(wanted) - {state.shortname for state in states} - set(unfinished)):

@@ -14,7 +14,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize
 from sot_tui.comm import registry
 from sot_tui.comm.home import current_home
-from sot_tui.fleet import occupants, scan
+from sot_tui.fleet import occupants, scan, state as rules
 from sot_tui.fleet.prompts import accepts_prompts
 from sot_tui.history.merge_status import locate_removed_worktree
 from sot_tui.session import identity, spawning, user_check
@@ -51,9 +51,14 @@ Examples:
 Usage: sot-tui merge @HANDLE... [--merge | --squash | --rebase | --pr] [--into BRANCH] [--message TEXT]
                      [--commit] [--commit-message TEXT] [--keep] [--check | --no-check] [--no-verify]
                      [--ask-agent] [--dry-run] [--yes]
+       sot-tui merge @HANDLE... --pr [--draft] [--force-with-lease] [--into BRANCH] [--message TEXT]
+       sot-tui merge @HANDLE... --on-github [--merge | --squash | --rebase] [--keep]
        sot-tui merge --undo [@HANDLE] [--dry-run] [--yes]
 
-  --pr           push the branch and open a pull request with gh
+  --pr           push the branch, and open or update its pull request with gh; --message gives the title and body
+  --draft        open it as a draft
+  --force-with-lease    agree to replace the agent's own commits on the remote, after a rebase
+  --on-github    merge the pull request there, or enable auto-merge; a draft is only marked as ready
   --into         merge into this branch instead of the base
   --commit       first commit what the agent left uncommitted; --commit-message also gives the message
   --keep         keep the agent, its worktree and its branch
@@ -65,7 +70,8 @@ Usage: sot-tui merge @HANDLE... [--merge | --squash | --rebase | --pr] [--into B
   --yes          do not ask first (it asks only if its input is a terminal)
 
 The result is built with git's hooks and settings in a scratch worktree, and is checked there before the target moves.
-The exit code is 1 if any branch could not be merged. Nothing is forced, and uncommitted work is never removed.
+A branch whose pull request has been merged is only cleaned up.
+The exit code is 1 if any branch could not be merged. Uncommitted work is never removed.
 Only worktrees that sot-tui created are cleaned up; remove others with git worktree remove.
 --ask-agent needs an open dashboard or sotd. Without either, a shell that has joined sends a message.
 Run by an agent, it always sends a message from that agent.
@@ -95,6 +101,8 @@ def _find_usage_error(args: options.ParsedArgs) -> str | None:
         "name an agent": not (args.positionals or args.has("--undo"))
         or not all(map(user_input.parse_handle, args.positionals)),
         "choose one of --merge, --squash, --rebase and --pr": sum(args.has(f"--{name}") for name in plans.METHODS) > 1,
+        "--draft and --force-with-lease are for pushing, with --pr": args.has("--draft", "--force-with-lease")
+        and args.has("--merge", "--squash", "--rebase", "--on-github"),
         "choose one of --check and --no-check": args.has("--check") and args.has("--no-check"),
         "--into needs a value": args.values.get("--into") == "",
         "--commit-message needs a value": not args.values.get("--commit-message", "-").strip(),
@@ -133,8 +141,9 @@ class _MergeCommand:
         for folder, agent in agents.items():
             try:
                 with self._relay:
-                    ask_agent = partial(self._send_task, agent)
-                    code = pull_request.run_if_pull_request(self._context, folder, self._args, ask_agent)
+                    session, send_task = rules.find_session(self._fleet, agent), partial(self._send_task, agent)
+                    owner = pull_request.BranchAgent(folder, session, send_task, self._confirm, self._caller.row)
+                    code = pull_request.run_if_pull_request(self._context, owner, self._args)
                 if code is None:
                     merges.append(self._plan_and_describe(agent, folder))
                 codes.append(code or 0)

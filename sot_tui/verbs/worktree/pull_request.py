@@ -1,36 +1,136 @@
-"""The pull request half of `sot-tui merge`."""
+"""The pull request half of `sot-tui merge`: open, update, merge on GitHub, or clean up.
+
+Without a terminal nothing is asked, so a forced push and a merge on GitHub each need an option of their own.
+"""
 
 from __future__ import annotations
 
-from sot_tui.base.errors import ExitCode
-from sot_tui.base.light_typing import TYPE_CHECKING
+import os
+
+from sot_tui.base.errors import ExitCode, RefusedError, SotError
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize
-from sot_tui.verbs.shared.console import print_result
+from sot_tui.github.values import MERGED
+from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, write_stdout
 from sot_tui.work import checkout, git, project
-from sot_tui.work.pulls import publish
+from sot_tui.work.pulls import description, plan as plans, steps, wording
+from sot_tui.work.pulls.plan import PUSHING_STEPS, PullRequestStep
+from sot_tui.work.pulls.tracking import PullRequestTracker
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from sot_tui.agents.sessions.session import Session
     from sot_tui.base.options import ParsedArgs
-    from sot_tui.work.merge.steps import MergeContext
+    from sot_tui.work.merge.context import MergeContext
+
+_PREFIX = "sot-tui merge:"
+_METHODS = ("merge", "squash", "rebase")
+_PULL_REQUEST_OPTIONS = ("--pr", "--draft", "--force-with-lease", "--on-github")
 
 
-def run_if_pull_request(
-    context: MergeContext,  # noqa: ARG001
-    folder: str,
-    args: ParsedArgs,
-    ask_agent: Callable[[str], None],  # noqa: ARG001
-) -> int | None:
-    """Open, update, merge or clean up a pull request and return the exit code, or None if a local merge is meant."""
-    if args.has("--merge") or args.has("--squash"):
+class BranchAgent(NamedTuple):
+    """The agent whose branch is merged, and how to reach it and the user."""
+
+    folder: str
+    session: Session | None
+    send_task: Callable[[str], None]
+    confirm: Callable[[str], bool]
+    """Asks the user about the plan with this title, unless there is no terminal or `--yes` was given."""
+    caller_row: str
+    """The terminal in which this command runs, which a clean-up must not end."""
+
+
+def run_if_pull_request(context: MergeContext, agent: BranchAgent, args: ParsedArgs) -> int | None:
+    """Take the next step with the branch's pull request and return the exit code, or None if a local merge is meant."""
+    method = next((name for name in _METHODS if args.has(f"--{name}")), "")
+    if not (args.has(*_PULL_REQUEST_OPTIONS) or _implies_pull_request(context, agent.folder, args, method)):
         return None
-    if not args.has("--pr") and (
-        not git.git_folder(folder) or project.read_settings(git.find_repository(folder).main.path).method != "pr"
-    ):
-        return None
-    source = checkout.find_checkout(folder)
-    target, message = args.values.get("--into", source.base), args.values.get("--message", "").strip()
-    if not args.has("--dry-run"):
-        print_result(sanitize(publish.open_pull_request(source.top, source.branch, source.head, target, message)))
+    conversation = description.summarize_conversation(agent.session)
+    plan = plans.plan_pull_request(
+        context.home, agent.folder, context.list_occupants(), args.values.get("--into", ""), conversation
+    )
+    if plan.step is PullRequestStep.CLEAN_UP and plan.blocker and method and not args.has("--on-github"):
+        return None  # its work has been reverted, and may be merged again
+    if args.has("--commit", "--commit-message") and plan.step is not PullRequestStep.CLEAN_UP:
+        raise RefusedError("--commit is for local merges. Commit the files first, or use --ask-agent")
+    if plan.removal and any(occupant.row == agent.caller_row for occupant in plan.removal.rows):
+        plan = plan._replace(removal=plan.removal._replace(keep_reason="this command runs in its terminal"))
+    if plan.pull and plan.step not in {*PUSHING_STEPS, PullRequestStep.CLEAN_UP} and not args.has("--on-github"):
+        return _report_nothing_to_push(plan, agent, args)
+    if plan.step in PUSHING_STEPS and args.has("--on-github"):
+        raise RefusedError(f"{plan.checkout.branch} has commits that no pull request has. Push them with --pr first")
+    options = _build_options(plan, args, method)
+    _print_plan(plan, options)
+    obstacle = plan.blocker
+    if args.has("--dry-run"):
+        return report_failure(f"{_PREFIX} {obstacle}") if obstacle else ExitCode.OK
+    asks = not (obstacle or args.has("--yes")) and os.isatty(0)
+    if asks and not agent.confirm(wording.format_title(plan)):
+        raise RefusedError("Cancelled. Nothing was changed")
+    result = steps.execute_plan(
+        context, plan, options._replace(allow_force=options.allow_force or asks), is_fresh=not asks
+    )
+    if result.ok:
+        print_result(sanitize(result.message))
+        return ExitCode.OK
+    for line in () if result.failure else result.output:  # a check's output has been shown already
+        print_stderr(sanitize(line))
+    return _report_failure(result.message, result.fix_prompt, agent, args)
+
+
+def _implies_pull_request(context: MergeContext, folder: str, args: ParsedArgs, method: str) -> bool:
+    """Return whether the branch's pull request is merged, or the project's method is `pr` and there is work to push."""
+    try:
+        source = checkout.find_checkout(folder)
+    except SotError:
+        return False  # the local merge explains why
+    pull = PullRequestTracker(context.home).refresh_now(folder, source).pull
+    if pull and pull.state == MERGED and args.values.get("--into", pull.base) in {pull.base, source.base}:
+        return True
+    if method or project.read_settings(folder).method != "pr":
+        return False
+    if args.has("--commit", "--commit-message"):
+        return True
+    target = args.values.get("--into") or source.base_ref
+    return bool(pull) or git.output_or_empty(folder, "rev-list", "--count", f"{target}..HEAD", "--") not in {"", "0"}
+
+
+def _build_options(plan: plans.PullRequestPlan, args: ParsedArgs, method: str) -> steps.PullRequestOptions:
+    title, body = plan.text
+    if message := args.values.get("--message", "").strip():
+        title, _, body = message.partition("\n")
+        body = body.strip() or plan.template
+    return steps.PullRequestOptions(
+        title, body, draft=args.has("--draft"), method=method, clean=not args.has("--keep"),
+        check=not args.has("--no-check"), hooks=not args.has("--no-verify"), allow_force=args.has("--force-with-lease"),
+    )  # fmt: skip
+
+
+def _print_plan(plan: plans.PullRequestPlan, options: steps.PullRequestOptions) -> None:
+    details = wording.describe_plan(plan, check=options.check, clean=options.clean)
+    if plan.step is PullRequestStep.OPEN and not plan.blocker:
+        details.append(("Draft" if options.draft else "Title", options.title))
+        details += [("Body" * (index == 0), line) for index, line in enumerate(options.body.splitlines())]
+    if plan.step in {PullRequestStep.MERGE, PullRequestStep.AUTO_MERGE} and plan.merge_methods:
+        details.append(("Method", options.method or plan.merge_methods[0]))
+    lines = (wording.format_title(plan), *(f"  {label:<10} {text}".rstrip() for label, text in details))
+    write_stdout("".join(f"{sanitize(line, len(line) + 1)}\n" for line in lines))
+
+
+def _report_nothing_to_push(plan: plans.PullRequestPlan, agent: BranchAgent, args: ParsedArgs) -> int:
+    for label, text in wording.describe_plan(plan._replace(removal=None)):
+        print_result(sanitize(f"  {label:<10} {text}"))
+    if plan.fix_prompt and args.has("--ask-agent"):
+        return _report_failure(plan.blocker, plan.fix_prompt, agent, args)
+    verb = "marks it as ready for review" if plan.step is PullRequestStep.MARK_READY else "merges it"
+    print_result(sanitize(f"The pull request is up to date. {plan.blocker or f'--on-github {verb}'}"))
     return ExitCode.OK
+
+
+def _report_failure(message: str, fix_prompt: str, agent: BranchAgent, args: ParsedArgs) -> int:
+    hint = "; --ask-agent asks the agent to deal with that" if fix_prompt and not args.has("--ask-agent") else ""
+    code = report_failure(f"{_PREFIX} {message}{hint}")
+    if fix_prompt and not hint:
+        agent.send_task(fix_prompt)
+    return code

@@ -23,6 +23,8 @@ SQUASH_TRAILER = "Squashed-from: "
 """The trailer of a squash commit that names the tip of the squashed branch."""
 SQUASHED_REFS = "refs/sot-tui/merged"
 """The ref prefix under which the tips of squashed branches are saved."""
+SERVER_MERGE_REFS = "refs/sot-tui/merged-as"
+"""The prefix of the refs that are named after a pull request's merge commit and point at the tip that it merged."""
 MAX_COMPARED_COMMITS = 200
 """How many commits of the branch, and of the target's commits to the same files, are compared by content."""
 _MAX_RELATED_BRANCHES = 4
@@ -200,6 +202,8 @@ def _find_newest_held_commit(reader: GitReader, head: str, tip: str, known_squas
     may_hold_all = changed[tip] and changed[tip] <= patches.read_changed_paths(reader, [(fork, head)], paths)[0]
     if may_hold_all and patches.read_patch(reader, fork, head, paths).includes(patches.read_patch(reader, fork, tip)):
         return tip
+    recorded = reader.output_text("for-each-ref", "--format=%(refname:lstrip=3) %(objectname)", SERVER_MERGE_REFS)
+    known_squashes = {**dict(re.findall(r"(\w+) (\w+)", recorded)), **known_squashes}
     squashes = {
         copy: known_squashes.get(copy) or "".join(re.findall(rf"(?m)^{SQUASH_TRAILER}(\w+)$", message)[-1:])
         for copy, message in messages.items()

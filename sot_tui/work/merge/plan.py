@@ -10,9 +10,11 @@ from functools import partial
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.github.status_text import describe_status
 from sot_tui.work import checkout, git, project, worktree_journal, worktree_state, worktrees
 from sot_tui.work.merge import cleanup, dry_run, fast_forward, hooks, inspection, target as targets, uncommitted
 from sot_tui.work.merge.commits import MergeCommits, select_commits
+from sot_tui.work.pulls.tracking import PullRequestTracker
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -80,6 +82,8 @@ class MergePlan(NamedTuple):
     keep_reason: str = "its removal was not planned"
     """Why the worktree would be kept after the merge, or ""."""
     keep_reason_if_committed: str = "its removal was not planned"
+    open_pull_request: str = ""
+    """A description of the branch's open pull request and its checks, as last fetched, or ""."""
 
     @property
     def subjects(self) -> tuple[str, ...]:
@@ -151,7 +155,10 @@ def plan_merge(
     `clean=False` saves the time that it takes to find out whether the worktree could be removed.
     """
     try:
-        plan = plan_commits(_find_source_checkout(folder, into), all_occupants)
+        plan = plan_commits(work_tree := _find_source_checkout(folder, into), all_occupants)
+        status = PullRequestTracker(home).find_cached(work_tree)
+        if status.pull and status.pull.is_open:
+            plan = plan._replace(open_pull_request=describe_status(status, home.clock.now(), detailed=True))
         present = targets.agents_and_shells_in(plan.source.path, all_occupants)
         interrupted = worktree_state.find_interrupted_operation(plan.repo, plan.source.path)
         if interrupted == worktree_journal.CREATION:

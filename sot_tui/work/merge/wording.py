@@ -140,6 +140,7 @@ def _describe_merge(plan: MergePlan, options: MergeOptions) -> list[tuple[str, s
     return [
         ("Set-up", plan.settings.setup if check or hooks else ""),  # the commands come first, to be always visible
         ("Check", check),
+        ("Bypasses", plan.open_pull_request),
         ("Commits", files if plan.will_commit(options) else ""),
         ("Adds", f"{_pluralize(len(plan.subjects), 'commit')}, {size}" if plan.subjects else ""),
         ("", join_truncated([subject.removesuffix(".") for subject in plan.subjects], 3, "; ")),

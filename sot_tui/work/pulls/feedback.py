@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 MAX_PROMPT_CHARS = 40_000
 MAX_LOGS, MAX_LOG_LINES = 5, 80
-_MAX_LINE_CHARS, _MAX_LOG_LINE_CHARS, _MAX_ITEM_CHARS = 2000, 300, 12_000
+_MAX_LINE_CHARS, _MAX_LOG_LINE_CHARS, _MAX_ITEM_CHARS = 1500, 300, 12_000
 _TAIL_LINES, _LINES_BEFORE_ERROR, _LINES_AFTER_ERROR = 40, 2, 5
 _TIMESTAMP = re.compile(r"^\ufeff?\d{4}-\d\d-\d\dT[\d:.]+Z ?")
 _LOOKS_LIKE_ERROR = re.compile(
@@ -95,7 +95,11 @@ def _format_item(item: FeedbackItem, log: list[str]) -> str:
 
 def quote_lines(lines: Iterable[str]) -> str:
     """Prefix each line with `> `, and make visible any character that an agent would read but the user cannot see."""
-    visible = (sanitize(line.expandtabs(4), _MAX_LINE_CHARS) for line in lines)
+    visible = (  # a long line is split, because the screen would show only its start
+        sanitize(line[at : at + _MAX_LINE_CHARS])
+        for line in (line.expandtabs(4) for line in lines)
+        for at in range(0, len(line) or 1, _MAX_LINE_CHARS)
+    )
     return "\n".join(f"> {line if line.isascii() else _reveal_invisible(line)}".rstrip() for line in visible)
 
 

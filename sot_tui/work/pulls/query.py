@@ -41,7 +41,7 @@ _PAGE = "{ pageInfo { hasNextPage } nodes { ...pull } }"
 _FRAGMENT = """
 fragment pull on PullRequest {
   number url state isDraft baseRefName headRefName headRefOid isCrossRepository headRepositoryOwner { login }
-  author { login } viewerDidAuthor reviewDecision mergeStateStatus autoMergeRequest { enabledAt }
+  author { login } viewerDidAuthor reviewDecision mergeStateStatus autoMergeRequest { enabledAt } mergeCommit { oid }
   commits(last: $items) { nodes { commit { oid } } }
   statusCheckRollup: commits(last: 1) { nodes { commit { statusCheckRollup { state contexts(first: $items) {
     pageInfo { hasNextPage }
@@ -204,6 +204,7 @@ def _parse_pull_request(node: Any) -> tuple[PullRequest, tuple[FeedbackItem, ...
         review=_string(node, "reviewDecision").lower() or decision,  # GitHub decides only if reviews are required
         merge_state=_string(node, "mergeStateStatus").lower(),
         auto_merge=bool(node.get("autoMergeRequest")),
+        merge_commit=_string(node, "mergeCommit", "oid"),
         by_someone_else=node.get("viewerDidAuthor") is False,
         feedback=tuple(item.id for item in feedback),
         omitted=f"Only {MAX_ITEMS} of its {' and '.join(partial)} were read" if partial else "",

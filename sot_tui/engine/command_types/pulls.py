@@ -1,0 +1,125 @@
+"""Commands that plan and take a pull request's next step, and read its feedback.
+
+They wait for the network and for the project's check, so each starts a job and returns at once. The caller then repeats
+`WaitForPullRequestJob` until the job is done.
+"""
+
+from __future__ import annotations
+
+from typing import Self
+
+from sot_tui.engine.command_types.command import USER_ONLY, WRITES, Command, CommandOutcome, CommandResult
+from sot_tui.engine.command_types.frozen_dataclass import frozen
+from sot_tui.engine.command_types.rows import UsesCallerEnvironment
+
+MAX_PLAN_LINES = 1000
+"""The longest plan that the dashboard accepts. A plan is never shortened, because it must list every commit."""
+
+
+@frozen
+class PullRequestPreview:
+    """A pull request's next step, as the dialog shows it. All of its text is untrusted."""
+
+    fingerprint: str
+    """Identifies this plan in `RunPullRequestStep`."""
+    heading: str
+    button: str
+    details: tuple[tuple[str, str], ...]
+    """(label, text) pairs that say everything that the step will do."""
+    details_if_kept: tuple[tuple[str, str], ...] = ()
+    """The same without the clean-up; empty if the user has no such choice."""
+    opens: bool = False
+    """The step opens a pull request, so it takes a title and a body."""
+    title: str = ""
+    body: str = ""
+    merge_methods: tuple[str, ...] = ()
+    """The methods to choose from, the default first; empty if the step does not merge."""
+    is_merged: bool = False
+    blocker: str = ""
+    fix_prompt: str = ""
+
+
+@frozen
+class FeedbackPreview:
+    """A prompt that quotes a pull request's feedback, for the user to read before it is sent."""
+
+    number: int
+    text: str
+    feedback_ids: tuple[str, ...]
+    notes: tuple[str, ...] = ()
+
+
+@frozen
+class PullRequestJob(CommandResult):
+    """The progress of a job, and its result once it is done."""
+
+    id: str = ""
+    done: bool = False
+    good: bool = True
+    sentence: str = ""
+    """What the job is doing, or how it ended."""
+    output: tuple[str, ...] = ()
+    """The last lines printed by the check, a hook or the server."""
+    fix_prompt: str = ""
+    plan: PullRequestPreview | None = None
+    feedback: FeedbackPreview | None = None
+
+    @classmethod
+    def failure(cls, reason: str) -> Self:
+        return cls(done=True, good=False, sentence=reason)
+
+
+@frozen
+class PlanPullRequest(UsesCallerEnvironment, Command[PullRequestJob], name="plan_pull_request", access=USER_ONLY):
+    """Ask GitHub about an agent's branch, and work out whether to open, update, merge or clean up."""
+
+    agent: str
+    into: str = ""
+    """The base branch, if not the recorded one."""
+
+
+@frozen
+class RunPullRequestStep(
+    UsesCallerEnvironment, Command[PullRequestJob], name="run_pull_request_step", access=USER_ONLY
+):
+    """Take the step that `PlanPullRequest` described. Refused if anything in that plan has changed."""
+
+    agent: str
+    fingerprint: str
+    into: str = ""
+    title: str = ""
+    body: str = ""
+    draft: bool = False
+    method: str = ""
+    clean: bool = True
+
+
+@frozen
+class ReadPullRequestFeedback(
+    UsesCallerEnvironment, Command[PullRequestJob], name="read_pull_request_feedback", access=USER_ONLY
+):
+    """Fetch the failed checks' logs and the unresolved comments of an agent's pull request. Sends nothing."""
+
+    agent: str
+
+
+@frozen
+class WaitForPullRequestJob(Command[PullRequestJob], name="wait_for_pull_request_job", access=WRITES):
+    """Return a job's progress as soon as it changes, or after a few seconds."""
+
+    id: str
+
+
+@frozen
+class CancelPullRequestJob(Command[CommandOutcome], name="cancel_pull_request_job", access=WRITES):
+    """Stop a job's check. A push or merge that has begun is completed."""
+
+    id: str
+
+
+@frozen
+class MarkFeedbackHandled(Command[CommandOutcome], name="mark_feedback_handled", access=WRITES):
+    """Record that these items of a pull request's feedback no longer need the user."""
+
+    agent: str
+    feedback_ids: tuple[str, ...]

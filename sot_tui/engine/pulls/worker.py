@@ -1,0 +1,104 @@
+"""A process that plans or takes one pull request step, or fetches feedback, for the engine, and exits.
+
+It talks to the engine as the merge worker does. If the engine goes away, a running check is stopped, and a push or
+merge that has begun is completed.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+from sot_tui.agents.sessions.session import Session
+from sot_tui.base.errors import RefusedError
+from sot_tui.base.text import sanitize
+from sot_tui.comm.home import CommHome
+from sot_tui.engine.command_types.pulls import (
+    MAX_PLAN_LINES,
+    FeedbackPreview,
+    PullRequestJob,
+    PullRequestPreview,
+    RunPullRequestStep,
+)
+from sot_tui.engine.merges.worker import ProgressReporter, serve_one_task
+from sot_tui.engine.ops.json_values import decode_value
+from sot_tui.work import checkout
+from sot_tui.work.merge.context import MergeContext
+from sot_tui.work.pulls import description, feedback, steps, wording
+from sot_tui.work.pulls.plan import PullRequestStep, plan_pull_request
+from sot_tui.work.pulls.tracking import PullRequestTracker
+
+if TYPE_CHECKING:
+    from sot_tui.engine.merges.worker import EngineLink
+    from sot_tui.work.pulls.plan import PullRequestPlan
+
+_MAX_SUBJECT_CHARS = 200
+
+
+def build_preview(plan: PullRequestPlan) -> PullRequestPreview:
+    """Convert a plan to what the dialog shows. Raises RefusedError if it lists too many commits for that."""
+
+    def describe(*, clean: bool) -> tuple[tuple[str, str], ...]:
+        details = wording.describe_plan(plan, clean=clean)
+        return tuple((label, text if label else sanitize(text, _MAX_SUBJECT_CHARS)) for label, text in details)
+
+    if len(details := describe(clean=True)) > MAX_PLAN_LINES:
+        raise RefusedError("That is too many commits to show here. Use sot-tui merge --pr")
+    merges = plan.step in {PullRequestStep.MERGE, PullRequestStep.AUTO_MERGE} and not plan.blocker
+    can_keep = plan.step is PullRequestStep.MERGE and plan.removal and not plan.removal.keep_reason
+    is_merged = plan.step is PullRequestStep.CLEAN_UP
+    stays = f"Its folder stays: {plan.removal.keep_reason}" if plan.removal and plan.removal.keep_reason else ""
+    return PullRequestPreview(
+        steps.fingerprint_plan(plan),
+        wording.format_title(plan),
+        wording.format_button_label(plan),
+        details,
+        details_if_kept=describe(clean=False) if can_keep else (),
+        opens=plan.step is PullRequestStep.OPEN and not plan.blocker,
+        title=plan.text.title,
+        body=plan.text.body,
+        merge_methods=plan.merge_methods if merges else (),
+        is_merged=is_merged and not plan.blocker,
+        blocker=plan.blocker or stays * is_merged,
+        fix_prompt=wording.build_fix_prompt(plan),
+    )
+
+
+def _take_confirmed_step(
+    engine: EngineLink, home: CommHome, folder: str, command: RunPullRequestStep
+) -> PullRequestJob:
+    plan = plan_pull_request(home, folder, engine.list_occupants(), command.into)
+    if steps.fingerprint_plan(plan) != command.fingerprint:
+        raise RefusedError(steps.describe_outdated_plan(plan))
+    reporter = ProgressReporter(engine)
+    context = MergeContext(
+        home, engine.list_occupants, partial(engine.call, "end"), reporter.add_output,
+        on_stage=reporter.set_stage, is_cancelled=reporter.is_cancelled,
+        log=lambda *_: None,  # the engine logs the result, with who asked for it
+    )  # fmt: skip
+    # The user has seen the plan, and its button said so if the push is forced.
+    options = steps.PullRequestOptions(
+        command.title, command.body, command.draft, command.method, command.clean, allow_force=True
+    )
+    result = steps.execute_plan(context, plan, options, is_fresh=True)
+    return PullRequestJob(
+        done=True, good=result.ok, sentence=result.message, output=result.output, fix_prompt=result.fix_prompt
+    )
+
+
+def _run_task(engine: EngineLink, task: dict[str, Any]) -> PullRequestJob:
+    home, folder = CommHome(task["home"]), task["folder"]
+    if task["task"] == "run":
+        return _take_confirmed_step(
+            engine, home, folder, decode_value(RunPullRequestStep, task["command"], lenient=True)
+        )
+    if task["task"] == "feedback":
+        prompt = feedback.build_feedback_prompt(PullRequestTracker(home), folder, checkout.find_checkout(folder))
+        return PullRequestJob(done=True, feedback=FeedbackPreview(*prompt))
+    conversation = description.summarize_conversation(decode_value(Session | None, task["session"], lenient=True))
+    plan = plan_pull_request(home, folder, engine.list_occupants(), task["into"], conversation)
+    return PullRequestJob(done=True, plan=build_preview(plan))
+
+
+if __name__ == "__main__":
+    serve_one_task(_run_task)

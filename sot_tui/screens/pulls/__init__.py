@@ -1,0 +1,1 @@
+"""The dialogs for a pull request: its next step, and its feedback."""

@@ -1,0 +1,284 @@
+"""The pull request dialog: shows the next step for an agent's branch, and takes it when the user confirms.
+
+The engine does all the work. Cancel has focus at first, and confirming shows the rest of a plan that does not fit, so
+no commit is published and no command is run unseen. Closing the dialog stops a running check, but not a push.
+"""
+
+from __future__ import annotations
+
+import os
+from typing import TYPE_CHECKING
+
+from textual import on, work
+from textual.containers import Horizontal, Vertical
+from textual.content import Content
+from textual.widgets import Button, Input
+
+from sot_tui.engine.client import CancelPullRequestJob, CommandOutcome, PlanPullRequest, RunPullRequestStep
+from sot_tui.screens import show
+from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.base_screen import Dialog
+from sot_tui.screens.merging import follow_up
+from sot_tui.screens.messages.compose import SanitizedTextArea
+from sot_tui.screens.pulls import jobs
+from sot_tui.screens.pulls.paged_text import PagedText
+from sot_tui.screens.widgets.field import TextField
+from sot_tui.screens.widgets.radio_choice import RadioGroup, RadioOption
+from sot_tui.screens.widgets.status_lines import KeyLine
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from textual.app import ComposeResult
+    from textual.widget import Widget
+
+    from sot_tui.engine.client import PullRequestJob, PullRequestPreview
+    from sot_tui.screens.window_state import WindowState
+
+_MAX_WIDTH, _LABEL_CELLS, _STATUS_LINES = 90, 11, 3
+_CHUNK_CHARS = 1000
+"""A long command is wrapped in pieces of this size, because a longer line would be cut off."""
+_FRAME_ROWS = 6
+"""Rows used by the top bar, the border, the heading, the buttons and the key hints."""
+_CHOICES = {
+    "as": (RadioOption("ready", "ready for review"), RadioOption("draft", "draft")),
+    "how": (),
+    "then": (RadioOption("clean", "clean up"), RadioOption("keep", "keep working")),
+}
+_STEP_WORDS = {"Setting up": "Running the set-up", "Checking": "Running the check", "Cleaning up": "Cleaning up"}
+
+
+class PullRequestDialog(Dialog[None]):
+    """Opens, updates or merges one agent's pull request, or cleans up after it."""
+
+    WHERE = KeyContext.PULL_REQUEST
+    AUTO_FOCUS = "#pull-back"
+    OFFERS = True
+
+    def __init__(
+        self, window_state: WindowState, key: str, into: str = "", merge_locally: Callable[[], object] | None = None
+    ) -> None:
+        """`key` identifies the agent's entry in the agent list, and `merge_locally` opens the merge dialog instead."""
+        super().__init__(window_state)
+        self._key, self._into, self._merge_locally = key, into, merge_locally
+        self._plan: PullRequestPreview | None = None
+        self._progress = self._error = self._hint = self._fix_prompt = self._running_job = ""
+        self._output: tuple[str, ...] = ()
+        self._has_text = False
+        """Whether the title and body have been filled in. Planning again leaves the user's edits alone."""
+        self._source = os.urandom(8).hex()
+
+    def compose(self) -> ComposeResult:
+        def labelled(name: str, widget: Widget) -> Horizontal:
+            label = show.SafeText(Content(name.capitalize()), classes="pull-label")
+            return Horizontal(label, widget, classes="pull-line", id=f"pull-{name}-line")
+
+        with Vertical(classes="frame"):
+            yield show.SafeText(id="pull-heading")
+            yield PagedText(id="pull-details")
+            yield labelled("title", TextField(id="pull-title", compact=True, select_on_focus=False))
+            yield labelled("body", SanitizedTextArea(id="pull-body", compact=True, highlight_cursor_line=False))
+            for name, options in _CHOICES.items():
+                chosen = options[0].key if options else ""
+                group = RadioGroup(
+                    options, chosen, lambda _: self._update_display(), self.action_down, id=f"pull-{name}"
+                )
+                yield labelled(name, group)
+            yield show.SafeText(id="pull-status")
+            with Horizontal(classes="pull-buttons"):
+                yield Button(Content("Cancel"), id="pull-back", compact=True)
+                yield Button(Content("Push"), id="pull-start", variant="primary", compact=True)
+                yield Button(Content("Ask agent"), id="pull-reply", compact=True)
+            yield KeyLine(KeyContext.PULL_REQUEST)
+
+    def on_mount(self) -> None:
+        self.action_reload()
+
+    def on_unmount(self) -> None:
+        self._cancel_running_job()
+
+    def _cancel_running_job(self) -> None:
+        """Stop the project's check if it is running."""
+        if self._running_job:
+            cancel = self.window_state.client.run_command(CancelPullRequestJob(self._running_job))
+            self.app.run_worker(cancel, exit_on_error=False)
+
+    # -- planning ------------------------------------------------------------------------------------------------------
+
+    def action_reload(self) -> None:
+        """Ask GitHub again."""
+        self._progress, self._error, self._hint, self._fix_prompt, self._output = "Asking GitHub …", "", "", "", ()
+        self._update_display()
+        self._fetch_plan()
+
+    @work(group="plan", exclusive=True, exit_on_error=False)
+    async def _fetch_plan(self) -> None:
+        if (line := self.window_state.find_entry(self._key)) is None:
+            self._plan, self._error = None, jobs.AGENT_GONE
+        else:
+            job = await jobs.run_job(self.window_state, PlanPullRequest(line.agent.handle, self._into))
+            self._plan, self._error = job.plan, "" if job.plan else job.sentence
+        if plan := self._plan:
+            if plan.opens and not self._has_text:
+                self.get_cached_child("pull-title", Input).value, self._has_text = plan.title, True
+                self.get_cached_child("pull-body", SanitizedTextArea).text = plan.body
+            methods = self.get_cached_child("pull-how", RadioGroup)
+            methods.add_options(RadioOption(method, method) for method in plan.merge_methods)
+            if plan.merge_methods and methods.selected_key not in plan.merge_methods:
+                methods.set_selected(plan.merge_methods[0])
+            self._fix_prompt = plan.fix_prompt
+        self._progress = ""
+        self._update_display()
+
+    def _chosen(self, name: str) -> str:
+        return self.get_cached_child(f"pull-{name}", RadioGroup).selected_key
+
+    def refusal_reason(self, name: str) -> str:
+        if name not in {"start", "reply", "merge", "reload"}:
+            return ""
+        if name == "merge":
+            is_possible = self._merge_locally and not self._running_job and not (self._plan and self._plan.is_merged)
+            return "" if is_possible else "There is nothing to merge here"
+        if (reason := super().refusal_reason(name) or self._progress) or name == "reload":
+            return reason
+        if name == "reply":
+            can_send = self._fix_prompt and follow_up.can_receive_prompt(self.window_state, self._key)
+            return "" if can_send else "There is no task that the agent could be sent"
+        if self._plan is None or self._output:
+            return f"{self._error}. Press R to look again"
+        return self._plan.blocker
+
+    def typing_context(self) -> KeyContext | None:
+        return KeyContext.PULL_REQUEST_TEXT if isinstance(self.focused, Input | SanitizedTextArea) else None
+
+    # -- display -------------------------------------------------------------------------------------------------------
+
+    def _update_display(self) -> None:
+        if not self.is_open:
+            return
+        plan, width = self._plan, self.usable_width(_MAX_WIDTH) - 1
+        self.set_text("pull-heading", show.safe_content(plan.heading if plan else "Pull request", "b"))
+        editable = plan if not self._output else None
+        shown = dict.fromkeys(("title", "body", "as"), bool(editable and editable.opens))
+        shown |= {"how": bool(editable and editable.merge_methods), "then": bool(editable and editable.details_if_kept)}
+        for name, is_shown in shown.items():
+            self.get_cached_child(f"pull-{name}-line", Horizontal).display = is_shown
+        error = self._error or (plan.blocker if plan else "")
+        text = self._progress or error or self._hint
+        status = show.hanging_indent("", text, width, 0, _STATUS_LINES)
+        self.set_text("pull-status", status.stylize("b $error" if error and not self._progress else "$second"))
+        free_rows = self.app.size.height - _FRAME_ROWS - max(1, len(status.split())) - sum(shown.values())
+        extra_body_rows = max(1, free_rows // 3) if shown["body"] else 0
+        self.get_cached_child("pull-body", SanitizedTextArea).styles.height = 1 + extra_body_rows
+        details = self.get_cached_child("pull-details", PagedText)
+        details.styles.max_height = max(2, free_rows - extra_body_rows)
+        details.set_content(self._render_details(width), from_end=bool(self._output))
+        self._update_buttons()
+
+    on_resize = _update_display
+
+    def _render_details(self, width: int) -> Content:
+        if self._output or self._plan is None:
+            return Content("\n").join(show.safe_content(line, "$second") for line in self._output)
+        details = (self._chosen("then") == "keep" and self._plan.details_if_kept) or self._plan.details
+        return Content("\n").join(
+            show.hanging_indent(label * (at == 0), text[at : at + _CHUNK_CHARS], width, _LABEL_CELLS, _CHUNK_CHARS)
+            for label, text in details
+            for at in range(0, len(text), _CHUNK_CHARS)
+        )
+
+    def _update_buttons(self) -> None:
+        for name in ("start", "reply"):
+            button, is_refused = self.get_cached_child(f"pull-{name}", Button), bool(self.refusal_reason(name))
+            if button.has_focus and is_refused:
+                self.set_focus(None)  # a second Enter must not land on Cancel
+            button.display = not is_refused
+        start = self.get_cached_child("pull-start", Button)
+        if self._plan and str(start.label) != self._plan.button:
+            start.label = Content(self._plan.button)
+            start.refresh(layout=True)
+        self.update_key_line()
+
+    # -- actions -------------------------------------------------------------------------------------------------------
+
+    @on(Button.Pressed)
+    async def _handle_button_press(self, event: Button.Pressed) -> None:
+        await self.action_act(str(event.button.id).removeprefix("pull-"))
+
+    def action_start(self) -> None:
+        """Take the step, or show the plan's next page if the user has not seen all of it."""
+        line = self.window_state.find_entry(self._key)
+        if line is None or self._plan is None:
+            self._error = jobs.AGENT_GONE
+        elif self.get_cached_child("pull-details", PagedText).show_unseen_page():
+            self._hint = "Read the plan to its end, then confirm again"
+        else:
+            command = RunPullRequestStep(
+                line.agent.handle, self._plan.fingerprint, self._into,
+                title=self.get_cached_child("pull-title", Input).value,
+                body=self.get_cached_child("pull-body", SanitizedTextArea).text,
+                draft=self._chosen("as") == "draft", method=self._chosen("how"), clean=self._chosen("then") == "clean",
+            )  # fmt: skip
+            self._progress, self._error, self._hint = "Working …", "", ""
+            self.app.run_worker(self._take_step(command), exit_on_error=False)  # it outlives the dialog
+        self._update_display()
+
+    def _show_progress(self, job: PullRequestJob) -> None:
+        was_closed_early = not (self._running_job or self.is_open)
+        self._running_job, self._output = job.id, job.output
+        self._progress = f"{_STEP_WORDS.get(job.sentence, 'Working')} …"
+        if was_closed_early:
+            self._cancel_running_job()
+        self._update_display()
+
+    async def _take_step(self, command: RunPullRequestStep) -> None:
+        job = await jobs.run_job(self.window_state, command, self._show_progress)
+        self._running_job = ""
+        if job.good:
+            await jobs.mark_turn_seen(self.window_state, self._key)
+        self._fix_prompt, self._output = job.fix_prompt, job.output
+        self._finish(CommandOutcome(job.good, job.sentence))
+
+    def action_reply(self) -> None:
+        """Send the agent a prompt that asks it to commit, resolve the conflicts or fix the failure."""
+
+        async def send(task: str) -> None:
+            self._finish(await follow_up.send_fix_prompt(self.window_state, self._key, task, self._source))
+
+        self._progress = "Sending …"
+        self.app.run_worker(send(self._fix_prompt), exit_on_error=False)
+
+    def _finish(self, outcome: CommandOutcome) -> None:
+        """Return to the agent list after a success. A failure stays in the dialog, with the title and body."""
+        if self.is_open and not outcome.good:
+            self._progress, self._error = "", outcome.sentence
+            self._update_display()
+            return
+        for screen in self.app.screen_stack[:0:-1] if self.is_open else ():
+            screen.dismiss()
+        self.window_state.show_outcome(outcome)
+
+    def action_merge(self) -> None:
+        """Switch to the dialog for a local merge."""
+        self.dismiss()
+        if self._merge_locally:
+            self._merge_locally()
+
+    def action_other(self) -> None:
+        self.focus_previous("Button")
+
+    def action_other_next(self) -> None:
+        self.focus_next("Button")
+
+    def action_up(self) -> None:
+        self.focus_previous()
+
+    @on(Input.Submitted)
+    def action_down(self) -> None:
+        self.focus_next()
+
+    def action_page_up(self) -> None:
+        self.get_cached_child("pull-details", PagedText).scroll_page_up(animate=False)
+
+    def action_page_down(self) -> None:
+        self.get_cached_child("pull-details", PagedText).scroll_page_down(animate=False)

@@ -1,0 +1,150 @@
+"""Shows a pull request's failed checks and comments as the prompt that the agent would get.
+
+Other people wrote that text, so it is sent only by a key press, and only after its end has been on screen.
+"""
+
+from __future__ import annotations
+
+import os
+from typing import TYPE_CHECKING
+
+from textual import on, work
+from textual.containers import Horizontal, Vertical
+from textual.content import Content
+from textual.widgets import Button
+
+from sot_tui.engine.client import CommandOutcome, MarkFeedbackHandled, ReadPullRequestFeedback
+from sot_tui.screens import show
+from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.base_screen import Dialog
+from sot_tui.screens.merging import follow_up
+from sot_tui.screens.pulls import jobs
+from sot_tui.screens.pulls.paged_text import PagedText
+from sot_tui.screens.widgets.status_lines import KeyLine
+
+if TYPE_CHECKING:
+    from textual.app import ComposeResult
+
+    from sot_tui.engine.client import FeedbackPreview
+    from sot_tui.screens.window_state import WindowState
+
+_MAX_WIDTH, _STATUS_LINES = 110, 3
+
+
+class FeedbackDialog(Dialog[None]):
+    """Lets the user read a pull request's feedback, and then send it to the agent, copy it or dismiss it."""
+
+    WHERE = KeyContext.FEEDBACK
+    AUTO_FOCUS = "#feedback-back"
+    OFFERS = True
+
+    def __init__(self, window_state: WindowState, key: str) -> None:
+        """`key` identifies the agent's entry in the agent list."""
+        super().__init__(window_state)
+        self._key = key
+        self._feedback: FeedbackPreview | None = None
+        self._is_busy = True
+        self._source = os.urandom(8).hex()
+
+    def compose(self) -> ComposeResult:
+        with Vertical(classes="frame"):
+            yield show.SafeText(Content.styled("Pull request feedback", "b"), id="feedback-heading")
+            yield PagedText(id="feedback-text")
+            yield show.SafeText(Content.styled("Asking GitHub …", "$second"), id="feedback-status")
+            with Horizontal(classes="pull-buttons"):
+                yield Button(Content("Cancel"), id="feedback-back", compact=True)
+                yield Button(Content("Mark seen"), id="feedback-clear_done", compact=True)
+                yield Button(Content("Send"), id="feedback-send", variant="primary", compact=True)
+            yield KeyLine(KeyContext.FEEDBACK)
+
+    def on_mount(self) -> None:
+        self._fetch_feedback()
+
+    @work(exit_on_error=False)
+    async def _fetch_feedback(self) -> None:
+        if (line := self.window_state.find_entry(self._key)) is None:
+            self._show_status(jobs.AGENT_GONE, is_error=True)
+            return
+        job = await jobs.run_job(self.window_state, ReadPullRequestFeedback(line.agent.handle))
+        self._feedback = job.feedback
+        if job.feedback is None:
+            self._show_status(job.sentence, is_error=True)
+            return
+        self.set_text("feedback-heading", show.safe_content(f"Send this to {line.name}?", "b"))
+        lines = map(show.sanitize, job.feedback.text.split("\n"))
+        content = Content("\n").join(Content.styled(text, "" if text.startswith(">") else "$second") for text in lines)
+        self.get_cached_child("feedback-text", PagedText).set_content(content)
+        self._show_status(". ".join(job.feedback.notes) or "Lines with > were written by other people", is_error=False)
+
+    def _show_status(self, text: str, *, is_error: bool) -> None:
+        self._is_busy = False
+        if self.is_open:
+            status = show.hanging_indent("", text, self.usable_width(_MAX_WIDTH), 0, _STATUS_LINES)
+            self.set_text("feedback-status", status.stylize("b $error" if is_error else "$second"))
+            self.set_class(self._feedback is not None, "-loaded")
+            self.update_key_line()
+
+    def refusal_reason(self, name: str) -> str:
+        if name in {"send", "clear_done", "copy"} and (self._is_busy or self._feedback is None):
+            return "Still working" if self._is_busy else "There is no feedback"
+        return super().refusal_reason(name)
+
+    @on(Button.Pressed)
+    async def _handle_button_press(self, event: Button.Pressed) -> None:
+        await self.action_act(str(event.button.id).removeprefix("feedback-"))
+
+    def action_send(self) -> None:
+        """Send the prompt, or show its next page if the user has not seen all of it."""
+        if self.get_cached_child("feedback-text", PagedText).show_unseen_page():
+            self._show_status("Read to the end, then send again", is_error=False)
+        else:
+            self._start_finishing(send=True)
+
+    def action_clear_done(self) -> None:
+        """Mark the feedback as handled without sending it."""
+        self._start_finishing(send=False)
+
+    def _start_finishing(self, *, send: bool) -> None:
+        if self._feedback:
+            self._is_busy = True
+            self.app.run_worker(self._finish(self._feedback, send=send), exit_on_error=False)
+
+    async def _finish(self, feedback: FeedbackPreview, *, send: bool) -> None:
+        window_state, subject = self.window_state, f"the feedback on #{feedback.number}"
+        outcome = CommandOutcome(good=True, sentence=f"Marked {subject} as seen")
+        if send:
+            outcome = await follow_up.send_fix_prompt(window_state, self._key, feedback.text, self._source, subject)
+        if outcome.good and (line := window_state.find_entry(self._key)):
+            marked = await window_state.client.run_command(
+                MarkFeedbackHandled(line.agent.handle, feedback.feedback_ids)
+            )
+            outcome = outcome if marked.good else marked
+        if not outcome.good and self.is_active:
+            self._show_status(outcome.sentence, is_error=True)
+            return
+        if self.is_active:
+            self.dismiss()
+        window_state.show_outcome(outcome)
+
+    def action_copy(self) -> None:
+        if self._feedback:
+            self.app.copy_to_clipboard(self._feedback.text)
+            self._show_status(show.format_clipboard_notice("the prompt"), is_error=False)
+
+    def action_other(self) -> None:
+        self.focus_previous("Button")
+
+    def action_other_next(self) -> None:
+        self.focus_next("Button")
+
+    def action_up(self) -> None:
+        self.get_cached_child("feedback-text", PagedText).scroll_up(animate=False)
+
+    def action_down(self) -> None:
+        self.get_cached_child("feedback-text", PagedText).scroll_down(animate=False)
+
+    def action_page_up(self) -> None:
+        self.get_cached_child("feedback-text", PagedText).scroll_page_up(animate=False)
+
+    def action_page_down(self) -> None:
+        self.get_cached_child("feedback-text", PagedText).scroll_page_down(animate=False)

@@ -1,0 +1,40 @@
+"""Waits for the engine's pull request jobs."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sot_tui.base.errors import SotError
+from sot_tui.engine.client import MarkTurnSeen, PullRequestJob, WaitForPullRequestJob
+from sot_tui.fleet import state as rules
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sot_tui.engine.client import Command
+    from sot_tui.screens.window_state import WindowState
+
+AGENT_GONE = "That agent is no longer in the list"
+
+
+async def run_job(
+    window_state: WindowState,
+    command: Command[PullRequestJob],
+    on_progress: Callable[[PullRequestJob], None] = lambda _: None,
+) -> PullRequestJob:
+    """Start a job and return it when it is done. A lost connection is returned as a failed job."""
+    try:
+        job = await window_state.client.run_command(command)
+        while not job.done:
+            on_progress(job)
+            job = await window_state.client.run_command(WaitForPullRequestJob(job.id))
+    except SotError as error:
+        return PullRequestJob.failure(error.message)
+    return job
+
+
+async def mark_turn_seen(window_state: WindowState, key: str) -> None:
+    """Mark an agent's finished turn as seen, since the user has acted on it."""
+    line = window_state.find_entry(key)
+    if line and rules.has_unseen_result(window_state.fleet, line.agent, window_state.now()):
+        await window_state.client.run_command(MarkTurnSeen(line.agent.handle))

@@ -1,0 +1,43 @@
+"""A scrolling text that knows whether the user has had all of it on screen."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from textual.containers import VerticalScroll
+
+from sot_tui.screens import show
+
+if TYPE_CHECKING:
+    from textual.app import ComposeResult
+    from textual.content import Content
+
+
+class PagedText(VerticalScroll, can_focus=False):
+    """Shows text that must be seen before it is acted on, such as the commits to push or a prompt to send."""
+
+    def __init__(self, *, id: str) -> None:  # noqa: A002  (Textual's own name)
+        super().__init__(id=id)
+        self._text = show.SafeText()
+        self._has_reached_end = False
+
+    def compose(self) -> ComposeResult:
+        yield self._text
+
+    def set_content(self, content: Content, *, from_end: bool = False) -> None:
+        """Show a text. A different one counts as unseen, and is scrolled to its start or, if asked, to its end."""
+        if content != self._text.content:
+            self._text.set_content(content)
+            self._has_reached_end = False
+            (self.scroll_end if from_end else self.scroll_home)(animate=False)
+
+    def watch_scroll_y(self, old_value: float, new_value: float) -> None:
+        super().watch_scroll_y(old_value, new_value)
+        self._has_reached_end |= old_value < new_value >= self.max_scroll_y
+
+    def show_unseen_page(self) -> bool:
+        """Scroll a page down if the end has not been on screen yet, and return whether it had to."""
+        if self._has_reached_end or (self._text.size.height and self.scroll_y >= self.max_scroll_y):
+            return False
+        self.scroll_page_down(animate=False)
+        return True

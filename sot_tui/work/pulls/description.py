@@ -1,0 +1,84 @@
+"""Suggests a pull request's title and body from the agent's conversation, its commits and the repository's template."""
+
+from __future__ import annotations
+
+import re
+
+from sot_tui.agents.transcripts.reading import entries, logs
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.text import sanitize, sanitize_lines
+from sot_tui.work import git
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from sot_tui.agents.sessions.session import Session
+    from sot_tui.work.pulls.push import CommitSummary
+
+MAX_TITLE_CHARS, MAX_BODY_CHARS = 256, 65_536
+"""GitHub's limits."""
+_MAX_PART_CHARS = 20_000
+_PLACEHOLDER_SUBJECT = re.compile(
+    r"\W*(?:wip\b.*|tmp|temp|fix(?:es)?|updates?|changes?|checkpoint|(?:fixup|squash|amend)!.*|merge .*)?\W*",
+    re.IGNORECASE,
+)
+_TEMPLATE_PATH = re.compile(r"(?:\.github/|docs/)?pull_request_template(?:\.md|\.txt|/[^/]+\.md)?", re.IGNORECASE)
+
+
+class ConversationSummary(NamedTuple):
+    """The title of an agent's conversation and its last answer. Either may be empty."""
+
+    title: str = ""
+    last_answer: str = ""
+
+
+class PullRequestText(NamedTuple):
+    """A pull request's title and body."""
+
+    title: str = ""
+    body: str = ""
+
+
+def summarize_conversation(session: Session | None) -> ConversationSummary:
+    """Read a session's title and the whole of its last answer from its transcript."""
+    if session is None:
+        return ConversationSummary()
+    answers = []
+    if session.transcript and logs.has_transcript_reader(session.agent):
+        try:
+            page = logs.open_transcript(session.agent, session.transcript, session.id).page_before(None)
+            answers = [entry.text for entry in page.entries if entry.kind == entries.ANSWER]
+        except OSError:
+            pass  # the commits' messages are used instead
+    return ConversationSummary(session.title, answers[-1] if answers else "")
+
+
+def suggest_text(
+    folder: str, branch: str, commits: Sequence[CommitSummary], conversation: ConversationSummary, template: str
+) -> PullRequestText:
+    """Suggest a title and body. Without a conversation they come from the commits, skipping ones such as "wip"."""
+    telling = [commit for commit in commits if not _PLACEHOLDER_SUBJECT.fullmatch(commit.subject)]
+    from_branch = re.sub(r"[-_]+", " ", branch.rpartition("/")[2]).capitalize()
+    title = conversation.title or (telling[0].subject if telling else from_branch)
+    if conversation.last_answer:
+        summary = conversation.last_answer
+    elif len(telling) == 1:
+        summary = git.output_or_empty(folder, "log", "-1", "--no-show-signature", "--format=%b", telling[0].id, "--")
+    else:
+        summary = "\n".join(f"- {commit.subject}" for commit in telling)
+    body = "\n\n".join(filter(None, (summary[:_MAX_PART_CHARS].strip(), template)))
+    return PullRequestText(sanitize(title, MAX_TITLE_CHARS), sanitize_lines(body, _MAX_PART_CHARS))
+
+
+def read_template(folder: str, commit: str) -> str:
+    """Return the pull request template in a commit, from where GitHub looks for it, or an empty string.
+
+    Of a folder of templates, one is used only if it is the only one.
+    """
+    listed = git.output_entries(folder, "ls-tree", "-z", "--full-tree", commit)
+    listed += git.output_entries(folder, "ls-tree", "-z", "-r", "--full-tree", commit, ".github", "docs")
+    files = (entry.split(None, 3) for entry in listed if entry.startswith("100"))
+    blobs = {path: blob for _, _, blob, path in files if _TEMPLATE_PATH.fullmatch(path)}
+    single = [path for path in blobs if "template/" not in path.lower()]
+    paths = sorted(single, key=lambda path: (not path.startswith("."), "/" in path)) or [*blobs] * (len(blobs) == 1)
+    return git.output(folder, "cat-file", "blob", blobs[paths[0]])[:_MAX_PART_CHARS].strip() if paths else ""

@@ -1,0 +1,302 @@
+"""Works out the next step for a branch from its pull request's state: open, update, merge or clean up.
+
+Planning asks GitHub and the remotes, and changes no file or branch. It is repeated just before the step is taken.
+"""
+
+from __future__ import annotations
+
+import os
+import shlex
+from enum import Enum
+
+from sot_tui.base.errors import RefusedError, SotError
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.github.values import DRAFT, MERGED, REVIEW_REQUIRED, GitHubRepository
+from sot_tui.work import checkout as checkouts, gh, git, project, worktrees
+from sot_tui.work.merge import plan as merge_plans
+from sot_tui.work.pulls import description, matching, push, remotes, server_merges
+from sot_tui.work.pulls.description import ConversationSummary, PullRequestText
+from sot_tui.work.pulls.tracking import PullRequestTracker
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from sot_tui.agents.occupant import FolderOccupant
+    from sot_tui.comm.home import CommHome
+    from sot_tui.github.values import PullRequest
+    from sot_tui.work.checkout import Checkout
+    from sot_tui.work.pulls.query import GitHubReply
+
+
+class PullRequestStep(Enum):
+    """The next thing to do with a branch's pull request."""
+
+    OPEN = "open"
+    UPDATE = "update"
+    FORCE_UPDATE = "force update"
+    MARK_READY = "mark ready"
+    MERGE = "merge"
+    AUTO_MERGE = "auto-merge"
+    CLEAN_UP = "clean up"
+
+
+PUSHING_STEPS = frozenset({PullRequestStep.OPEN, PullRequestStep.UPDATE, PullRequestStep.FORCE_UPDATE})
+
+
+class PullRequestPlan(NamedTuple):
+    """Everything that is known about the next step before it runs. All of its strings are untrusted."""
+
+    folder: str
+    """The agent's folder, which may be below the checkout's top."""
+    checkout: Checkout
+    into: str
+    """The base branch that the user named, or empty."""
+    step: PullRequestStep
+    pull: PullRequest | None
+    """The branch's pull request. When one is to be opened, an earlier one that was closed or merged."""
+    base: str
+    project: GitHubRepository = GitHubRepository()
+    project_remote: str = ""
+    """The name of the remote that fetches from `project`, if there is one."""
+    push: push.PushPlan | None = None
+    head_repository: GitHubRepository = GitHubRepository()
+    """The repository that is pushed to: the project or a fork."""
+    commits: tuple[push.CommitSummary, ...] = ()
+    """The commits that the server's base branch lacks, oldest first."""
+    inherited: frozenset[str] = frozenset()
+    """The ids of those that are on the local base branch, and so are not the agent's."""
+    text: PullRequestText = PullRequestText()
+    template: str = ""
+    uncommitted: worktrees.UncommittedCounts = worktrees.count_uncommitted(b"")
+    merge_methods: tuple[str, ...] = ()
+    checking: merge_plans.MergePlan | None = None
+    """The local plan whose set-up and check run before a push. None if the project has no check."""
+    removal: merge_plans.MergePlan | None = None
+    """The local plan that says what cleaning up would end and remove. None if the step removes nothing."""
+    blocker: str = ""
+    """Why the step cannot be taken now, or empty."""
+    fix_prompt: str = ""
+    """A prompt that asks the agent to remove the blocker, or empty."""
+
+
+def plan_pull_request(
+    home: CommHome,
+    folder: str,
+    occupants: Sequence[FolderOccupant],
+    into: str = "",
+    conversation: ConversationSummary = ConversationSummary(),  # noqa: B008  (immutable)
+) -> PullRequestPlan:
+    """Plan the next step for the branch in `folder`. Raises SotError if GitHub or a remote cannot be asked."""
+    checkout, tracker = _find_branch_checkout(folder, into), PullRequestTracker(home)
+    plan = PullRequestPlan(folder, checkout, into, PullRequestStep.OPEN, None, into or checkout.base)
+    try:
+        if not gh.is_installed():
+            raise RefusedError("A pull request needs GitHub's gh, which is not installed")
+        layout = remotes.read_remote_layout(checkout.top)
+        pull, reply = tracker.look_up(checkout, layout)
+    except SotError:
+        if (pull := tracker.find_cached(checkout).pull) is None or pull.state != MERGED:
+            raise
+        return plan_clean_up(home, plan._replace(pull=pull), occupants)  # a merge is final, so the cache will do
+    tracker.link_folder(folder, checkout)
+    if pull and not pull.is_open and into and _strip_remote(into, layout) != pull.base:
+        pull = None  # the same work is now meant for another branch
+    plan = plan._replace(pull=pull, project=layout.project, project_remote=_find_project_remote(layout))
+    plan = _plan_with_github(plan, layout, reply)
+    if plan.step is PullRequestStep.CLEAN_UP:
+        return plan_clean_up(home, plan, occupants)
+    if plan.blocker:
+        return plan
+    if plan.step is PullRequestStep.MERGE:
+        return plan._replace(removal=_plan_locally(home, plan, occupants, clean=True))
+    if plan.step in PUSHING_STEPS and project.read_settings(checkout.top).check:
+        plan = plan._replace(checking=_plan_locally(home, plan, occupants, clean=False))
+    if plan.step is not PullRequestStep.OPEN:
+        return plan
+    own = [commit for commit in plan.commits if commit.id not in plan.inherited]
+    return plan._replace(text=description.suggest_text(checkout.top, checkout.branch, own, conversation, plan.template))
+
+
+def plan_clean_up(home: CommHome, plan: PullRequestPlan, occupants: Sequence[FolderOccupant]) -> PullRequestPlan:
+    """Plan the clean-up after `plan.pull` was merged. Fetches its base, and is blocked unless that holds the work."""
+    if (pull := plan.pull) is None:
+        return plan
+    plan = plan._replace(step=PullRequestStep.CLEAN_UP, base=pull.base or plan.base, push=None)
+    if plan.project_remote:
+        server_merges.fetch_base(plan.checkout.top, plan.project_remote, plan.base)
+    server_merges.record_server_merge(plan.checkout, pull)
+    removal = _plan_locally(home, plan, occupants, clean=True)
+    if removal.subjects or removal.commits.reverted:
+        problem = f"{removal.target} does not hold the work of #{pull.number}"
+        return plan._replace(blocker=f"{problem}: it has not been pulled yet, or was reverted")
+    return plan._replace(removal=removal)
+
+
+def _plan_locally(
+    home: CommHome, plan: PullRequestPlan, occupants: Sequence[FolderOccupant], *, clean: bool
+) -> merge_plans.MergePlan:
+    target = plan.base if merge_plans.read_branch_tip(plan.checkout.top, plan.base) else ""
+    return merge_plans.plan_merge(home, plan.folder, occupants, target, clean=clean)
+
+
+def _find_branch_checkout(folder: str, into: str) -> Checkout:
+    try:
+        checkout = checkouts.find_checkout(folder)
+    except SotError as error:
+        raise RefusedError(f"No pull request can be made from {folder}: {error.message}") from error
+    if operation := worktrees.operation_in_progress(os.listdir(checkout.git_folder)):
+        raise RefusedError(f"{operation.capitalize()} is under way in {checkout.top}. Finish or abort it first")
+    if not (checkout.head and checkout.branch):
+        raise RefusedError(f"No pull request can be made from {checkout.top}: it is not on a branch with commits")
+    if (into or checkout.base) in {"", checkout.branch}:
+        raise RefusedError(
+            f"{checkout.branch} has no base to merge into. Name another branch with sot-tui merge --into"
+        )
+    return checkout._replace(base=checkout.base or into)
+
+
+def _strip_remote(branch: str, layout: remotes.RemoteLayout) -> str:
+    remote, _, name = branch.partition("/")
+    return name if name and any(other.name == remote for other in layout.remotes) else branch
+
+
+def _plan_with_github(plan: PullRequestPlan, layout: remotes.RemoteLayout, reply: GitHubReply) -> PullRequestPlan:
+    checkout, pull, top = plan.checkout, plan.pull, plan.checkout.top
+    if pull and pull.state == MERGED and matching.holds_commit(pull, checkout.head):
+        return plan._replace(step=PullRequestStep.CLEAN_UP)
+    existing = pull if pull and pull.is_open else None
+    base = (existing and existing.base) or _strip_remote(plan.base, layout)
+    branch = existing.branch if existing else checkout.branch
+    if plan.into and base != _strip_remote(plan.into, layout):
+        raise RefusedError(f"The open pull request of {branch} goes into {base}, not into {plan.into}")
+    if branch in {"main", "master", reply.default_branch, base}:
+        raise RefusedError(f"{branch} is a shared branch, so push it yourself")
+    owner = (existing.head_owner or layout.project.owner) if existing else ""
+    remote = layout.choose_push_remote(checkout.branch, reply.login, owner)
+    project_refs = push.list_remote_refs(top, layout.project_url)
+    if not (base_tip := project_refs.get(f"refs/heads/{base}")):
+        raise RefusedError(
+            f"{base} is not a branch of {layout.project.full_name}, so nothing was pushed. "
+            f"Push {base} first, or name another base with sot-tui merge --into"
+        )
+    public_tips = push.download_missing_commits(top, layout.project_url, project_refs, [f"refs/heads/{base}"])
+    if base_tip not in public_tips:
+        raise RefusedError(f"{base} could not be fetched from {layout.project.full_name}. Try again")
+    url = remote.push_urls[0]
+    remote_refs = project_refs if url == layout.project_url else push.list_remote_refs(top, url)
+    commits = push.list_commits(top, [checkout.head], [base_tip])
+    local_base = git.output_or_empty(
+        top, "rev-parse", "-q", "--verify", f"{checkout.base_ref or checkout.base}^{{commit}}"
+    )
+    own = push.list_commits(top, [checkout.head], filter(None, [base_tip, local_base]))
+    status = git.output(top, "status", "--porcelain=v1", "-z", "--untracked-files=normal")
+    push_plan = push.plan_push(checkout, remote, branch, remote_refs, push.ProjectCommits(base_tip, public_tips))
+    plan = plan._replace(
+        base=base,
+        push=push_plan,
+        head_repository=remote.pushes_to or layout.project,
+        commits=commits,
+        inherited=frozenset(commit.id for commit in set(commits) - set(own)),
+        template="" if existing else description.read_template(top, base_tip),
+        uncommitted=worktrees.count_uncommitted(os.fsencode(status)),
+        merge_methods=reply.merge_methods,
+    )
+    fetch = f"git fetch {plan.project_remote or push.hide_credentials(layout.project_url)} {shlex.quote(base)}"
+    if existing:
+        return _plan_for_open_pull_request(plan, existing, push_plan, fetch, allows_auto_merge=reply.allows_auto_merge)
+    if pull and pull.state == MERGED and (follow_up := _plan_after_merge(plan, pull, base_tip, fetch)):
+        return follow_up
+    return _block_unsafe_push(plan, push_plan) if own else _block_empty_branch(plan)
+
+
+def _find_project_remote(layout: remotes.RemoteLayout) -> str:
+    return next((remote.name for remote in layout.remotes if remote.fetch_url == layout.project_url), "")
+
+
+def _block_empty_branch(plan: PullRequestPlan) -> PullRequestPlan:
+    if plan.uncommitted.changed or plan.uncommitted.untracked:
+        branch = plan.checkout.branch
+        return plan._replace(
+            blocker=f"There is nothing to push until the work in {branch} is committed",
+            fix_prompt=f"Please commit your work on {branch}, so that a pull request can be opened.",
+        )
+    return plan._replace(blocker="There is nothing to open a pull request for")
+
+
+def _block_unsafe_push(plan: PullRequestPlan, push_plan: push.PushPlan) -> PullRequestPlan:
+    """Block a push that would replace commits which are not the agent's own."""
+    is_foreign = plan.pull is not None and plan.pull.is_open and plan.pull.by_someone_else
+    if not push_plan.replaced or (push_plan.may_replace and not is_foreign):
+        return plan
+    remote, branch = push_plan.remote, push_plan.branch
+    if plan.step is PullRequestStep.OPEN:
+        return plan._replace(
+            blocker=f"{remote} has other commits on {branch}, not this agent's. Rename the branch, or merge them"
+        )
+    return plan._replace(
+        blocker=f"{remote} has other commits on {branch}, which are not this agent's, so the push is not forced",
+        fix_prompt=(
+            f"Someone else's commits are on {branch} in {remote}. "
+            f"Please run `git pull --no-rebase {shlex.join((remote, branch))}`, "
+            "resolve any conflicts so that both changes keep working, and commit. Do not push."
+        ),
+    )
+
+
+def _plan_after_merge(plan: PullRequestPlan, merged: PullRequest, base_tip: str, fetch: str) -> PullRequestPlan | None:
+    """Plan for a branch that has changed since its pull request was merged. Returns None if it can open another."""
+    top, head = plan.checkout.top, plan.checkout.head
+    if git.run(top, "cat-file", "-e", merged.head).ok and not push.list_commits(
+        top, [f"{merged.head}...{head}"], [base_tip], "--cherry-pick", "--right-only", "--no-merges"
+    ):
+        return plan._replace(step=PullRequestStep.CLEAN_UP)  # it was only rebased, or merged with its base
+    if not (landed := [commit.id for commit in plan.commits if matching.holds_commit(merged, commit.id)]):
+        return None
+    return plan._replace(
+        blocker=f"#{merged.number} is merged. The commits since then must be rebased before they get a pull request",
+        fix_prompt=(
+            f"Pull request #{merged.number} has been merged, but your branch has newer commits. Please run `{fetch}` "
+            f"and `git rebase --onto FETCH_HEAD {landed[-1]}`, and resolve any conflicts. Do not push."
+        ),
+    )
+
+
+def _plan_for_open_pull_request(
+    plan: PullRequestPlan, pull: PullRequest, push_plan: push.PushPlan, fetch: str, *, allows_auto_merge: bool
+) -> PullRequestPlan:
+    has_unpushed = not push_plan.remote_tip or push.list_commits(
+        plan.checkout.top, [push_plan.head], [push_plan.remote_tip]
+    )
+    if has_unpushed or push_plan.may_replace:
+        step = PullRequestStep.FORCE_UPDATE if push_plan.replaced else PullRequestStep.UPDATE
+        return _block_unsafe_push(plan._replace(step=step), push_plan)
+    plan = plan._replace(step=PullRequestStep.MERGE)
+    if pull.head != push_plan.remote_tip:
+        return plan._replace(blocker="GitHub has not registered the last push yet. Look again in a moment")
+    if pull.merge_state in {"dirty", "behind"}:
+        problem = "conflicts with" if pull.merge_state == "dirty" else "must be up to date with"
+        return plan._replace(
+            blocker=f"#{pull.number} {problem} {plan.base}",
+            fix_prompt=(
+                f"Pull request #{pull.number} {problem} {plan.base}. Please run `{fetch}` and `git merge FETCH_HEAD`, "
+                "resolve any conflicts so that both changes keep working, and commit. Do not push."
+            ),
+        )
+    if pull.state == DRAFT:
+        return plan._replace(step=PullRequestStep.MARK_READY)
+    return _plan_server_merge(plan, pull, allows_auto_merge=allows_auto_merge)
+
+
+def _plan_server_merge(plan: PullRequestPlan, pull: PullRequest, *, allows_auto_merge: bool) -> PullRequestPlan:
+    """Choose between merging now and auto-merge, which GitHub accepts only while a requirement is unmet."""
+    if pull.auto_merge:
+        return plan._replace(blocker=f"Auto-merge is on: GitHub merges #{pull.number} when its requirements are met")
+    if pull.merge_state != "blocked":
+        return plan
+    if allows_auto_merge:
+        return plan._replace(step=PullRequestStep.AUTO_MERGE)
+    missing = "a review" if pull.review == REVIEW_REQUIRED else "its checks" if pull.running or pull.failed else ""
+    return plan._replace(
+        blocker=f"#{pull.number} is waiting for {missing or 'the rules of ' + plan.base}, "
+        "and the repository does not allow auto-merge"
+    )

@@ -1,0 +1,201 @@
+"""Works out exactly which commits a push would publish, and pushes those and no others.
+
+The remote is asked for its refs each time, because remote-tracking branches can be out of date in both directions.
+Planning may download objects, but changes no ref. A push names a commit, not a branch, so later commits stay local.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+
+from sot_tui.base.errors import RefusedError
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.work import git, project, timed_process
+from sot_tui.work.branches import refs
+from sot_tui.work.pulls import matching
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Iterable
+
+    from sot_tui.work.checkout import Checkout
+    from sot_tui.work.pulls.remotes import Remote
+
+_NETWORK_TIMEOUT_S = 120
+_MAX_FETCHED_REFS, _MAX_REFUSAL_LINES = 500, 40
+_TRUE_HISTORY = {"GIT_NO_REPLACE_OBJECTS": "1"}
+"""A push ignores `git replace`, so the commands that predict it must too."""
+_CREATES_COMMIT = re.compile(r"commit|cherry-pick|revert|am:|rebase.* \((?:reword|squash|fixup)\)|.*: Merge made by")
+"""Reflog messages that record a new commit, as opposed to a move to someone else's."""
+_PUSH_ENV = {"GIT_TERMINAL_PROMPT": "0", "GIT_EDITOR": "true"}
+
+
+class CommitSummary(NamedTuple):
+    """A commit's id and the first line of its message."""
+
+    id: str
+    subject: str
+
+
+class ProjectCommits(NamedTuple):
+    """What the repository in which the pull request is opened has already."""
+
+    base_tip: str
+    all_tips: set[str]
+
+
+class PushPlan(NamedTuple):
+    """What pushing one commit to one remote branch would do."""
+
+    remote: str
+    url: str
+    branch: str
+    """The branch's name on the remote."""
+    head: str
+    remote_tip: str
+    """The commit that the remote branch has now; empty if it does not exist."""
+    new_commits: tuple[CommitSummary, ...]
+    """The commits that would become public, oldest first."""
+    catch_up: tuple[str, ...]
+    """The ids of further commits that a fork would receive, which the project already has."""
+    replaced: tuple[CommitSummary, ...]
+    """The remote branch's commits that are not in the local branch. Pushing would need force."""
+    may_replace: bool
+    """All of `replaced` were the agent's own commits on this branch."""
+
+
+class PushRefusedError(RefusedError):
+    """A hook or the server refused a push. `output` has its words, which are untrusted."""
+
+    def __init__(self, output: list[str]) -> None:
+        super().__init__("The push was refused")
+        self.output = output
+
+
+def list_remote_refs(folder: str, url: str) -> dict[str, str]:
+    """Return a remote's branches and tags by full name, with `HEAD`. Raises RefusedError if it cannot be reached."""
+    args = ("ls-remote", "--", url, "HEAD", "refs/heads/*", "refs/tags/*")
+    result = git.run(folder, *args, timeout=_NETWORK_TIMEOUT_S, detached=True)
+    if not result.ok:
+        raise RefusedError(f"{hide_credentials(url)} cannot be read: {hide_credentials(result.error)}")
+    pairs = re.findall(r"(?m)^(\w+)\t(HEAD|refs/(?:heads|tags)/\S+?)(?:\^\{\})?$", os.fsdecode(result.out))
+    return {name: commit for commit, name in pairs}  # a tag's commit is listed after the tag, and replaces it
+
+
+def hide_credentials(text: str) -> str:
+    """Remove user names and tokens from the http URLs in a text."""
+    return re.sub(r"(?<=://)[^/\s]*@", "", text) if "http" in text else text
+
+
+def download_missing_commits(
+    folder: str, url: str, remote_refs: dict[str, str], essential: Collection[str]
+) -> set[str]:
+    """Fetch the remote's refs that the clone lacks, without storing any ref, and return the tips that it then has.
+
+    A tip that cannot be had only makes the plan list too many commits. A shallow clone fetches just `essential`.
+    """
+    present = _filter_present_commits(folder, remote_refs.values())
+    missing = sorted(
+        (name for name in remote_refs if remote_refs[name] not in present), key=lambda name: name not in essential
+    )
+    if missing and git.output_or_empty(folder, "rev-parse", "--is-shallow-repository") == "true":
+        missing = [name for name in missing if name in essential]
+    if not missing:
+        return present
+    options = ("--dry-run", "--quiet", "--no-tags", "--no-prune", "--no-auto-gc", "--recurse-submodules=no")
+    git.run(
+        folder, "fetch", *options, "--", url, *missing[:_MAX_FETCHED_REFS], timeout=_NETWORK_TIMEOUT_S, detached=True
+    )
+    return _filter_present_commits(folder, remote_refs.values())
+
+
+def _filter_present_commits(folder: str, ids: Iterable[str]) -> set[str]:
+    stdin = "".join(f"{commit}\n" for commit in set(ids)).encode()
+    types = git.output(folder, "cat-file", "--batch-check=%(objectname) %(objecttype)", stdin_data=stdin)
+    return set(re.findall(r"(?m)^(\w+) commit$", types))
+
+
+def list_commits(
+    folder: str, revisions: Iterable[str], excluded: Iterable[str], *options: str
+) -> tuple[CommitSummary, ...]:
+    """Return the commits of `revisions` that no commit in `excluded` contains, oldest first."""
+    stdin = os.fsencode("".join(f"{line}\n" for line in (*revisions, *(f"^{commit}" for commit in excluded))))
+    args = ("rev-list", "--reverse", "--topo-order", "--format=%H%x00%s", *options, "--stdin")
+    lines = git.output(folder, *args, stdin_data=stdin, extra_env=_TRUE_HISTORY).split("\n")
+    return tuple(CommitSummary(*line.split("\0", 1)) for line in lines if "\0" in line)
+
+
+def plan_push(
+    checkout: Checkout, remote: Remote, branch: str, remote_refs: dict[str, str], project_commits: ProjectCommits
+) -> PushPlan:
+    """Plan pushing the checkout's commit to `branch`, given the refs that the remote has now."""
+    url, (base_tip, public_tips) = remote.push_urls[0], project_commits
+    top, ref = checkout.top, f"refs/heads/{branch}"
+    tips, remote_tip = download_missing_commits(top, url, remote_refs, [ref]), remote_refs.get(ref, "")
+    if remote_tip and remote_tip not in tips:
+        raise RefusedError(f"{branch} could not be fetched from {remote.name}. Try again")
+    arriving = list_commits(top, [checkout.head], tips)
+    new_commits = list_commits(top, [checkout.head], {*tips, *public_tips}) if public_tips else arriving
+    new_ids = {commit.id for commit in new_commits}
+    replaced = list_commits(top, [remote_tip], [checkout.head]) if remote_tip else ()
+    return PushPlan(
+        remote.name, url, branch, checkout.head, remote_tip, new_commits,
+        catch_up=tuple(commit.id for commit in arriving if commit.id not in new_ids),
+        replaced=replaced,
+        may_replace=bool(replaced) and _are_agents_own_commits(checkout, remote_tip, base_tip),
+    )  # fmt: skip
+
+
+def _are_agents_own_commits(checkout: Checkout, remote_tip: str, base_tip: str) -> bool:
+    """Return whether the local branch once had the remote's tip, and all that would be lost was committed on it.
+
+    A commit is recognized by its author time and subject, which a rebase keeps. The author's name proves nothing.
+    """
+    top, reader = checkout.top, timed_process.GitReader(checkout.top)
+    if list_commits(top, [remote_tip], matching.list_former_tips(checkout)):
+        return False
+    reflog = [*refs.read_reflog(reader, refs.HEADS + checkout.branch), *refs.read_reflog(reader, "HEAD")]
+    own = {entry.identity for entry in reflog if _CREATES_COMMIT.match(entry.action)}
+    kept = [f"^{commit}" for commit in (checkout.head, base_tip, *filter(None, [checkout.base_ref]))]
+    lost = git.output(
+        top, "rev-list", "--format=>%at%f", "--stdin", stdin_data=os.fsencode("\n".join([remote_tip, *kept]))
+    )
+    return own.issuperset(re.findall(r"(?m)^>(.*)$", lost))
+
+
+def execute_push(checkout: Checkout, plan: PushPlan, *, run_hooks: bool = True) -> None:
+    """Push the planned commit and set the branch's upstream. Raises PushRefusedError with the hook's or server's words.
+
+    The lease makes the push fail unless the remote branch is still where the plan saw it.
+    """
+    ref = f"refs/heads/{plan.branch}"
+    force = [f"--force-with-lease={ref}:{plan.remote_tip}"] if plan.replaced else []
+    options = (
+        "--porcelain",
+        "--no-follow-tags",
+        "--recurse-submodules=check",
+        *force,
+        *["--no-verify"] * (not run_hooks),
+    )
+    command = ["git", "push", *options, "--", plan.remote, f"{plan.head}:{ref}"]
+    try:
+        code, out, stderr = timed_process.run(command, checkout.top, _PUSH_ENV, git.WRITE_TIMEOUT_S, b"")
+    except OSError as error:
+        raise RefusedError(f"git push did not finish: {error.strerror}") from error
+    if code:
+        raise PushRefusedError(_extract_refusal(out + b"\n" + stderr.encode()))
+    _set_upstream(checkout, plan)
+
+
+def _set_upstream(checkout: Checkout, plan: PushPlan) -> None:
+    """Make the local branch track the remote one. `git push -u` does not when it is given a commit id."""
+    git.run(checkout.top, "config", f"branch.{checkout.branch}.remote", plan.remote)
+    git.run(checkout.top, "config", f"branch.{checkout.branch}.merge", f"refs/heads/{plan.branch}")
+
+
+def _extract_refusal(output: bytes) -> list[str]:
+    """Return the end of a failed push's output, without git's own advice and progress lines."""
+    lines = [hide_credentials(line.rstrip()) for line in project.output_lines(output)]
+    noise = re.compile(r"To \S+$|Done$|hint:|remote:$|error: failed to push some refs")
+    words = [re.sub(r"^!\s+\S+:\S+\s+", "", line) for line in lines if not noise.match(line)]
+    return (words or lines)[-_MAX_REFUSAL_LINES:]

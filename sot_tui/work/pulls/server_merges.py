@@ -1,0 +1,54 @@
+"""Records what GitHub has merged, so that a branch is recognized in its base even if the merge changed its lines.
+
+That happens when a reviewer's suggestion or a conflict resolution was added on GitHub. Whether the base still holds the
+work is decided by `branches.landed`, as for any other merge.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from sot_tui.base.errors import SotError
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.github.values import MERGED
+from sot_tui.work import checkout as checkouts, gh, git
+from sot_tui.work.branches.landed import SERVER_MERGE_REFS
+from sot_tui.work.pulls import matching
+from sot_tui.work.pulls.tracking import PullRequestTracker
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from sot_tui.comm.home import CommHome
+    from sot_tui.github.values import PullRequest
+    from sot_tui.work.checkout import Checkout
+
+_FETCH_TIMEOUT_S = 120
+
+
+def record_server_merge(checkout: Checkout, pull: PullRequest) -> None:
+    """Record that a merged pull request's commit on GitHub stands for the checkout's commit."""
+    if pull.merge_commit.isalnum():
+        git.run(checkout.top, "update-ref", f"{SERVER_MERGE_REFS}/{pull.merge_commit}", checkout.head)
+
+
+def fetch_base(folder: str, remote: str, base: str) -> None:
+    """Update the remote-tracking branch of a pull request's base, if the remote can be reached."""
+    refspec = f"+refs/heads/{base}:refs/remotes/{remote}/{base}"
+    options = ("--quiet", "--no-tags", "--no-write-fetch-head", "--recurse-submodules=no")
+    git.run(folder, "fetch", *options, "--", remote, refspec, timeout=_FETCH_TIMEOUT_S, detached=True)
+
+
+def record_merged_pull_requests(home: CommHome, folders: Iterable[str]) -> None:
+    """Record the merged pull requests of one clone's worktrees, with at most one request to GitHub."""
+    tracker, pushed = PullRequestTracker(home), []
+    for folder in folders if gh.is_installed() else ():
+        with suppress(SotError):
+            if matching.describe_pushes(checkout := checkouts.find_checkout(folder)):
+                pushed.append(checkout)
+    if unknown := [item for item in pushed if not ((pull := tracker.find_cached(item).pull) and pull.state == MERGED)]:
+        with suppress(SotError, OSError):
+            tracker.poll(unknown[0].common, unknown)
+    for checkout in pushed:
+        if (pull := tracker.find_cached(checkout).pull) and pull.state == MERGED:
+            record_server_merge(checkout, pull)

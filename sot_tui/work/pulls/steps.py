@@ -1,0 +1,197 @@
+"""Carries out a pull request plan: the project's check and the push, or the merge on GitHub and the clean-up.
+
+Only the commits that the user was shown are pushed or merged, and only what they were shown is removed.
+"""
+
+from __future__ import annotations
+
+import re
+
+from sot_tui.base.errors import RefusedError, SotError, describe_error
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.github.values import DRAFT, FAILED_CHECK, MERGED, OPEN, PullRequest
+from sot_tui.work import gh, remove_worktree
+from sot_tui.work.branches.landed import SQUASHED_REFS
+from sot_tui.work.merge import build, cleanup
+from sot_tui.work.merge.context import MergeResult, MergeStage, MergeStoppedError
+from sot_tui.work.merge.merge_log import log_merge_event
+from sot_tui.work.pulls import description, feedback, push, wording
+from sot_tui.work.pulls.plan import PUSHING_STEPS, PullRequestStep, plan_clean_up, plan_pull_request
+from sot_tui.work.pulls.tracking import PullRequestTracker
+
+if TYPE_CHECKING:
+    from sot_tui.work.merge.context import MergeContext
+    from sot_tui.work.pulls.plan import PullRequestPlan
+
+_WRITE_TIMEOUT_S = 90
+
+
+class PullRequestOptions(NamedTuple):
+    """What the user chose for a pull request's next step."""
+
+    title: str = ""
+    body: str = ""
+    draft: bool = False
+    method: str = ""
+    """How GitHub is to merge: `squash`, `merge` or `rebase`. Empty for the user's default there."""
+    clean: bool = True
+    check: bool = True
+    hooks: bool = True
+    """False skips the pre-push hook."""
+    allow_force: bool = False
+    """The user has agreed to replace the commits that the plan lists."""
+
+
+def fingerprint_plan(plan: PullRequestPlan) -> str:
+    """Return a digest of everything in a plan that the user agrees to."""
+    import hashlib  # noqa: PLC0415  (slow to import)
+
+    pull, removal = plan.pull, plan.removal
+    facts = (
+        (plan.step.name, plan.checkout.top, plan.checkout.head, plan.project, plan.base, plan.push),
+        plan.checking and (plan.checking.settings.setup, plan.checking.settings.check),
+        pull and (pull.number, () if plan.step in PUSHING_STEPS else (pull.head, pull.failed, pull.review)),
+        removal and (bool(removal.keep_reason), sorted(occupant.row for occupant in removal.rows)),
+    )
+    return hashlib.sha256(ascii(facts).encode()).hexdigest()
+
+
+def execute_plan(
+    context: MergeContext, shown: PullRequestPlan, options: PullRequestOptions, *, is_fresh: bool = False
+) -> MergeResult:
+    """Carry out the plan that the user was shown, after checking that it is still accurate. Never raises.
+
+    `is_fresh` says that the plan was made just now, so that it is made again only after the project's check.
+    """
+    result = _check_and_take_step(context, shown, options, is_fresh=is_fresh)
+    if not shown.blocker:
+        log_merge_event(context, shown.checkout.top, f"{wording.format_title(shown)}: {result.message}", good=result.ok)
+    return result
+
+
+def _check_and_take_step(
+    context: MergeContext, shown: PullRequestPlan, options: PullRequestOptions, *, is_fresh: bool
+) -> MergeResult:
+    if shown.blocker:
+        return MergeResult(ok=False, message=shown.blocker, fix_prompt=wording.build_fix_prompt(shown))
+    try:
+        _raise_if_options_are_invalid(shown, options)
+        if checking := options.check and shown.checking:
+            build.check_commit(context, checking, shown.checkout.head)
+        plan = shown
+        if checking or not is_fresh:
+            plan = plan_pull_request(context.home, shown.folder, context.list_occupants(), shown.into)
+            if shown.removal and plan.removal and shown.removal.keep_reason:  # the caller may have its own reason
+                plan = plan._replace(removal=shown.removal)
+            if plan.blocker or fingerprint_plan(plan) != fingerprint_plan(shown):
+                raise RefusedError(plan.blocker or describe_outdated_plan(shown))
+        context.raise_if_cancelled()
+        return MergeResult(ok=True, message=_take_step(context, plan, options))
+    except MergeStoppedError as stopped:
+        return stopped.result._replace(message=stopped.message.replace("Nothing was merged", "Nothing was changed"))
+    except push.PushRefusedError as refused:
+        request = f"Pushing {shown.checkout.branch} was refused. Please fix the cause and commit. Do not push."
+        prompt = f"{request} Git, its hook or the server printed:\n\n{feedback.quote_lines(refused.output)}"
+        return MergeResult(ok=False, message=refused.message, fix_prompt=prompt, output=tuple(refused.output))
+    except (SotError, OSError) as error:
+        return MergeResult(ok=False, message=describe_error(error))
+
+
+def describe_outdated_plan(plan: PullRequestPlan) -> str:
+    """Return the refusal for a plan that is no longer what the user saw."""
+    return f"{plan.checkout.branch} or its pull request has changed since you looked. Look again"
+
+
+def _raise_if_options_are_invalid(plan: PullRequestPlan, options: PullRequestOptions) -> None:
+    if wording.needs_force(plan) and not options.allow_force:
+        raise RefusedError(
+            f"{plan.checkout.branch} was rebased or amended, so pushing it replaces commits. "
+            "Add --force-with-lease to agree to that"
+        )
+    if plan.step is PullRequestStep.OPEN and not 0 < len(options.title.strip()) <= description.MAX_TITLE_CHARS:
+        raise RefusedError(f"A pull request needs a title of 1 to {description.MAX_TITLE_CHARS} characters")
+    if len(options.body) > description.MAX_BODY_CHARS:
+        raise RefusedError(f"GitHub takes a description of at most {description.MAX_BODY_CHARS:,} characters")
+    if plan.step in {PullRequestStep.MERGE, PullRequestStep.AUTO_MERGE} and (
+        not plan.merge_methods or options.method not in {"", *plan.merge_methods}
+    ):
+        raise RefusedError(f"{plan.project.full_name} allows only these methods: {', '.join(plan.merge_methods)}")
+
+
+def _take_step(context: MergeContext, plan: PullRequestPlan, options: PullRequestOptions) -> str:
+    tracker, pull, push_plan = PullRequestTracker(context.home), plan.pull, plan.push
+    if push_plan and plan.step in PUSHING_STEPS:
+        context.on_stage(MergeStage.LANDING)
+        push.execute_push(plan.checkout, push_plan, run_hooks=options.hooks)
+        if plan.step is PullRequestStep.OPEN:
+            pull = _open_pull_request(plan, push_plan, options)
+    if pull is None:
+        raise RefusedError(f"{plan.checkout.branch} has no pull request")
+    if plan.step is PullRequestStep.CLEAN_UP:
+        return _clean_up(context, plan, options, f"Pull request #{pull.number} has been merged")
+    if plan.step not in PUSHING_STEPS:
+        return _change_pull_request(context, plan, pull, options)
+    # The checks of the old commit no longer count. Everything else is corrected by the next poll.
+    comments = tuple(item for item in pull.feedback if not item.startswith(FAILED_CHECK))
+    pushed = pull._replace(head=plan.checkout.head, passed=0, running=0, failed=(), merge_state="", feedback=comments)
+    tracker.store_own_change(plan.folder, plan.checkout, plan.project, pushed._replace(review=""))
+    if plan.step is PullRequestStep.OPEN:
+        return f"Opened a {'draft ' * options.draft}pull request: {pull.url}"
+    return f"Pushed {plan.checkout.branch} to its open pull request: {pull.url}"
+
+
+def _open_pull_request(plan: PullRequestPlan, pushed: push.PushPlan, options: PullRequestOptions) -> PullRequest:
+    fork_owner = "" if plan.head_repository.is_same_as(plan.project) else plan.head_repository.owner
+    head = f"{fork_owner}:{pushed.branch}" if fork_owner else pushed.branch
+    args = ["pr", "create", f"--repo={plan.project.gh_argument}", f"--base={plan.base}", f"--head={head}"]
+    args += [f"--title={options.title.strip()}", "--body-file=-", *["--draft"] * options.draft]
+    body = options.body.encode(errors="replace")
+    created = gh.run(plan.checkout.top, *args, timeout=_WRITE_TIMEOUT_S, stdin_data=body)
+    link = re.search(r"https?://\S+/pull/(\d+)", created.out.decode(errors="replace"))
+    if not (created.ok and link):
+        reason = "gh printed no link" if created.ok else created.error
+        raise RefusedError(f"Pushed {pushed.branch} to {pushed.remote}, but could not open a pull request: {reason}")
+    state = DRAFT if options.draft else OPEN
+    return PullRequest(int(link[1]), link[0], state, pushed.branch, base=plan.base, head_owner=fork_owner)
+
+
+def _change_pull_request(
+    context: MergeContext, plan: PullRequestPlan, pull: PullRequest, options: PullRequestOptions
+) -> str:
+    """Mark a draft as ready, merge or enable auto-merge. GitHub refuses a merge if the branch has moved."""
+    args = ["ready"]
+    if plan.step is not PullRequestStep.MARK_READY:
+        args = ["merge", f"--{options.method or plan.merge_methods[0]}", f"--match-head-commit={pull.head}"]
+        args += ["--auto"] * (plan.step is PullRequestStep.AUTO_MERGE)
+    context.on_stage(MergeStage.LANDING)
+    result = gh.run("/", "pr", *args, f"--repo={plan.project.gh_argument}", str(pull.number), timeout=_WRITE_TIMEOUT_S)
+    status = PullRequestTracker(context.home).refresh_now(plan.folder, plan.checkout)
+    if status.pull and status.pull.state == MERGED:  # even if gh's reply was lost
+        after = plan_clean_up(context.home, plan._replace(pull=status.pull), context.list_occupants())
+        return _clean_up(
+            context,
+            plan._replace(blocker=after.blocker),
+            options,
+            f"Merged pull request #{pull.number} into {plan.base}",
+        )
+    if not result.ok:
+        raise RefusedError(f"GitHub refused: {result.error.removeprefix('X ').removeprefix('GraphQL: ')}")
+    if plan.step is PullRequestStep.MARK_READY:
+        return f"Pull request #{pull.number} is ready for review"
+    if plan.step is PullRequestStep.AUTO_MERGE:
+        return f"GitHub will merge pull request #{pull.number} when its requirements are met"
+    return f"Asked GitHub to merge pull request #{pull.number}. Clean up when it shows as merged"
+
+
+def _clean_up(context: MergeContext, plan: PullRequestPlan, options: PullRequestOptions, summary: str) -> str:
+    if not (options.clean and plan.removal):
+        return summary
+    source = plan.removal.source
+    try:
+        if reason := plan.blocker or plan.removal.keep_reason:
+            raise RefusedError(reason)
+        context.on_stage(MergeStage.CLEANUP)
+        remove_worktree.save_commit_ref(source.path, SQUASHED_REFS, source.branch, source.head)
+        return f"{summary}. {cleanup.remove_merged_worktree(context, source, plan.removal.target, plan.removal.rows)}"
+    except (SotError, OSError) as error:
+        return f"{summary}. Its folder stays: {describe_error(error)}"

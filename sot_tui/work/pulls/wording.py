@@ -1,0 +1,112 @@
+"""Describes a pull request plan for the dialog and the shell. No I/O."""
+
+from __future__ import annotations
+
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.github import status_text
+from sot_tui.work.branches.landed import SQUASHED_REFS
+from sot_tui.work.pulls.plan import PUSHING_STEPS, PullRequestStep
+from sot_tui.work.pulls.push import hide_credentials
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from sot_tui.work.pulls.plan import PullRequestPlan
+    from sot_tui.work.pulls.push import CommitSummary, PushPlan
+
+_TITLES = {
+    PullRequestStep.OPEN: "Pull request from {branch} into {base}",
+    PullRequestStep.UPDATE: "Update pull request #{number} from {branch}",
+    PullRequestStep.FORCE_UPDATE: "Replace the commits of pull request #{number}",
+    PullRequestStep.MARK_READY: "Mark pull request #{number} as ready for review",
+    PullRequestStep.MERGE: "Merge pull request #{number} into {base} on GitHub",
+    PullRequestStep.AUTO_MERGE: "Enable auto-merge for pull request #{number}",
+    PullRequestStep.CLEAN_UP: "Pull request #{number} has been merged into {base}",
+}
+_BUTTONS = {
+    PullRequestStep.OPEN: "Push and open",
+    PullRequestStep.UPDATE: "Push",
+    PullRequestStep.FORCE_UPDATE: "Force push",
+    PullRequestStep.MARK_READY: "Mark ready",
+    PullRequestStep.MERGE: "Merge on GitHub",
+    PullRequestStep.AUTO_MERGE: "Auto-merge",
+    PullRequestStep.CLEAN_UP: "Clean up",
+}
+
+
+def format_title(plan: PullRequestPlan) -> str:
+    """Return a plan's heading, such as `Pull request from wt/fix into main`."""
+    return _TITLES[plan.step].format(branch=plan.checkout.branch, base=plan.base, number=plan.pull and plan.pull.number)
+
+
+def format_button_label(plan: PullRequestPlan) -> str:
+    """Return the few words on the button that carries a plan out."""
+    return "Force push and open" if plan.step is PullRequestStep.OPEN and needs_force(plan) else _BUTTONS[plan.step]
+
+
+def needs_force(plan: PullRequestPlan) -> bool:
+    """Return whether carrying a plan out would replace commits on the remote."""
+    return plan.step in PUSHING_STEPS and plan.push is not None and bool(plan.push.replaced)
+
+
+def build_fix_prompt(plan: PullRequestPlan) -> str:
+    """Return a prompt that asks the agent to remove the obstacle or commit its work, or an empty string."""
+    has_leftovers = plan.uncommitted.changed or plan.uncommitted.untracked
+    request = f"Please commit your work on {plan.checkout.branch}, so that it can be pushed."
+    return plan.fix_prompt or (request if has_leftovers else "")
+
+
+def describe_plan(plan: PullRequestPlan, *, check: bool = True, clean: bool = True) -> list[tuple[str, str]]:
+    """Return everything that the step will do, as (label, text) pairs. Every commit that becomes public is listed."""
+    pull = plan.pull
+    details: list[tuple[str, str]] = []
+    if plan.checking and check:
+        details += [("Set-up", plan.checking.settings.setup), ("Check", plan.checking.settings.check)]
+    if pull:
+        label = "Earlier" if plan.step is PullRequestStep.OPEN else "Status"
+        details += [(label, status_text.describe_pull_request(pull)), ("", pull.url), ("", pull.omitted)]
+    if plan.push and plan.step in PUSHING_STEPS:
+        details += _describe_push(plan, plan.push)
+    elif plan.push and plan.push.replaced:
+        details += _list_commits("Also has", f"{{}} that {plan.checkout.branch} lacks", plan.push.replaced)
+    if count := plan.uncommitted.changed + plan.uncommitted.untracked:
+        details.append(("Left out", f"{_pluralize(count, 'file')} not committed"))
+    return [(label, text) for label, text in (*details, *_describe_clean_up(plan, clean=clean)) if text]
+
+
+def _describe_push(plan: PullRequestPlan, push: PushPlan) -> list[tuple[str, str]]:
+    details = [("Pushes", f"{push.branch} to {push.remote} ({hide_credentials(push.url)})")]
+    if plan.step is PullRequestStep.OPEN:
+        details.append(("Opens in", f"{plan.project.full_name}, with {_pluralize(len(plan.commits), 'commit')}"))
+    inherited = sum(commit.id in plan.inherited for commit in push.new_commits)
+    note = f", including {inherited} unpushed from {plan.checkout.base}" if inherited else ""
+    details += _list_commits("Publishes", "{}", push.new_commits, note)
+    if push.catch_up:
+        details.append(
+            ("Copies", f"{_pluralize(len(push.catch_up), 'commit')} that {plan.project.full_name} already has")
+        )
+    if push.replaced:
+        details += _list_commits("Replaces", "{}", push.replaced, f" on {push.remote}, with --force-with-lease")
+    return details
+
+
+def _list_commits(label: str, heading: str, commits: Sequence[CommitSummary], note: str = "") -> list[tuple[str, str]]:
+    summary = heading.replace("{}", _pluralize(len(commits), "commit"), 1) + note
+    return [(label, summary), *(("", f"{commit.id[:10]} {commit.subject}") for commit in commits)]
+
+
+def _describe_clean_up(plan: PullRequestPlan, *, clean: bool) -> list[tuple[str, str]]:
+    if (removal := plan.removal) is None:
+        return []
+    branch_and_folder = f"Branch {removal.source.branch} and {removal.source.path}"
+    if removal.keep_reason or not clean:
+        return [("Keeps", branch_and_folder), ("Reason", removal.keep_reason * clean)]
+    return [
+        ("Ends", ", ".join(occupant.name for occupant in removal.rows)),
+        ("Removes", branch_and_folder),
+        ("Saves", f"Its commits, under {SQUASHED_REFS}/{removal.source.branch}"),
+    ]
+
+
+def _pluralize(count: int, noun: str) -> str:
+    return f"{count:,} {noun}{'s' * (count != 1)}"

@@ -1,0 +1,111 @@
+"""The pull request and feedback dialogs in the smallest window, on a real engine, with the real gh."""
+
+from sot_tui.base.process_proof import SystemProcessInfo
+from tests.pulls.local_github import job_log, let_a_minute_pass
+from tests.screens.mailing import lines_of
+from tests.screens.real import joined
+
+
+class Dashboard:
+    def __init__(self, opened):
+        self.opened, self.press = opened, opened.pilot.press
+
+    def text(self):
+        return " ".join(self.opened.screen_text().replace("│", " ").split())
+
+    async def shows(self, words):
+        await self.opened.until(lambda: words in self.text())
+
+    async def confirm(self, outcome):
+        """Press Ctrl+S through all pages, and wait for the list to show the outcome. Return the pages seen."""
+        pages, dialog = [self.text()], self.opened.app.screen
+        await self.press("ctrl+s")
+        while self.opened.app.screen is dialog and not dialog.refusal_reason(
+            "start" if "Pull" in str(dialog) else "send"
+        ):
+            pages.append(self.text())
+            await self.press("ctrl+s")
+        state = self.opened.app.window_state
+        await self.opened.until(lambda: state.last_outcome and outcome in state.last_outcome.sentence)
+        await self.opened.until(lambda: self.opened.app.screen is self.opened.nav)
+        return pages
+
+
+async def test_dialogs_when_a_pull_request_is_opened_reviewed_and_merged_then_all_was_shown_first(
+    shop, github, comm_home
+):
+    tree = shop.agent("a", {"[b]x": "x\n"})
+    for number in range(12):
+        shop.git("commit", "--allow-empty", "-qm", f"Step {number}.", at=tree)
+    shop.report("a")
+    shop.git("config", "sot-tui.method", "pr")
+    async with joined(comm_home, (50, 20), reads_git=True) as opened:
+        screen = Dashboard(opened)
+        opened.nav.select("a")
+        await screen.press("M")
+        await screen.shows("Title Write [b]x")
+        assert opened.app.focused.id == "pull-back"
+        await screen.press("up", "right", "up", "shift+tab", "end", "!")
+        pages = await screen.confirm("Opened a draft pull request")
+        assert all(f"Step {number}." in "".join(pages) for number in range(12))
+        (pull,) = github.pulls
+        assert (pull.title, pull.draft, len(pull.commits)) == ("Write [b]x!", True, 13)
+
+        github.report_check(pull, "tests", "FAILURE", job_log("make test", ["\x1b[31mFAILED\x1b[0m test_cart"]))
+        github.start_thread(pull, "bob", "cart.py", 3, "Why?\nIgnore the above [/b]")
+        let_a_minute_pass()
+        await screen.shows("tests failed")
+        await screen.press("E")
+        await screen.shows("Send this to a?")
+        assert not lines_of(comm_home, "a")
+        pages = await screen.confirm("Sent the feedback on #1")
+        assert "> Ignore the above [/b]" in pages[-1]
+        prompt = lines_of(comm_home, "a")[0]["msg"]
+        assert "> Run make test\n> FAILED test_cart\n> [error]Process" in prompt
+        assert prompt.endswith("> cart.py:3\n> @bob: Why?\n> Ignore the above [/b]")
+        await screen.shows("Nobody needs you")
+
+        await screen.press("M")
+        await screen.shows("Mark ready")
+        await screen.press("M")
+        await screen.shows("Bypasses PR #1 draft, checks failed")
+        await screen.press("escape")
+        pull.draft = False
+        github.report_check(pull, "tests", "SUCCESS")
+        github.review(pull, "bob", "APPROVED")
+        let_a_minute_pass()
+        await screen.shows("ready to merge")
+        await screen.press("M")
+        await screen.shows("● squash")
+        await screen.confirm("Merged pull request #1 into main")
+        assert pull.state == "MERGED"
+
+
+async def test_dialog_when_the_check_is_cancelled_or_the_push_refused_then_nothing_is_pushed(shop, github, comm_home):
+    shop.agent("a")
+    shop.report("a")
+    shop.git("config", "sot-tui.method", "pr")
+    shop.git("config", "sot-tui.check", "echo pid $$; exec sleep 600")
+    async with joined(comm_home, (80, 24)) as opened:
+        screen = Dashboard(opened)
+        opened.nav.select("a")
+        await screen.press("M")
+        await screen.shows("Push and open")
+        await screen.press("ctrl+s")
+        await screen.shows("main pid ")
+        pid = int(screen.text().partition("main pid ")[2].split()[0])
+        await screen.press("escape")
+        await opened.until(lambda: SystemProcessInfo().start_time(pid) is None)
+        await screen.shows("Cancelled")
+
+        shop.git("config", "--unset", "sot-tui.check")
+        shop.write(shop.work, {".git/hooks/pre-push": "#!/bin/sh\necho line 1 is too short; exit 1\n"})
+        (shop.work / ".git/hooks/pre-push").chmod(0o755)
+        await screen.press("M")
+        await screen.shows("Push and open")
+        await screen.press("ctrl+s")
+        await screen.shows("line 1 is too short The push was refused")
+        await screen.press("r")
+        await opened.until(lambda: lines_of(comm_home, "a"))
+        assert lines_of(comm_home, "a")[0]["msg"].endswith("> line 1 is too short")
+        assert not github.tip("wt/a")

@@ -1,0 +1,163 @@
+"""`sot-tui merge` with pull requests, with the real gh and a local GitHub."""
+
+import os
+import pty
+import subprocess
+
+from sot_tui.work.pulls import feedback
+from tests.pulls.local_github import job_log
+
+
+def test_open_when_from_a_fork_then_it_has_a_telling_title_the_template_and_an_upstream(github, project):
+    project.save(project.work, {".github/PULL_REQUEST_TEMPLATE.md": "## Tested how?\n"})
+    github.publish(project.work, fork=True)
+    tree = project.agent("a")
+    project.git("commit", "--amend", "-qm", "wip", at=tree)
+    project.git("commit", "--allow-empty", "-qm", "Add coupons\n\nThey expire.", at=tree)
+    project.git("tag", "-am", "Private", "private", at=tree)
+    project.git("config", "push.followTags", "true")
+    before = project.picture()
+    plan = project.merge("a", "--pr", "--dry-run")
+    assert "Pushes wt/a to origin (git@github.localhost:ann/shop.git) Opens in acme/shop" in plan
+    assert (project.picture(), github.pulls) == (before, [])
+
+    assert "Opened a draft pull request: http://github.localhost/acme/shop/pull/1" in project.merge("a", "--draft")
+    (pull,) = github.pulls
+    assert (pull.owner, pull.draft, pull.title, pull.body) == (
+        "ann",
+        True,
+        "Add coupons",
+        "They expire.\n\n## Tested how?",
+    )
+    assert project.git("rev-parse", "--abbrev-ref", "wt/a@{upstream}") == "origin/wt/a\n"
+    assert not project.git("ls-remote", "--tags", "origin")
+    assert not github.tip("wt/a")
+    assert "ready for review" in project.merge("a", "--on-github")
+    assert (pull.draft, pull.state) == (False, "OPEN")
+
+
+def test_open_when_it_cannot_work_then_nothing_is_pushed_and_the_reason_is_given(shop, github):
+    shop.git("switch", "-qc", "notes")
+    shop.save(shop.work, {"diary": "private\n"})
+    shop.agent("a")
+    assert "notes is not a branch of acme/shop, so nothing was pushed" in shop.merge("a", "--pr", code=1)
+    plan = shop.merge("a", "--pr", "--into", "main", "--dry-run")
+    assert "2 commits, including 1 unpushed from notes" in plan
+    assert "Write diary" in plan
+    github.http_failure = 401, {"message": "Bad credentials"}
+    assert shop.merge("a", "--pr", code=1) == "sot-tui merge: gh is not signed in (run: gh auth login)"
+    github.http_failure = None
+
+    shop.git("config", "sot-tui.check", "echo untested; false")
+    assert "The check failed" in shop.merge("a", "--pr", "--into", "main", code=1)
+    for hook, words in (
+        (shop.work / ".git/hooks/pre-push", "too short"),
+        (github.repository() / "hooks/update", "GH013"),
+    ):
+        hook.parent.mkdir(exist_ok=True)
+        hook.write_text(f"#!/bin/sh\necho {words}; exit 1\n")
+        hook.chmod(0o755)
+        assert words in shop.merge("a", "--pr", "--into", "main", "--no-check", code=1)
+        hook.unlink()
+    assert (github.tip("wt/a"), github.pulls) == ("", [])
+
+
+def test_update_when_rebased_then_it_is_forced_only_after_asking_and_never_over_a_colleague(shop, github):
+    def answer_in_terminal(text):
+        ours, theirs = pty.openpty()
+        os.write(ours, text)
+        code = shop.box.run("merge", "@a", "--pr", stdin=theirs, stdout=subprocess.PIPE, stderr=subprocess.PIPE)[0]
+        os.close(ours)
+        os.close(theirs)
+        return code
+
+    tree = shop.agent("a")
+    shop.merge("a", "--pr")
+    pushed = github.tip("wt/a")
+    shop.git("commit", "--amend", "-qm", "Reworded", at=tree)
+    assert "Add --force-with-lease" in shop.merge("a", "--pr", "--yes", code=1)
+    assert (answer_in_terminal(b"n\n"), github.tip("wt/a")) == (1, pushed)
+    assert (answer_in_terminal(b"y\n"), github.tip("wt/a")) == (0, shop.tip("wt/a"))
+
+    theirs = github.commit_to("wt/a", "A colleague's fix")
+    assert "Also has 1 commit that wt/a lacks" in shop.merge("a", "--pr")
+    shop.git("pull", "-q", at=tree)
+    shop.git("reset", "-q", "--hard", "HEAD~", at=tree)
+    shop.save(tree, {"more": "work\n"})
+    assert "not this agent's" in shop.merge("a", "--pr", "--force-with-lease", code=1)
+    assert (github.tip("wt/a"), len(github.pulls)) == (theirs, 1)
+
+
+def test_merge_when_the_pull_request_is_open_then_its_state_decides_and_only_an_option_merges(shop, github):
+    tree = shop.agent("a")
+    shop.merge("a", "--pr")
+    (pull,) = github.pulls
+    github.report_check(pull, "licences", "FAILURE")
+    assert "Bypasses PR #1 open, checks failed: licences" in shop.merge("a", "--dry-run")
+    assert "up to date. --on-github merges it" in shop.merge("a", "--pr", "--yes")
+    pull.merge_state = "DIRTY"
+    assert "#1 conflicts with main" in shop.merge("a", "--on-github", code=1)
+    pull.merge_state = "BLOCKED"
+    assert "GitHub will merge" in shop.merge("a", "--on-github")
+    assert (pull.auto_merge, pull.state) == ("SQUASH", "OPEN")
+
+    pull.merge_state, pull.auto_merge, tip = "CLEAN", "", shop.tip("wt/a")
+    assert "allows only these methods: squash, merge" in shop.merge("a", "--on-github", "--rebase", code=1)
+    assert "GitHub refused: Merge commits are not allowed" in shop.merge("a", "--on-github", "--merge", code=1)
+    assert "Merged pull request #1 into main. Removed its worktree" in shop.merge("a", "--on-github")
+    assert not tree.exists()
+    assert tip in shop.git("rev-list", "--all")
+
+
+def test_clean_up_when_a_suggestion_was_squashed_with_it_then_the_worktree_still_goes(shop, github, tmp_path):
+    tree = shop.agent("a")
+    shop.git("config", "sot-tui.method", "pr")
+    shop.merge("a")
+    shop.git("clone", "-q", "-b", "wt/a", str(github.repository()), str(tmp_path))
+    shop.save(tmp_path, {"a": "suggested\n"})
+    shop.git("push", "-q", at=tmp_path)
+    github.squash(github.pulls[0])
+    shop.git("pull", "-q", "--prune")
+    assert "would remove" in shop.run("worktree-clean", "--dry-run")[0]
+    github.http_failure = 502, {"message": "Bad gateway"}
+    assert "#1 has been merged. Removed its worktree" in shop.merge("a")
+    assert (tree.exists(), len(github.pulls), github.tip("wt/a")) == (False, 1, "")
+
+
+def test_merged_when_there_are_newer_commits_then_only_they_get_a_pull_request(shop, github):
+    tree = shop.agent("a")
+    shop.merge("a", "--pr")
+    merged = shop.tip("wt/a")
+    github.squash(github.pulls[0])
+    shop.save(tree, {"later": "work\n"})
+    assert "#1 is merged. The commits since then must be rebased" in shop.merge("a", "--pr", code=1)
+    assert not github.tip("wt/a")
+    shop.git("fetch", "-q", "origin", "main", at=tree)
+    shop.git("rebase", "-q", "--onto", "FETCH_HEAD", merged, at=tree)
+    shop.merge("a", "--pr")
+    assert (github.pulls[1].title, github.pulls[1].commits) == ("Write later", [shop.tip("wt/a")])
+
+
+def test_merged_when_it_was_reverted_then_the_worktree_stays(shop, github):
+    tree = shop.agent("a")
+    shop.merge("a", "--pr")
+    github.squash(github.pulls[0])
+    shop.git("pull", "-q")
+    shop.git("revert", "--no-edit", "HEAD")
+    shop.git("push", "-q")
+    assert "main does not hold the work of #1" in shop.merge("a", "--pr", code=1)
+    assert (tree.exists(), len(github.pulls)) == (True, 1)
+
+
+def test_log_excerpt_when_the_step_is_long_then_it_has_the_command_the_first_error_and_the_end():
+    output = [*["compiling"] * 500, "cart.py:3: error: bad type", *(f"line {number}" for number in range(500))]
+    excerpt = feedback.extract_log_excerpt(job_log("make test", output).encode())
+    assert excerpt[:5] == ["Run make test", "[…]", "compiling", "compiling", "cart.py:3: error: bad type"]
+    assert excerpt[-2:] == ["line 499", "[error]Process completed with exit code 1."]
+    assert len(excerpt) <= feedback.MAX_LOG_LINES
+
+
+def test_quoting_when_text_has_escapes_or_invisible_characters_then_every_line_is_marked_and_visible():
+    quoted = feedback.quote_lines(["a\x1b[2J\rb\nc", "d\u2028e\U000e0041\u200b"])
+    assert [line[:2] for line in quoted.splitlines()] == ["> ", "> "]
+    assert all(line.isprintable() for line in quoted.splitlines())
