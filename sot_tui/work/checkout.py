@@ -10,7 +10,7 @@ import os
 
 from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.work import worktree_journal, worktrees
+from sot_tui.work import worktree_hooks, worktree_journal, worktrees
 from sot_tui.work.branches import base_branch, refs
 from sot_tui.work.timed_process import GitReader
 
@@ -84,6 +84,7 @@ def find_checkout(folder: str, reader: GitReader | None = None) -> Checkout:
         "detached": not branch and not operation,
         "no commits": not head,
         "submodule": superproject,
+        "git hooks missing": git_folder != common and worktree_hooks.lacks_hooks(os.path.dirname(common), top),
         "shallow": os.path.exists(f"{common}/shallow"),
         f"base {base.deleted} is gone": base.deleted,
         NO_BASE: not base.name,

@@ -17,7 +17,8 @@ def install_hooks(source: str, top: str) -> tuple[str, ...]:
     folder = git.output_or_empty(top, "config", "--path", "core.hooksPath")
     if not folder or os.path.isabs(folder):
         return ()
-    folder, errors = os.path.normpath(folder), ()
+    folder = os.path.normpath(folder)
+    errors: tuple[str, ...] = ()
     if folder.split("/")[0] not in {".", "..", ".git"}:
         try:
             names = git.output_entries(
@@ -26,10 +27,20 @@ def install_hooks(source: str, top: str) -> tuple[str, ...]:
             errors = ignored_files.copy_ignored_files(source, top, names)
         except (OSError, SotError) as error:
             errors = (f"the hooks in {folder} were not copied: {describe_error(error)}",)
-    if missing := sorted(_list_hooks(f"{source}/{folder}") - _list_hooks(f"{top}/{folder}")):
+    if missing := _find_missing_hooks(source, top, folder):
         names_text = worktrees.join_truncated(missing, 4)
         return (*errors, f"these git hooks will not run there, because its {folder} lacks them: {names_text}")
     return errors
+
+
+def lacks_hooks(source: str, top: str) -> bool:
+    """Return whether git runs a hook in the checkout `source` that it does not find in the worktree `top`."""
+    folder = git.output_or_empty(top, "config", "--path", "core.hooksPath")
+    return bool(folder and not os.path.isabs(folder) and _find_missing_hooks(source, top, folder))
+
+
+def _find_missing_hooks(source: str, top: str, folder: str) -> list[str]:
+    return sorted(_list_hooks(f"{source}/{folder}") - _list_hooks(f"{top}/{folder}"))
 
 
 def _list_hooks(folder: str) -> set[str]:

@@ -110,3 +110,5 @@ def test_hooks_when_they_cannot_be_brought_along_then_the_user_is_warned(shop, f
     shop.sh(f"mkdir {folder}; hook={folder}/pre-commit; {REFUSING_HOOK}; git config core.hooksPath {folder}")
     assert create(shop).errors == (f"these git hooks will not run there, because its {folder} lacks them: pre-commit",)
     assert not shop.sh("git status --short", A)
+    shop.sh("git worktree add -q ../worktrees/by-hand")
+    assert shop.checkout("worktrees/by-hand").notes == ("git hooks missing",)

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import EndRow, GetResumeCommand, OpenShell, RemoveStaleHandle, ResumeRow
 from sot_tui.fleet import state as rules
+from sot_tui.fleet.occupants import work_folder
 from sot_tui.fleet.values import State
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.dialogs.spawn import StartAgentDialog
@@ -39,7 +40,8 @@ async def open_shell(
     """Open a shell in the selected agent's folder, and focus it."""
     agent, origin = selection.require_entry().agent, ReturnTarget(line=selection.identity)
     row = rules.find_row(window_state.fleet, agent)
-    outcome = await window_state.client.run_command(OpenShell((row.beside or row.id) if row else agent.root, size))
+    beside = (row.beside or row.id) if row else work_folder(window_state.fleet, agent)
+    outcome = await window_state.client.run_command(OpenShell(beside, size))
     if outcome.good and await window_state.wait_until_listed(outcome.row):
         focus.go_to_entry(window_state.qualify_key(rules.row_key(outcome.row)))
         focus.enter_terminal(origin=origin)

@@ -60,7 +60,7 @@ def choose_start_point(folder: str, requested: str) -> StartPoint:
     if not fetched and (named_remote or not branch.commit):
         is_offline = failure and "couldn't find remote ref" not in failure
         raise RefusedError(f"{not_found.message}: {failure}") if is_offline else not_found
-    warnings = (f"{failure}; using what was fetched before",) if failure else ()
+    warnings: tuple[str, ...] = (f"{failure}; using what was fetched before",) if failure else ()
     from_remote = StartPoint(fetched, remote_name, branch.name, "" if branch.commit else remote_ref, warnings)
     if named_remote or not branch.commit:
         return from_remote
