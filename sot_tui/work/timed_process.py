@@ -38,9 +38,13 @@ class GitReader:
 
         Raises UnreadableError on failure, but not for exit code 1 without an error.
         """
-        command = ["git", *(arg for setting in _GIT_CONFIG for arg in ("-c", setting)), *args]
+        # Git enters the folder itself. A forked child that is there before its exec cannot be told from the user's
+        # own processes, and would stop a merge from removing the worktree.
+        folder = os.path.abspath(self.folder)
+        cwd = "/" if os.path.isdir(folder) else folder
+        command = ["git", "-C", folder, *(arg for setting in _GIT_CONFIG for arg in ("-c", setting)), *args]
         try:
-            code, out, stderr = run(command, self.folder, self.environ, self._deadline - time.monotonic(), stdin)
+            code, out, stderr = run(command, cwd, self.environ, self._deadline - time.monotonic(), stdin)
         except TimeoutError:
             raise UnreadableError("git took too long") from None
         except OSError as error:

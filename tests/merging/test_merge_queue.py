@@ -8,6 +8,7 @@ import pytest
 
 from sot_tui.base import paths
 from sot_tui.base.process_proof import SystemProcessInfo
+from sot_tui.work.timed_process import GitReader
 from tests.e2e.box import COMMAND
 from tests.machine import until
 from tests.merging.queueing import (
@@ -220,3 +221,10 @@ def test_queue_when_the_hosting_dashboard_closes_then_a_daemon_finishes_it(proje
     wait_until_gone(first_check)
     gate.touch()
     assert states(wait_for_batch(machine, batch)) == {"a": "merged", "b": "merged"}
+
+
+def test_status_read_when_it_has_not_become_git_yet_then_it_holds_no_worktree(project, monkeypatch, tmp_path):
+    """A landing makes the engine read every worktree, just as the merge asks whether a process uses one."""
+    monkeypatch.setenv("PATH", project.before_git(f"pwd -P >{tmp_path}/cwd"))
+    assert GitReader(str(project.work)).output_text("rev-parse", "HEAD") == project.tip("main")
+    assert (tmp_path / "cwd").read_text() == "/\n"
