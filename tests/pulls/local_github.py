@@ -77,6 +77,7 @@ class LocalGitHub:
 
     def __init__(self, folder):
         self.folder, self.pulls, self.logs, self._ids = folder, [], {}, count(100)
+        self._git_lock = threading.RLock()
         self.exchanges = []
         """Each GraphQL request with its reply."""
         self.http_failure = None
@@ -141,12 +142,13 @@ class LocalGitHub:
 
     def squash(self, pull):
         """Squash a pull request into its base, which must be an ancestor of it, and delete its branch."""
-        bare, head = self.repository(), self._synchronize(pull).commits[-1]
-        message = f"{pull.title} (#{pull.number})"
-        commit = git(bare, "commit-tree", "-p", pull.base, "-m", message, f"{head}^{{tree}}")
-        git(bare, "update-ref", f"refs/heads/{pull.base}", commit)
-        git(self.repository(pull.owner), "update-ref", "-d", f"refs/heads/{pull.branch}")
-        pull.state, pull.merge_commit = "MERGED", commit
+        with self._git_lock:
+            bare, head = self.repository(), self._synchronize(pull).commits[-1]
+            message = f"{pull.title} (#{pull.number})"
+            commit = git(bare, "commit-tree", "-p", pull.base, "-m", message, f"{head}^{{tree}}")
+            git(bare, "update-ref", f"refs/heads/{pull.base}", commit)
+            git(self.repository(pull.owner), "update-ref", "-d", f"refs/heads/{pull.branch}")
+            pull.state, pull.merge_commit = "MERGED", commit
 
     # -- the API -------------------------------------------------------------------------------------------------------
 
@@ -160,11 +162,12 @@ class LocalGitHub:
         return reply
 
     def _synchronize(self, pull):
-        if pull.state == "OPEN" and (tip := self.tip(pull.branch, pull.owner)) and pull.commits[-1:] != [tip]:
-            ref = f"refs/pull/{pull.number}/head"
-            git(self.repository(), "fetch", "-q", self.repository(pull.owner), f"+refs/heads/{pull.branch}:{ref}")
-            pull.commits = git(self.repository(), "rev-list", "--reverse", f"{pull.base}..{ref}").split() or [tip]
-        return pull
+        with self._git_lock:
+            if pull.state == "OPEN" and (tip := self.tip(pull.branch, pull.owner)) and pull.commits[-1:] != [tip]:
+                ref = f"refs/pull/{pull.number}/head"
+                git(self.repository(), "fetch", "-q", self.repository(pull.owner), f"+refs/heads/{pull.branch}:{ref}")
+                pull.commits = git(self.repository(), "rev-list", "--reverse", f"{pull.base}..{ref}").split() or [tip]
+            return pull
 
     def _describe(self, pull, items=100, replies=100):
         head, runs = self._synchronize(pull).commits[-1], pull.checks.get(pull.commits[-1], [])

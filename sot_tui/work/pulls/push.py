@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from sot_tui.work.pulls.remotes import Remote
 
 _NETWORK_TIMEOUT_S = 120
-_MAX_FETCHED_REFS, _MAX_REFUSAL_LINES = 500, 40
+_MAX_FETCHED_REFS, _MAX_REFUSAL_LINES, _MAX_REASON_CHARS = 500, 40, 200
 _TRUE_HISTORY = {"GIT_NO_REPLACE_OBJECTS": "1"}
 """A push ignores `git replace`, so the commands that predict it must too."""
 _CREATES_COMMIT = re.compile(r"commit|cherry-pick|revert|am:|rebase.* \((?:reword|squash|fixup)\)|.*: Merge made by")
@@ -68,7 +68,8 @@ class PushRefusedError(RefusedError):
     """A hook or the server refused a push. `output` has its words, which are untrusted."""
 
     def __init__(self, output: list[str]) -> None:
-        super().__init__("The push was refused")
+        words = [line for line in output if not line.startswith("[remote rejected]")] or output
+        super().__init__(": ".join(["The push was refused", *(line[:_MAX_REASON_CHARS] for line in words[-1:])]))
         self.output = output
 
 

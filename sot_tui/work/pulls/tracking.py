@@ -55,14 +55,19 @@ class PullRequestTracker:
 
     def link_folder(self, folder: str, checkout: Checkout) -> PullRequestStatus:
         """Record which cached pull request belongs to an agent's folder, and return it."""
-        status = self.find_cached(checkout)
-        is_followed = status.pull or (status.error and matching.describe_pushes(checkout))
-        link = FolderLink(checkout.common, status.pull.number if status.pull else 0, checkout.head)
-        if self.cache.read().links.get(folder) != (link if is_followed else None):
+        status, link = self._find_link(checkout)
+        if self.cache.read().links.get(folder) != link:
             with suppress(OSError), self.cache.editing() as contents:
+                status, link = self._find_link(checkout)  # another process may have opened one meanwhile
                 contents.links.pop(folder, None)
-                contents.links.update({folder: link} if is_followed else {})
+                contents.links.update({folder: link} if link else {})
         return status
+
+    def _find_link(self, checkout: Checkout) -> tuple[PullRequestStatus, FolderLink | None]:
+        status = self.find_cached(checkout)
+        if status.pull or (status.error and matching.describe_pushes(checkout)):
+            return status, FolderLink(checkout.common, status.pull.number if status.pull else 0, checkout.head)
+        return status, None
 
     def look_up(
         self, checkout: Checkout, layout: remotes.RemoteLayout, *, with_text: bool = False
@@ -179,6 +184,8 @@ def _carry_over_marks(pull: PullRequest, previous: PullRequest | None, now: floa
     """Keep what the user has handled, and note the time if there is feedback that was not there before."""
     if previous is None:
         return pull._replace(feedback_at=now)
+    if previous.state == MERGED != pull.state:  # a slower request has brought an older answer
+        return previous
     has_news = not set(pull.feedback) <= set(previous.feedback)
     handled = tuple(item for item in previous.handled if item in pull.feedback)
     return pull._replace(handled=handled, feedback_at=now if has_news else previous.feedback_at)

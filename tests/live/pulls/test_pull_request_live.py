@@ -58,8 +58,8 @@ def test_pull_request_from_a_fork_to_the_clean_up(shop, github, machine, set_up,
 
     def send_feedback(need, quoted):
         let_a_minute_pass()
-        terminal.shows(need)
-        assert agent.line()["needs_you"] == "feedback"
+        agent.becomes("idle", need, needs_you="feedback")
+        terminal.shows("E feedback")
         sent = prompts_received(api)
         terminal.press("E")
         terminal.shows(quoted)
