@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import EndRow, GetResumeCommand, OpenShell, RemoveStaleHandle, ResumeRow
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.occupants import work_folder
+from sot_tui.fleet.state import work_folder
 from sot_tui.fleet.values import State
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.dialogs.spawn import StartAgentDialog
