@@ -133,7 +133,7 @@ def _toml(value: str | float) -> str:
 def keys() -> str:
     """Return the text of keys.md: the global keys, then those of each screen."""
     places = dict.fromkeys(
-        [actions.KeyContext.EVERYWHERE, actions.KeyContext.LINES, *(one.where for one in actions.TABLE)]
+        [actions.KeyContext.EVERYWHERE, actions.KeyContext.LISTS, *(one.where for one in actions.TABLE)]
     )
     return _KEYS_HEAD + "".join(_place(where) for where in places) + _KEYS_FOOT
 

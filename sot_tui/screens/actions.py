@@ -19,9 +19,9 @@ class KeyContext(Enum):
     """A screen, dialog or input mode that has its own key bindings."""
 
     EVERYWHERE = "everywhere"
-    LINES = "in a list"
-    NAV = "in the list of agents"
-    ROW = "while you read a terminal or a conversation"
+    LISTS = "in a list"
+    AGENTS = "in the list of agents"
+    TERMINAL = "while you read a terminal or a conversation"
     WALL = "on the wall"
     CHANGES = "in an agent's changes"
     COMMENT = "while you write a comment"
@@ -29,34 +29,34 @@ class KeyContext(Enum):
     QUEUE = "in an agent's queue"
     EDIT_PROMPT = "while you edit a queued prompt"
     PICK_AGENT = "while you choose an agent for a draft"
-    MAIL = "in messages"
+    MESSAGES = "in messages"
     COMPOSE = "while you write a message"
-    UNSENT = "in drafts"
+    DRAFTS = "in drafts"
     CONFIRM = "when you are asked to confirm"
-    SPAWN = "when you start an agent"
+    NEW_AGENT = "when you start an agent"
     MERGE = "when you merge"
     PICK_TARGET = "while you choose a branch to merge into"
     MERGE_QUEUE = "in the merge queue"
     PULL_REQUEST = "at a pull request"
-    PULL_REQUEST_TEXT = "while you edit a pull request's text"
+    CONFIRM_TEXT = "while you edit a pull request's text"
     FEEDBACK = "at a pull request's feedback"
-    RECOVER = "when you clear a lock"
+    CLEAR_LOCK = "when you clear a lock"
     LOCKS = "in the list of locks"
     EVENTS = "in the event log"
     HISTORY = "in conversations and finished work"
-    FAR = "at a terminal on another machine"
-    WHOLE = "at a long question"
-    OWN_WORDS = "while you write an answer"
+    REMOTE_TERMINAL = "at a terminal on another machine"
+    QUESTION = "at a long question"
+    ANSWER = "while you write an answer"
     DETAILS = "in the details"
-    NAME = "while you edit a name or note"
+    RENAME = "while you edit a name or note"
     THEME = "while you choose a theme"
     ACCOUNT = "while you choose an account"
     MACHINES = "in the list of machines"
-    HOST = "while you name a machine to add"
+    ADD_MACHINE = "while you name a machine to add"
     HELP = "in the help"
     FILTER = "while you type a filter"
-    HITS = "while you search a terminal, a conversation or a diff"
-    WORDS = "while you search messages"
+    SEARCH = "while you search a terminal, a conversation or a diff"
+    MESSAGE_SEARCH = "while you search messages"
 
 
 class UserAction(NamedTuple):
@@ -85,7 +85,7 @@ _RECOVER = "Clear a lock that a dead process has left on the address book."
 
 _ACTIONS = (
     UserAction(
-        KeyContext.NAV,
+        KeyContext.AGENTS,
         "answer",
         tuple("0123456789"),
         "",
@@ -94,129 +94,161 @@ _ACTIONS = (
         takes_key=True,
     ),
     UserAction(
-        KeyContext.NAV,
+        KeyContext.AGENTS,
         "open",
         ("enter",),
         "type",
         "Type in its terminal, go to its tmux pane, or open its messages. Submits a multiple choice.",
     ),
     UserAction(
-        KeyContext.NAV,
-        "go_on",
+        KeyContext.AGENTS,
+        "continue_agents",
         ("C",),
         "continue",
         "Continue this interrupted agent, or else all that are interrupted or stopped by a usage limit.",
         writes=True,
     ),
-    UserAction(KeyContext.NAV, "run_again", ("a",), "run again", "Run an ended agent again.", writes=True),
-    UserAction(KeyContext.NAV, "account", ("U",), "account", "Move it to another account. Asks first.", writes=True),
-    UserAction(KeyContext.NAV, "queue", ("Q",), "queue", "Edit, reorder, remove, pause or resume its queued prompts."),
+    UserAction(KeyContext.AGENTS, "run_again", ("a",), "run again", "Run an ended agent again.", writes=True),
+    UserAction(KeyContext.AGENTS, "account", ("U",), "account", "Move it to another account. Asks first.", writes=True),
     UserAction(
-        KeyContext.NAV, "clear_done", ("d",), "mark seen", "Mark finished work as seen, as a click does.", writes=True
+        KeyContext.AGENTS, "queue", ("Q",), "queue", "Edit, reorder, remove, pause or resume its queued prompts."
     ),
-    UserAction(KeyContext.NAV, "unclear", ("backspace",), "undo", 'Undo the last "mark seen".', writes=True),
     UserAction(
-        KeyContext.NAV,
+        KeyContext.AGENTS, "mark_seen", ("d",), "mark seen", "Mark finished work as seen, as a click does.", writes=True
+    ),
+    UserAction(KeyContext.AGENTS, "undo", ("backspace",), "undo", 'Undo the last "mark seen".', writes=True),
+    UserAction(
+        KeyContext.AGENTS,
         "feedback",
         ("E",),
         "feedback",
         "Read its pull request's failed checks and comments, and send them to it.",
         writes=True,
     ),
-    UserAction(KeyContext.NAV, "next_need", ("space",), "next need", "Go to the next agent who needs you."),
-    UserAction(KeyContext.NAV, "changes", ("f",), "changes", "Show what this agent has changed, and comment on it."),
+    UserAction(KeyContext.AGENTS, "next_waiting", ("space",), "next need", "Go to the next agent who needs you."),
+    UserAction(KeyContext.AGENTS, "changes", ("f",), "changes", "Show what this agent has changed, and comment on it."),
     UserAction(
-        KeyContext.NAV,
+        KeyContext.AGENTS,
         "merge",
         ("M",),
         "merge",
         "Merge its branch, or those of all marked agents. Shows the plan first.",
         writes=True,
     ),
-    UserAction(KeyContext.NAV, "merge_queue", ("L",), "", "Show the merge queue: follow, cancel, hand back or undo."),
-    UserAction(KeyContext.NAV, "new", ("n",), "new agent", "Start an agent.", writes=True),
     UserAction(
-        KeyContext.NAV,
+        KeyContext.AGENTS, "merge_queue", ("L",), "", "Show the merge queue: follow, cancel, hand back or undo."
+    ),
+    UserAction(KeyContext.AGENTS, "new_agent", ("n",), "new agent", "Start an agent.", writes=True),
+    UserAction(
+        KeyContext.AGENTS,
         "reply",
         ("r",),
         "prompt",
         "Prompt this agent or all marked ones, or answer in words. What takes no prompts gets a message.",
         writes=True,
     ),
-    UserAction(KeyContext.NAV, "switch_view", ("t",), "conversation", _SWITCH),
-    UserAction(KeyContext.NAV, "unsent", ("u",), "drafts", _DRAFTS),
+    UserAction(KeyContext.AGENTS, "switch_view", ("t",), "conversation", _SWITCH),
+    UserAction(KeyContext.AGENTS, "drafts", ("u",), "drafts", _DRAFTS),
     UserAction(
-        KeyContext.NAV,
-        "open_mail",
+        KeyContext.AGENTS,
+        "messages",
         ("m",),
         "messages",
         'Read this agent\'s messages, or your own if "You" is selected.',
     ),
-    UserAction(KeyContext.NAV, "wall", ("w",), "wall", "Watch up to nine agents side by side."),
+    UserAction(KeyContext.AGENTS, "wall", ("w",), "wall", "Watch up to nine agents side by side."),
     UserAction(
-        KeyContext.NAV,
+        KeyContext.AGENTS,
         "filter",
         ("slash",),
         "filter",
         "Filter the list: any text, is:needs, state:idle, host:name, !not.",
     ),
-    UserAction(KeyContext.NAV, "end", ("x",), "end", "End the agent, or remove an ended one. Asks first.", writes=True),
     UserAction(
-        KeyContext.NAV, "aside", ("z",), "snooze", "Snooze it until something changes, or undo that.", writes=True
+        KeyContext.AGENTS, "end", ("x",), "end", "End the agent, or remove an ended one. Asks first.", writes=True
     ),
     UserAction(
-        KeyContext.NAV, "look", ("v",), "scroll back", "Scroll, search and copy in its terminal or conversation."
-    ),
-    UserAction(KeyContext.NAV, "to_terminal", ("right",), "", "Same as v."),
-    UserAction(KeyContext.NAV, "tool_calls", ("O",), "", _TOOL_CALLS),
-    UserAction(KeyContext.NAV, "zoom", ("Z",), "full screen", "Type in its terminal on the full screen."),
-    UserAction(
-        KeyContext.NAV, "shell", ("exclamation_mark",), "shell", "Open a shell in this agent's folder.", writes=True
-    ),
-    UserAction(KeyContext.NAV, "details", ("I",), "details", "Show details: why it has this status, and since when."),
-    UserAction(KeyContext.NAV, "conversations", ("h",), "history", "Search all conversations, and resume or fork one."),
-    UserAction(KeyContext.NAV, "finished", ("W",), "", "Show the work that was finished today and this week."),
-    UserAction(
-        KeyContext.NAV, "mark", ("plus",), "mark", "Mark or unmark it, for the wall or for one prompt to several."
-    ),
-    UserAction(KeyContext.NAV, "rename", ("N",), "rename", "Give it a name and a note that only you see.", writes=True),
-    UserAction(KeyContext.NAV, "pin", ("p",), "pin", "Pin it to the top of its section, or unpin it.", writes=True),
-    UserAction(KeyContext.NAV, "compose", ("c",), "", "Write a new message to anybody.", writes=True),
-    UserAction(KeyContext.NAV, "broadcast", ("b",), "", "Write to all agents at once.", writes=True),
-    UserAction(
-        KeyContext.NAV, "away", ("A",), "", "Toggle away mode: agents ask here, not in their terminals.", writes=True
-    ),
-    UserAction(KeyContext.NAV, "copy", ("y",), "", "Copy the agent's address."),
-    UserAction(KeyContext.NAV, "events", ("e",), "", "Show the event log."),
-    UserAction(KeyContext.NAV, "machines", ("at",), "", "Add or remove other machines, or start an agent on one."),
-    UserAction(KeyContext.NAV, "locks", ("l",), "", "Show which program has locked the agent list or an inbox."),
-    UserAction(KeyContext.NAV, "hooks", ("H",), "", "Set up your other terminals. Asks first.", writes=True),
-    UserAction(
-        KeyContext.NAV, "pushes", ("P",), "", "Set up push notifications to your phone. Asks first.", writes=True
-    ),
-    UserAction(KeyContext.NAV, "recover", ("ctrl+r",), "", _RECOVER),
-    UserAction(KeyContext.NAV, "back", ("escape",), "", "Clear the filter, or else the marks."),
-    UserAction(
-        KeyContext.ROW, "type", ("enter", "i"), "type", "Type in this terminal, or go to its tmux pane.", writes=True
+        KeyContext.AGENTS, "snooze", ("z",), "snooze", "Snooze it until something changes, or undo that.", writes=True
     ),
     UserAction(
-        KeyContext.ROW, "search", ("slash",), "search", "Search the terminal and its history, or the conversation."
+        KeyContext.AGENTS,
+        "scroll_back",
+        ("v",),
+        "scroll back",
+        "Scroll, search and copy in its terminal or conversation.",
+    ),
+    UserAction(KeyContext.AGENTS, "to_terminal", ("right",), "", "Same as v."),
+    UserAction(KeyContext.AGENTS, "tool_calls", ("O",), "", _TOOL_CALLS),
+    UserAction(KeyContext.AGENTS, "zoom", ("Z",), "full screen", "Type in its terminal on the full screen."),
+    UserAction(
+        KeyContext.AGENTS, "shell", ("exclamation_mark",), "shell", "Open a shell in this agent's folder.", writes=True
     ),
     UserAction(
-        KeyContext.ROW, "copy_text", ("y",), "copy", "Copy the selection, else the screen or the last visible answer."
+        KeyContext.AGENTS, "details", ("I",), "details", "Show details: why it has this status, and since when."
     ),
-    UserAction(KeyContext.ROW, "tool_calls", ("O",), "tool calls", _TOOL_CALLS),
-    UserAction(KeyContext.ROW, "switch_view", ("t",), "conversation", _SWITCH),
-    UserAction(KeyContext.ROW, "run_again", ("a",), "run again", "Run an ended agent again.", writes=True),
-    UserAction(KeyContext.ROW, "end", ("x",), "end", "End the agent, or remove an ended one. Asks first.", writes=True),
-    UserAction(KeyContext.ROW, "open_mail", ("m",), "messages", "Read this agent's messages."),
+    UserAction(KeyContext.AGENTS, "history", ("h",), "history", "Search all conversations, and resume or fork one."),
+    UserAction(KeyContext.AGENTS, "finished_work", ("W",), "", "Show the work that was finished today and this week."),
     UserAction(
-        KeyContext.ROW, "zoom", ("Z",), "full screen", "Give the terminal the full screen, or show the list again."
+        KeyContext.AGENTS, "mark", ("plus",), "mark", "Mark or unmark it, for the wall or for one prompt to several."
     ),
-    UserAction(KeyContext.ROW, "to_list", ("left",), "", "Go to the list."),
-    UserAction(KeyContext.ROW, "to_terminal", ("right",), "", "Go from the list to the terminal."),
     UserAction(
-        KeyContext.ROW,
+        KeyContext.AGENTS, "rename", ("N",), "rename", "Give it a name and a note that only you see.", writes=True
+    ),
+    UserAction(KeyContext.AGENTS, "pin", ("p",), "pin", "Pin it to the top of its section, or unpin it.", writes=True),
+    UserAction(KeyContext.AGENTS, "compose", ("c",), "", "Write a new message to anybody.", writes=True),
+    UserAction(KeyContext.AGENTS, "broadcast", ("b",), "", "Write to all agents at once.", writes=True),
+    UserAction(
+        KeyContext.AGENTS, "away", ("A",), "", "Toggle away mode: agents ask here, not in their terminals.", writes=True
+    ),
+    UserAction(KeyContext.AGENTS, "copy", ("y",), "", "Copy the agent's address."),
+    UserAction(KeyContext.AGENTS, "events", ("e",), "", "Show the event log."),
+    UserAction(KeyContext.AGENTS, "machines", ("at",), "", "Add or remove other machines, or start an agent on one."),
+    UserAction(KeyContext.AGENTS, "locks", ("l",), "", "Show which program has locked the agent list or an inbox."),
+    UserAction(
+        KeyContext.AGENTS, "set_up_terminals", ("H",), "", "Set up your other terminals. Asks first.", writes=True
+    ),
+    UserAction(
+        KeyContext.AGENTS,
+        "set_up_phone",
+        ("P",),
+        "",
+        "Set up push notifications to your phone. Asks first.",
+        writes=True,
+    ),
+    UserAction(KeyContext.AGENTS, "clear_lock", ("ctrl+r",), "", _RECOVER),
+    UserAction(KeyContext.AGENTS, "back", ("escape",), "", "Clear the filter, or else the marks."),
+    UserAction(
+        KeyContext.TERMINAL,
+        "type",
+        ("enter", "i"),
+        "type",
+        "Type in this terminal, or go to its tmux pane.",
+        writes=True,
+    ),
+    UserAction(
+        KeyContext.TERMINAL, "search", ("slash",), "search", "Search the terminal and its history, or the conversation."
+    ),
+    UserAction(
+        KeyContext.TERMINAL,
+        "copy_text",
+        ("y",),
+        "copy",
+        "Copy the selection, else the screen or the last visible answer.",
+    ),
+    UserAction(KeyContext.TERMINAL, "tool_calls", ("O",), "tool calls", _TOOL_CALLS),
+    UserAction(KeyContext.TERMINAL, "switch_view", ("t",), "conversation", _SWITCH),
+    UserAction(KeyContext.TERMINAL, "run_again", ("a",), "run again", "Run an ended agent again.", writes=True),
+    UserAction(
+        KeyContext.TERMINAL, "end", ("x",), "end", "End the agent, or remove an ended one. Asks first.", writes=True
+    ),
+    UserAction(KeyContext.TERMINAL, "messages", ("m",), "messages", "Read this agent's messages."),
+    UserAction(
+        KeyContext.TERMINAL, "zoom", ("Z",), "full screen", "Give the terminal the full screen, or show the list again."
+    ),
+    UserAction(KeyContext.TERMINAL, "to_list", ("left",), "", "Go to the list."),
+    UserAction(KeyContext.TERMINAL, "to_terminal", ("right",), "", "Go from the list to the terminal."),
+    UserAction(
+        KeyContext.TERMINAL,
         "back",
         ("escape", "ctrl+right_square_bracket"),
         "back",
@@ -229,8 +261,8 @@ _ACTIONS = (
     UserAction(KeyContext.WALL, "right", ("right", "tab"), "", "Select the next terminal."),
     UserAction(KeyContext.WALL, "up", ("up", "k"), "", "Select the terminal above."),
     UserAction(KeyContext.WALL, "down", ("down", "j"), "", "Select the terminal below."),
-    UserAction(KeyContext.WALL, "next_need", ("space",), "next need", "Go to the next agent who needs you."),
-    UserAction(KeyContext.WALL, "recover", ("ctrl+r",), "", _RECOVER),
+    UserAction(KeyContext.WALL, "next_waiting", ("space",), "next need", "Go to the next agent who needs you."),
+    UserAction(KeyContext.WALL, "clear_lock", ("ctrl+r",), "", _RECOVER),
     UserAction(KeyContext.WALL, "back", ("escape", "w"), "back", "Go back to the list."),
     UserAction(
         KeyContext.CHANGES,
@@ -241,7 +273,7 @@ _ACTIONS = (
         writes=True,
     ),
     UserAction(KeyContext.CHANGES, "send", ("ctrl+s",), "send", "Send your comments as one prompt.", writes=True),
-    UserAction(KeyContext.CHANGES, "view", ("tab",), "view", "Switch: since you last looked, all, not committed."),
+    UserAction(KeyContext.CHANGES, "next_view", ("tab",), "view", "Switch: since you last looked, all, not committed."),
     UserAction(
         KeyContext.CHANGES, "merge", ("M",), "merge", "Merge this work. Shows what will happen first.", writes=True
     ),
@@ -257,7 +289,7 @@ _ACTIONS = (
     UserAction(KeyContext.CHANGES, "to_files", ("left",), "files", "Go to the list of files and comments."),
     UserAction(KeyContext.CHANGES, "to_diff", ("right",), "", "Go to the diff."),
     UserAction(
-        KeyContext.CHANGES, "open_outside", ("o",), "editor", "Open this line in your editor or viewer.", writes=True
+        KeyContext.CHANGES, "open_editor", ("o",), "editor", "Open this line in your editor or viewer.", writes=True
     ),
     UserAction(KeyContext.CHANGES, "range", ("V",), "range", "Start a range of lines to comment on.", writes=True),
     UserAction(
@@ -276,11 +308,11 @@ _ACTIONS = (
     ),
     UserAction(KeyContext.CHANGES, "copy", ("y",), "", "Copy the comments that are ready to send."),
     UserAction(KeyContext.CHANGES, "reload", ("R",), "refresh", "Read the changes again."),
-    UserAction(KeyContext.CHANGES, "recover", ("ctrl+r",), "", _RECOVER),
+    UserAction(KeyContext.CHANGES, "clear_lock", ("ctrl+r",), "", _RECOVER),
     UserAction(
         KeyContext.CHANGES, "back", ("escape",), "back", "End the search or range, or else go back. Comments are kept."
     ),
-    UserAction(KeyContext.COMMENT, "keep", ("enter",), "add comment", "Add the comment, ready to send."),
+    UserAction(KeyContext.COMMENT, "accept", ("enter",), "add comment", "Add the comment, ready to send."),
     UserAction(KeyContext.COMMENT, "new_line", ("alt+enter", "ctrl+j"), "new line", _NEW_LINE),
     UserAction(KeyContext.COMMENT, "send", ("ctrl+s",), "", "Add the comment, and send all that are ready."),
     UserAction(KeyContext.COMMENT, "back", ("escape",), "close", "Stop writing. A draft is kept, but not sent."),
@@ -289,17 +321,19 @@ _ACTIONS = (
     ),
     UserAction(KeyContext.PROMPT, "new_line", ("ctrl+j", "alt+enter"), "new line", _NEW_LINE),
     UserAction(KeyContext.PROMPT, "back", ("escape",), "keep draft", "Close, and keep the draft."),
-    UserAction(KeyContext.PROMPT, "open_outside", ("ctrl+o",), "editor", _EDITOR),
+    UserAction(KeyContext.PROMPT, "open_editor", ("ctrl+o",), "editor", _EDITOR),
     UserAction(KeyContext.QUEUE, "pause", ("z",), "pause", "Pause the queue, or resume it.", writes=True),
     UserAction(KeyContext.QUEUE, "edit", ("enter",), "edit", "Edit the selected prompt.", writes=True),
     UserAction(
         KeyContext.QUEUE, "delete", ("delete", "D"), "remove", "Remove it from the queue. Asks first.", writes=True
     ),
-    UserAction(KeyContext.QUEUE, "earlier", ("K", "shift+up"), "up", "Move it up, to be sent earlier.", writes=True),
-    UserAction(KeyContext.QUEUE, "later", ("J", "shift+down"), "down", "Move it down, to be sent later.", writes=True),
+    UserAction(KeyContext.QUEUE, "move_up", ("K", "shift+up"), "up", "Move it up, to be sent earlier.", writes=True),
+    UserAction(
+        KeyContext.QUEUE, "move_down", ("J", "shift+down"), "down", "Move it down, to be sent later.", writes=True
+    ),
     UserAction(KeyContext.QUEUE, "copy", ("y",), "", "Copy the prompt."),
     UserAction(KeyContext.QUEUE, "back", ("escape",), "close", "Close the queue."),
-    UserAction(KeyContext.QUEUE, "keys", ("question_mark",), "help", _KEYS_HELP),
+    UserAction(KeyContext.QUEUE, "help", ("question_mark",), "help", _KEYS_HELP),
     UserAction(
         KeyContext.EDIT_PROMPT, "send", ("enter", "ctrl+s"), "save", "Put this text in the place of the queued one."
     ),
@@ -307,14 +341,14 @@ _ACTIONS = (
     UserAction(
         KeyContext.EDIT_PROMPT, "back", ("escape",), "keep draft", "Leave the queue as it is; your edit is a draft."
     ),
-    UserAction(KeyContext.EDIT_PROMPT, "open_outside", ("ctrl+o",), "editor", _EDITOR),
-    UserAction(KeyContext.PICK_AGENT, "keep", ("enter",), "choose", "Open the draft as a prompt for this agent."),
+    UserAction(KeyContext.EDIT_PROMPT, "open_editor", ("ctrl+o",), "editor", _EDITOR),
+    UserAction(KeyContext.PICK_AGENT, "accept", ("enter",), "choose", "Open the draft as a prompt for this agent."),
     UserAction(KeyContext.PICK_AGENT, "back", ("escape",), "cancel", "Leave the draft as it is."),
-    UserAction(KeyContext.LOCKS, "recover", ("ctrl+r", "enter"), "clear lock", _RECOVER),
+    UserAction(KeyContext.LOCKS, "clear_lock", ("ctrl+r", "enter"), "clear lock", _RECOVER),
     UserAction(KeyContext.LOCKS, "reload", ("R",), "refresh", "Check all locks again."),
     UserAction(KeyContext.LOCKS, "back", ("escape",), "back", "Go back."),
     UserAction(
-        KeyContext.WHOLE,
+        KeyContext.QUESTION,
         "answer",
         tuple("0123456789"),
         "",
@@ -323,42 +357,42 @@ _ACTIONS = (
         takes_key=True,
     ),
     UserAction(
-        KeyContext.WHOLE,
+        KeyContext.QUESTION,
         "open",
         ("enter",),
         "its terminal",
         "Submit your ticks, or go to the terminal if no number answers.",
     ),
-    UserAction(KeyContext.WHOLE, "page_down", ("pagedown",), "next page", "Show the next page."),
-    UserAction(KeyContext.WHOLE, "page_up", ("pageup",), "previous page", "Show the previous page."),
-    UserAction(KeyContext.WHOLE, "down", ("down", "j"), "", "One line down."),
-    UserAction(KeyContext.WHOLE, "up", ("up", "k"), "", "One line up."),
-    UserAction(KeyContext.WHOLE, "back", ("escape",), "back", "Go back without answering."),
-    UserAction(KeyContext.OWN_WORDS, "send", ("enter",), "send", "Send the answer.", writes=True),
-    UserAction(KeyContext.OWN_WORDS, "back", ("escape",), "back", "Go back without answering; your text is kept."),
+    UserAction(KeyContext.QUESTION, "page_down", ("pagedown",), "next page", "Show the next page."),
+    UserAction(KeyContext.QUESTION, "page_up", ("pageup",), "previous page", "Show the previous page."),
+    UserAction(KeyContext.QUESTION, "down", ("down", "j"), "", "One line down."),
+    UserAction(KeyContext.QUESTION, "up", ("up", "k"), "", "One line up."),
+    UserAction(KeyContext.QUESTION, "back", ("escape",), "back", "Go back without answering."),
+    UserAction(KeyContext.ANSWER, "send", ("enter",), "send", "Send the answer.", writes=True),
+    UserAction(KeyContext.ANSWER, "back", ("escape",), "back", "Go back without answering; your text is kept."),
     UserAction(KeyContext.DETAILS, "back", ("escape", "I", "enter"), "close", "Close the details."),
-    UserAction(KeyContext.NAME, "keep", ("enter",), "save", "Save the name and the note."),
-    UserAction(KeyContext.NAME, "next", ("tab", "down", "up"), "next field", "Go to the other field."),
-    UserAction(KeyContext.NAME, "back", ("escape",), "cancel", "Close without saving."),
-    UserAction(KeyContext.THEME, "keep", ("enter",), "keep", "Use this theme from now on."),
+    UserAction(KeyContext.RENAME, "accept", ("enter",), "save", "Save the name and the note."),
+    UserAction(KeyContext.RENAME, "next_field", ("tab", "down", "up"), "next field", "Go to the other field."),
+    UserAction(KeyContext.RENAME, "back", ("escape",), "cancel", "Close without saving."),
+    UserAction(KeyContext.THEME, "accept", ("enter",), "keep", "Use this theme from now on."),
     UserAction(KeyContext.THEME, "back", ("escape",), "cancel", "Go back to the theme you had."),
     UserAction(KeyContext.MACHINES, "add", ("a",), "add", "Add a machine that you can reach with ssh.", writes=True),
-    UserAction(KeyContext.MACHINES, "new", ("n", "enter"), "new agent", "Start an agent on it.", writes=True),
+    UserAction(KeyContext.MACHINES, "new_agent", ("n", "enter"), "new agent", "Start an agent on it.", writes=True),
     UserAction(KeyContext.MACHINES, "reconnect", ("r",), "reconnect", "Try to connect now."),
     UserAction(KeyContext.MACHINES, "remove", ("x",), "remove", "Take it off the list. Asks first.", writes=True),
     UserAction(KeyContext.MACHINES, "back", ("escape",), "back", "Go back to the list."),
-    UserAction(KeyContext.HOST, "keep", ("enter",), "add", "Connect to it, and add it."),
-    UserAction(KeyContext.HOST, "back", ("escape",), "cancel", "Add nothing."),
-    UserAction(KeyContext.ACCOUNT, "keep", ("enter",), "choose", "Choose this account."),
+    UserAction(KeyContext.ADD_MACHINE, "accept", ("enter",), "add", "Connect to it, and add it."),
+    UserAction(KeyContext.ADD_MACHINE, "back", ("escape",), "cancel", "Add nothing."),
+    UserAction(KeyContext.ACCOUNT, "accept", ("enter",), "choose", "Choose this account."),
     UserAction(KeyContext.ACCOUNT, "back", ("escape",), "cancel", "Keep the account it has."),
-    UserAction(KeyContext.FAR, "open_mail", ("m",), "messages", "Read this agent's messages."),
-    UserAction(KeyContext.FAR, "back", ("escape",), "back", "Go back."),
+    UserAction(KeyContext.REMOTE_TERMINAL, "messages", ("m",), "messages", "Read this agent's messages."),
+    UserAction(KeyContext.REMOTE_TERMINAL, "back", ("escape",), "back", "Go back."),
     UserAction(KeyContext.EVENTS, "filter", ("slash",), "filter", "Filter the log: any text, kind:mail, !not."),
     UserAction(KeyContext.EVENTS, "copy", ("y",), "copy", "Copy the selected line."),
-    UserAction(KeyContext.EVENTS, "recover", ("ctrl+r",), "", _RECOVER),
+    UserAction(KeyContext.EVENTS, "clear_lock", ("ctrl+r",), "", _RECOVER),
     UserAction(KeyContext.EVENTS, "back", ("escape",), "back", "Clear the filter, or else go back."),
     UserAction(
-        KeyContext.HISTORY, "take_up", ("enter",), "resume", "Continue this conversation in the list.", writes=True
+        KeyContext.HISTORY, "resume", ("enter",), "resume", "Continue this conversation in the list.", writes=True
     ),
     UserAction(
         KeyContext.HISTORY, "fork", ("F",), "fork", "Continue in a copy; the original stays as it is.", writes=True
@@ -367,9 +401,13 @@ _ACTIONS = (
     UserAction(KeyContext.HISTORY, "pane_right", ("right",), "read", "Scroll in the conversation."),
     UserAction(KeyContext.HISTORY, "pane_left", ("left",), "", "Go back to the results."),
     UserAction(
-        KeyContext.HISTORY, "finished", ("W",), "finished work", "Show the work that was finished today and this week."
+        KeyContext.HISTORY,
+        "finished_work",
+        ("W",),
+        "finished work",
+        "Show the work that was finished today and this week.",
     ),
-    UserAction(KeyContext.HISTORY, "conversations", ("h",), "history", "Search all conversations."),
+    UserAction(KeyContext.HISTORY, "history", ("h",), "history", "Search all conversations."),
     UserAction(KeyContext.HISTORY, "copy", ("y",), "copy id", "Copy the conversation's id."),
     UserAction(KeyContext.HISTORY, "tool_calls", ("O",), "tool calls", _TOOL_CALLS),
     UserAction(
@@ -378,81 +416,85 @@ _ACTIONS = (
     UserAction(KeyContext.HISTORY, "next_machine", ("at",), "machine", "Look on the next machine."),
     UserAction(KeyContext.HISTORY, "reload", ("R",), "", "Read the conversations again."),
     UserAction(KeyContext.HISTORY, "back", ("escape",), "back", "Go back."),
-    UserAction(KeyContext.MAIL, "reply", ("r",), "reply", "Reply to the selected message.", writes=True),
+    UserAction(KeyContext.MESSAGES, "reply", ("r",), "reply", "Reply to the selected message.", writes=True),
     UserAction(
-        KeyContext.MAIL, "open_letter", ("enter",), "open", "Open the selected message; from a search, in its inbox."
+        KeyContext.MESSAGES,
+        "open_message",
+        ("enter",),
+        "open",
+        "Open the selected message; from a search, in its inbox.",
     ),
-    UserAction(KeyContext.MAIL, "next_need", ("space",), "next unread", "Go to your next unread message."),
-    UserAction(KeyContext.MAIL, "compose", ("c",), "new message", "Write a new message to anybody.", writes=True),
-    UserAction(KeyContext.MAIL, "search", ("slash",), "search", "Search all inboxes."),
+    UserAction(KeyContext.MESSAGES, "next_unread", ("space",), "next unread", "Go to your next unread message."),
+    UserAction(KeyContext.MESSAGES, "compose", ("c",), "new message", "Write a new message to anybody.", writes=True),
+    UserAction(KeyContext.MESSAGES, "search", ("slash",), "search", "Search all inboxes."),
     UserAction(
-        KeyContext.MAIL, "pane_left", ("left",), "panes", "Go from the message to the index, and on to the agents."
+        KeyContext.MESSAGES, "pane_left", ("left",), "panes", "Go from the message to the index, and on to the agents."
     ),
-    UserAction(KeyContext.MAIL, "pane_right", ("right",), "", "Go from the index to the message."),
-    UserAction(KeyContext.MAIL, "threads", ("t",), "threads", "Show the conversation with each agent."),
-    UserAction(KeyContext.MAIL, "sent", ("s",), "sent", "Show sent messages, and whether they were read."),
-    UserAction(KeyContext.MAIL, "broadcast", ("b",), "to all", "Write to all agents at once.", writes=True),
-    UserAction(KeyContext.MAIL, "copy", ("y",), "copy", "Copy the message."),
+    UserAction(KeyContext.MESSAGES, "pane_right", ("right",), "", "Go from the index to the message."),
+    UserAction(KeyContext.MESSAGES, "threads", ("t",), "threads", "Show the conversation with each agent."),
+    UserAction(KeyContext.MESSAGES, "sent", ("s",), "sent", "Show sent messages, and whether they were read."),
+    UserAction(KeyContext.MESSAGES, "broadcast", ("b",), "to all", "Write to all agents at once.", writes=True),
+    UserAction(KeyContext.MESSAGES, "copy", ("y",), "copy", "Copy the message."),
     UserAction(
-        KeyContext.MAIL, "open_outside", ("o",), "editor", "Open the whole message in your editor.", writes=True
+        KeyContext.MESSAGES, "open_editor", ("o",), "editor", "Open the whole message in your editor.", writes=True
     ),
-    UserAction(KeyContext.MAIL, "unsent", ("u",), "drafts", _DRAFTS),
-    UserAction(KeyContext.MAIL, "reload", ("R",), "refresh", "Load the messages again."),
-    UserAction(KeyContext.MAIL, "recover", ("ctrl+r",), "", _RECOVER),
-    UserAction(KeyContext.MAIL, "back", ("escape",), "back", "Go back."),
+    UserAction(KeyContext.MESSAGES, "drafts", ("u",), "drafts", _DRAFTS),
+    UserAction(KeyContext.MESSAGES, "reload", ("R",), "refresh", "Load the messages again."),
+    UserAction(KeyContext.MESSAGES, "clear_lock", ("ctrl+r",), "", _RECOVER),
+    UserAction(KeyContext.MESSAGES, "back", ("escape",), "back", "Go back."),
     UserAction(KeyContext.COMPOSE, "send", ("ctrl+s",), "send", "Send the message.", writes=True),
     UserAction(
         KeyContext.COMPOSE, "complete", ("tab",), "complete", "Accept the suggested address, or go to the next field."
     ),
-    UserAction(KeyContext.COMPOSE, "known_up", ("up",), "", "Select the suggestion above."),
-    UserAction(KeyContext.COMPOSE, "known_down", ("down",), "", "Select the suggestion below."),
-    UserAction(KeyContext.COMPOSE, "open_outside", ("ctrl+o",), "editor", _EDITOR),
+    UserAction(KeyContext.COMPOSE, "suggestion_up", ("up",), "", "Select the suggestion above."),
+    UserAction(KeyContext.COMPOSE, "suggestion_down", ("down",), "", "Select the suggestion below."),
+    UserAction(KeyContext.COMPOSE, "open_editor", ("ctrl+o",), "editor", _EDITOR),
     UserAction(KeyContext.COMPOSE, "back", ("escape",), "keep draft", "Close, and keep the draft."),
-    UserAction(KeyContext.COMPOSE, "keys", ("f1",), "help", _KEYS_HELP),
-    UserAction(KeyContext.UNSENT, "open_draft", ("enter",), "open", "Continue writing the selected draft."),
-    UserAction(KeyContext.UNSENT, "send", ("ctrl+s",), "send again", "Send it as it is.", writes=True),
+    UserAction(KeyContext.COMPOSE, "help", ("f1",), "help", _KEYS_HELP),
+    UserAction(KeyContext.DRAFTS, "open_draft", ("enter",), "open", "Continue writing the selected draft."),
+    UserAction(KeyContext.DRAFTS, "send", ("ctrl+s",), "send again", "Send it as it is.", writes=True),
     UserAction(
-        KeyContext.UNSENT, "reply", ("r",), "prompt", "Make it a prompt for an agent of your choice.", writes=True
+        KeyContext.DRAFTS, "reply", ("r",), "prompt", "Make it a prompt for an agent of your choice.", writes=True
     ),
-    UserAction(KeyContext.UNSENT, "copy", ("y",), "copy", "Copy its text."),
-    UserAction(KeyContext.UNSENT, "delete", ("delete", "D"), "delete", "Delete it. Asks first.", writes=True),
-    UserAction(KeyContext.UNSENT, "recover", ("ctrl+r",), "", _RECOVER),
-    UserAction(KeyContext.UNSENT, "back", ("escape",), "back", "Go back."),
+    UserAction(KeyContext.DRAFTS, "copy", ("y",), "copy", "Copy its text."),
+    UserAction(KeyContext.DRAFTS, "delete", ("delete", "D"), "delete", "Delete it. Asks first.", writes=True),
+    UserAction(KeyContext.DRAFTS, "clear_lock", ("ctrl+r",), "", _RECOVER),
+    UserAction(KeyContext.DRAFTS, "back", ("escape",), "back", "Go back."),
     UserAction(KeyContext.CONFIRM, "back", ("escape",), "cancel", "Cancel; nothing changes."),
-    UserAction(KeyContext.CONFIRM, "other", ("left",), "choose", "Go to the button on the left."),
-    UserAction(KeyContext.CONFIRM, "other_next", ("right",), "", "Go to the button on the right."),
-    UserAction(KeyContext.CONFIRM, "keep", ("enter",), "press", "Press the chosen button."),
-    UserAction(KeyContext.SPAWN, "start", ("ctrl+s",), "start", "Start the agent.", writes=True),
+    UserAction(KeyContext.CONFIRM, "previous_button", ("left",), "choose", "Go to the button on the left."),
+    UserAction(KeyContext.CONFIRM, "next_button", ("right",), "", "Go to the button on the right."),
+    UserAction(KeyContext.CONFIRM, "press_button", ("enter",), "press", "Press the chosen button."),
+    UserAction(KeyContext.NEW_AGENT, "start", ("ctrl+s",), "start", "Start the agent.", writes=True),
     UserAction(
-        KeyContext.SPAWN,
+        KeyContext.NEW_AGENT,
         "complete",
         ("tab",),
         "complete",
         "Accept the suggested folder or account, or go to the next field.",
     ),
-    UserAction(KeyContext.SPAWN, "known_up", ("up",), "", "Select the suggestion above."),
-    UserAction(KeyContext.SPAWN, "known_down", ("down",), "", "Select the suggestion below."),
-    UserAction(KeyContext.SPAWN, "back", ("escape",), "close", "Close; what you filled in is kept."),
-    UserAction(KeyContext.SPAWN, "keys", ("f1",), "help", _KEYS_HELP),
-    UserAction(KeyContext.MERGE, "start", ("ctrl+s",), "confirm", "Do what the dialog says.", writes=True),
+    UserAction(KeyContext.NEW_AGENT, "suggestion_up", ("up",), "", "Select the suggestion above."),
+    UserAction(KeyContext.NEW_AGENT, "suggestion_down", ("down",), "", "Select the suggestion below."),
+    UserAction(KeyContext.NEW_AGENT, "back", ("escape",), "close", "Close; what you filled in is kept."),
+    UserAction(KeyContext.NEW_AGENT, "help", ("f1",), "help", _KEYS_HELP),
+    UserAction(KeyContext.MERGE, "confirm", ("ctrl+s",), "confirm", "Do what the dialog says.", writes=True),
     UserAction(KeyContext.MERGE, "reply", ("r",), "ask agent", "Ask the agent to resolve, fix or commit.", writes=True),
     UserAction(KeyContext.MERGE, "back", ("escape",), "cancel", "Close, and stop a running check."),
-    UserAction(KeyContext.MERGE, "aside", ("z",), "background", "Go back to the list while the merge continues."),
-    UserAction(KeyContext.MERGE, "merge", ("M",), "method", "Switch between merge, squash, rebase and pull request."),
+    UserAction(KeyContext.MERGE, "background", ("z",), "background", "Go back to the list while the merge continues."),
+    UserAction(KeyContext.MERGE, "method", ("M",), "method", "Switch between merge, squash, rebase and pull request."),
     UserAction(KeyContext.MERGE, "commit", ("S",), "commit", "Commit the uncommitted work first, or leave it out."),
     UserAction(KeyContext.MERGE, "target", ("B",), "target", "Choose the branch to merge into."),
     UserAction(
         KeyContext.MERGE, "undo", ("backspace",), "undo", "Undo the project's last merge. Asks first.", writes=True
     ),
     UserAction(KeyContext.MERGE, "reload", ("R",), "refresh", "Look at both branches again."),
-    UserAction(KeyContext.MERGE, "other", ("left",), "", "Go to the button or choice on the left."),
-    UserAction(KeyContext.MERGE, "other_next", ("right",), "", "Go to the button or choice on the right."),
+    UserAction(KeyContext.MERGE, "previous_button", ("left",), "", "Go to the button or choice on the left."),
+    UserAction(KeyContext.MERGE, "next_button", ("right",), "", "Go to the button or choice on the right."),
     UserAction(KeyContext.MERGE, "up", ("up",), "", "Go to the previous field."),
     UserAction(KeyContext.MERGE, "down", ("down",), "", "Go to the next field."),
     UserAction(KeyContext.MERGE, "page_up", ("pageup",), "", "One page up."),
     UserAction(KeyContext.MERGE, "page_down", ("pagedown",), "", "One page down."),
-    UserAction(KeyContext.MERGE, "keys", ("question_mark",), "help", _KEYS_HELP),
-    UserAction(KeyContext.PICK_TARGET, "keep", ("enter",), "choose", "Plan the merge into this branch."),
+    UserAction(KeyContext.MERGE, "help", ("question_mark",), "help", _KEYS_HELP),
+    UserAction(KeyContext.PICK_TARGET, "accept", ("enter",), "choose", "Plan the merge into this branch."),
     UserAction(KeyContext.PICK_TARGET, "back", ("escape",), "cancel", "Close; the target stays."),
     UserAction(KeyContext.PICK_TARGET, "up", ("up",), "", "Select the branch above."),
     UserAction(KeyContext.PICK_TARGET, "down", ("down",), "", "Select the branch below."),
@@ -465,10 +507,10 @@ _ACTIONS = (
     ),
     UserAction(KeyContext.MERGE_QUEUE, "delete", ("delete", "D"), "dismiss", "Take a finished merge off the list."),
     UserAction(KeyContext.MERGE_QUEUE, "back", ("escape",), "close", "Close; the merges continue."),
-    UserAction(KeyContext.MERGE_QUEUE, "keys", ("question_mark",), "help", _KEYS_HELP),
+    UserAction(KeyContext.MERGE_QUEUE, "help", ("question_mark",), "help", _KEYS_HELP),
     UserAction(
         KeyContext.PULL_REQUEST,
-        "start",
+        "confirm",
         ("ctrl+s",),
         "confirm",
         "Do what the dialog says. If part of it is hidden, show that first.",
@@ -482,58 +524,58 @@ _ACTIONS = (
     UserAction(KeyContext.PULL_REQUEST, "reload", ("R",), "refresh", "Ask GitHub again."),
     UserAction(KeyContext.PULL_REQUEST, "up", ("up",), "", "Go to the previous field."),
     UserAction(KeyContext.PULL_REQUEST, "down", ("down",), "", "Go to the next field."),
-    UserAction(KeyContext.PULL_REQUEST, "other", ("left",), "", "Go to the button or choice on the left."),
-    UserAction(KeyContext.PULL_REQUEST, "other_next", ("right",), "", "Go to the button or choice on the right."),
+    UserAction(KeyContext.PULL_REQUEST, "previous_button", ("left",), "", "Go to the button or choice on the left."),
+    UserAction(KeyContext.PULL_REQUEST, "next_button", ("right",), "", "Go to the button or choice on the right."),
     UserAction(KeyContext.PULL_REQUEST, "page_up", ("pageup",), "", "One page up."),
     UserAction(KeyContext.PULL_REQUEST, "page_down", ("pagedown",), "", "One page down."),
-    UserAction(KeyContext.PULL_REQUEST, "keys", ("question_mark",), "help", _KEYS_HELP),
-    UserAction(KeyContext.PULL_REQUEST_TEXT, "start", ("ctrl+s",), "confirm", "Push, and open the pull request."),
-    UserAction(KeyContext.PULL_REQUEST_TEXT, "down", ("tab",), "next field", "Go to the next field."),
-    UserAction(KeyContext.PULL_REQUEST_TEXT, "back", ("escape",), "cancel", "Close without opening it."),
+    UserAction(KeyContext.PULL_REQUEST, "help", ("question_mark",), "help", _KEYS_HELP),
+    UserAction(KeyContext.CONFIRM_TEXT, "confirm", ("ctrl+s",), "confirm", "Push, and open the pull request."),
+    UserAction(KeyContext.CONFIRM_TEXT, "down", ("tab",), "next field", "Go to the next field."),
+    UserAction(KeyContext.CONFIRM_TEXT, "back", ("escape",), "cancel", "Close without opening it."),
     UserAction(
         KeyContext.FEEDBACK,
-        "send",
+        "confirm",
         ("ctrl+s",),
         "send",
         "Send it as your prompt. If part of it is hidden, show that first.",
         writes=True,
     ),
     UserAction(
-        KeyContext.FEEDBACK, "clear_done", ("d",), "mark seen", "Take it off the list without sending it.", writes=True
+        KeyContext.FEEDBACK, "mark_seen", ("d",), "mark seen", "Take it off the list without sending it.", writes=True
     ),
     UserAction(KeyContext.FEEDBACK, "back", ("escape",), "cancel", "Close; it still needs you."),
     UserAction(KeyContext.FEEDBACK, "copy", ("y",), "copy", "Copy the prompt, to edit it yourself."),
     UserAction(KeyContext.FEEDBACK, "up", ("up", "k"), "", "One line up."),
     UserAction(KeyContext.FEEDBACK, "down", ("down", "j"), "", "One line down."),
-    UserAction(KeyContext.FEEDBACK, "other", ("left",), "", "Go to the button or choice on the left."),
-    UserAction(KeyContext.FEEDBACK, "other_next", ("right",), "", "Go to the button or choice on the right."),
+    UserAction(KeyContext.FEEDBACK, "previous_button", ("left",), "", "Go to the button or choice on the left."),
+    UserAction(KeyContext.FEEDBACK, "next_button", ("right",), "", "Go to the button or choice on the right."),
     UserAction(KeyContext.FEEDBACK, "page_up", ("pageup",), "", "One page up."),
     UserAction(KeyContext.FEEDBACK, "page_down", ("pagedown",), "", "One page down."),
-    UserAction(KeyContext.FEEDBACK, "keys", ("question_mark",), "help", _KEYS_HELP),
-    UserAction(KeyContext.RECOVER, "back", ("escape",), "close", "Close; nothing changes."),
+    UserAction(KeyContext.FEEDBACK, "help", ("question_mark",), "help", _KEYS_HELP),
+    UserAction(KeyContext.CLEAR_LOCK, "back", ("escape",), "close", "Close; nothing changes."),
     UserAction(
-        KeyContext.RECOVER,
-        "recover",
+        KeyContext.CLEAR_LOCK,
+        "confirm",
         ("ctrl+r",),
         "clear lock",
         "Check again that its holder is dead, then clear the lock.",
         writes=True,
     ),
     UserAction(KeyContext.HELP, "back", ("escape", "question_mark", "f1", "enter"), "close", "Close the help."),
-    UserAction(KeyContext.FILTER, "keep", ("enter",), "keep filter", "Keep the filter, and go to the list."),
+    UserAction(KeyContext.FILTER, "accept", ("enter",), "keep filter", "Keep the filter, and go to the list."),
     UserAction(KeyContext.FILTER, "back", ("escape",), "show all", "Clear the filter."),
-    UserAction(KeyContext.HITS, "further_up", ("up",), "up", "Go to the previous match."),
-    UserAction(KeyContext.HITS, "further_down", ("down",), "down", "Go to the next match."),
-    UserAction(KeyContext.HITS, "back", ("escape",), "close", "End the search, and stay at the match."),
-    UserAction(KeyContext.WORDS, "keep", ("enter",), "results", "Go to the results."),
-    UserAction(KeyContext.WORDS, "back", ("escape",), "back", "Go back."),
-    UserAction(KeyContext.LINES, "up", ("up", "k"), "", "One line up."),
-    UserAction(KeyContext.LINES, "down", ("down", "j"), "", "One line down."),
-    UserAction(KeyContext.LINES, "page_up", ("pageup",), "", "One page up."),
-    UserAction(KeyContext.LINES, "page_down", ("pagedown",), "", "One page down."),
-    UserAction(KeyContext.LINES, "first", ("home", "g"), "", "Go to the first line."),
-    UserAction(KeyContext.LINES, "last", ("end", "G"), "", "Go to the last line."),
-    UserAction(KeyContext.EVERYWHERE, "keys", ("question_mark",), "help", _KEYS_HELP),
+    UserAction(KeyContext.SEARCH, "previous_match", ("up",), "up", "Go to the previous match."),
+    UserAction(KeyContext.SEARCH, "next_match", ("down",), "down", "Go to the next match."),
+    UserAction(KeyContext.SEARCH, "back", ("escape",), "close", "End the search, and stay at the match."),
+    UserAction(KeyContext.MESSAGE_SEARCH, "accept", ("enter",), "results", "Go to the results."),
+    UserAction(KeyContext.MESSAGE_SEARCH, "back", ("escape",), "back", "Go back."),
+    UserAction(KeyContext.LISTS, "up", ("up", "k"), "", "One line up."),
+    UserAction(KeyContext.LISTS, "down", ("down", "j"), "", "One line down."),
+    UserAction(KeyContext.LISTS, "page_up", ("pageup",), "", "One page up."),
+    UserAction(KeyContext.LISTS, "page_down", ("pagedown",), "", "One page down."),
+    UserAction(KeyContext.LISTS, "first", ("home", "g"), "", "Go to the first line."),
+    UserAction(KeyContext.LISTS, "last", ("end", "G"), "", "Go to the last line."),
+    UserAction(KeyContext.EVERYWHERE, "help", ("question_mark",), "help", _KEYS_HELP),
     UserAction(KeyContext.EVERYWHERE, "command_palette", ("ctrl+p",), "", "Find any action or agent by name."),
     UserAction(KeyContext.EVERYWHERE, "change_theme", ("T",), "", "Choose a theme."),
     UserAction(KeyContext.EVERYWHERE, "quit", ("q",), "quit", "Close the dashboard. Your agents keep running."),
@@ -550,21 +592,21 @@ DIALOGS = frozenset(
     {
         KeyContext.COMPOSE,
         KeyContext.CONFIRM,
-        KeyContext.SPAWN,
+        KeyContext.NEW_AGENT,
         KeyContext.MERGE,
         KeyContext.PICK_TARGET,
         KeyContext.MERGE_QUEUE,
         KeyContext.PULL_REQUEST,
         KeyContext.FEEDBACK,
-        KeyContext.RECOVER,
+        KeyContext.CLEAR_LOCK,
         KeyContext.HELP,
-        KeyContext.OWN_WORDS,
+        KeyContext.ANSWER,
         KeyContext.DETAILS,
-        KeyContext.NAME,
+        KeyContext.RENAME,
         KeyContext.THEME,
         KeyContext.ACCOUNT,
         KeyContext.MACHINES,
-        KeyContext.HOST,
+        KeyContext.ADD_MACHINE,
         KeyContext.QUEUE,
         KeyContext.PICK_AGENT,
     }
@@ -573,16 +615,16 @@ DIALOGS = frozenset(
 TYPING = frozenset(
     {
         KeyContext.FILTER,
-        KeyContext.HITS,
-        KeyContext.WORDS,
+        KeyContext.SEARCH,
+        KeyContext.MESSAGE_SEARCH,
         KeyContext.COMMENT,
         KeyContext.PROMPT,
         KeyContext.EDIT_PROMPT,
-        KeyContext.PULL_REQUEST_TEXT,
+        KeyContext.CONFIRM_TEXT,
     }
 )
 """Contexts in which a text field has focus: keys insert text, except those that end the input."""
-_NEVER_REFUSED = frozenset({KeyContext.EVERYWHERE, KeyContext.LINES})
+_NEVER_REFUSED = frozenset({KeyContext.EVERYWHERE, KeyContext.LISTS})
 """Contexts whose actions belong to the app or to a list widget, and are never refused."""
 
 _BY_NAME = {(action.where, action.name): action for action in TABLE}
@@ -628,7 +670,10 @@ def actions_for_context(context: KeyContext) -> tuple[UserAction, ...]:
 
 def find_action(context: KeyContext, name: str) -> UserAction:
     """Look up an action by name. The agent list also has the terminal's actions, since they share a screen."""
-    return _BY_NAME.get((context, name)) or _BY_NAME[KeyContext.ROW if context is KeyContext.NAV else context, name]
+    return (
+        _BY_NAME.get((context, name))
+        or _BY_NAME[KeyContext.TERMINAL if context is KeyContext.AGENTS else context, name]
+    )
 
 
 def action_string(action: UserAction) -> str:

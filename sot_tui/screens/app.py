@@ -361,7 +361,7 @@ class SotApp(App[None]):
 
     # -- global actions ------------------------------------------------------------------------------------------------
 
-    def action_next_need(self) -> None:
+    def action_next_waiting(self) -> None:
         self.nav.terminal.go_to_next_waiting_agent()
 
     def action_show(self, what: str) -> None:
@@ -386,7 +386,7 @@ class SotApp(App[None]):
         """On Ctrl+C, tell the user which key closes the dashboard."""
         self.window_state.show_success("Press q to close the dashboard (esc first, if you are typing)")
 
-    def action_keys(self) -> None:
+    def action_help(self) -> None:
         from sot_tui.screens.dialogs.help import HelpScreen
 
         screen = self.screen

@@ -154,15 +154,11 @@ class BaseScreen(Screen[T]):
         fleet = self.window_state.fleet
         if actions.find_action(self.WHERE, name).writes and fleet.stance is not EngineRole.HOST:
             return fleet.stance_why
-        if (
-            name == "recover"
-            and self.WHERE is not KeyContext.RECOVER
-            and fleet.lock.phase in {LockPhase.FREE, LockPhase.UNKNOWN}
-        ):
+        if name == "clear_lock" and fleet.lock.phase in {LockPhase.FREE, LockPhase.UNKNOWN}:
             return "The address book is not locked"
         return ""
 
-    def action_recover(self) -> None:
+    def action_clear_lock(self) -> None:
         self.window_state.open.open_lock_recovery()
 
     def action_compose(self) -> AwaitMount:
@@ -171,7 +167,7 @@ class BaseScreen(Screen[T]):
     def action_broadcast(self) -> AwaitMount:
         return self.window_state.open.open_new_message(to_all=True)
 
-    def action_unsent(self) -> None:
+    def action_drafts(self) -> None:
         self.window_state.open.open_drafts()
 
     def action_back(self) -> None:
@@ -253,7 +249,7 @@ class BaseScreen(Screen[T]):
         """Accept or clear the list filter after a click on a key hint."""
         for line in self.query(FilterLine):
             if line.display:
-                (line.focus_list if name == "keep" else line.clear)()
+                (line.focus_list if name == "accept" else line.clear)()
 
     # -- updates -------------------------------------------------------------------------------------------------------
 
@@ -303,6 +299,6 @@ class Dialog(BaseScreen[T], ModalScreen[T]):
         width = self.app.size.width
         return (width if width < MEDIUM_FROM else min(max_width, width * 9 // 10)) - 4
 
-    async def action_keys(self) -> None:
+    async def action_help(self) -> None:
         """Open the help. A dialog needs its own binding, because a text field would consume `?`."""
-        await self.app.run_action("app.keys")
+        await self.app.run_action("app.help")

@@ -179,18 +179,18 @@ class LocksScreen(BaseScreen[None]):
 
     @on(LineList.Opened, "#locks")
     def _recover_selected_lock(self) -> None:
-        if self.check_action_allowed("recover"):
-            self.action_recover()
+        if self.check_action_allowed("clear_lock"):
+            self.action_clear_lock()
 
     def refusal_reason(self, name: str) -> str:
         """Also refuse to recover an inbox lock: only the registry lock can be recovered."""
-        if name == "recover" and (self.get_cached_child("locks", LineList).selected or _REGISTRY).startswith(_INBOX):
+        if name == "clear_lock" and (self.get_cached_child("locks", LineList).selected or _REGISTRY).startswith(_INBOX):
             return "An inbox lock needs no clearing: it is released when its holder ends"
         return super().refusal_reason(name)
 
     def should_show_key(self, name: str) -> bool:
         """Offer to clear the lock only if this machine can prove its holder dead. Otherwise the dialog says who can."""
-        return super().should_show_key(name) and (name != "recover" or self.window_state.fleet.lock.dead)
+        return super().should_show_key(name) and (name != "clear_lock" or self.window_state.fleet.lock.dead)
 
     def symbol_legend(self) -> tuple[tuple[str, str], ...]:
         return (

@@ -94,7 +94,9 @@ def test_variables_when_set_as_then_then_they_are_used(released):
 def test_keys_when_a_screen_had_them_then_it_still_has():
     for line in (DATA / "keys.txt").read_text().splitlines():
         screen, keys = line.split(": ")
-        places = (KeyContext[screen.upper().replace("WRITING", "COMPOSE")], KeyContext.EVERYWHERE, KeyContext.LINES)
+        renamed = {"nav": "agents", "mail": "messages", "unsent": "drafts", "row": "terminal"}
+        renamed |= {"writing": "compose", "spawn": "new_agent"}
+        places = (KeyContext[renamed.get(screen, screen).upper()], KeyContext.EVERYWHERE, KeyContext.LISTS)
         bound = {
             key
             for place in places

@@ -128,8 +128,8 @@ def test_command_on_a_change_when_it_runs_then_it_has_its_variables(stored):
 @pytest.mark.parametrize(
     ("screen", "place"),
     [
-        ("list", "NAV"),
-        ("terminal", "ROW"),
+        ("list", "AGENTS"),
+        ("terminal", "TERMINAL"),
         ("wall", "WALL"),
         ("changes", "CHANGES"),
         ("merge", "MERGE"),
@@ -138,7 +138,7 @@ def test_command_on_a_change_when_it_runs_then_it_has_its_variables(stored):
     ],
 )
 def test_keys_when_a_screen_had_them_then_it_still_has(screen, place):
-    places = (KeyContext[place], KeyContext.EVERYWHERE, KeyContext.LINES)
+    places = (KeyContext[place], KeyContext.EVERYWHERE, KeyContext.LISTS)
     bound = {
         key
         for where in places

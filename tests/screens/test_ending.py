@@ -16,7 +16,7 @@ WORKING = {"state": "working", "floor": "user", "note": "n", "summary": "n"}
 
 
 @pytest.mark.parametrize("steps", [0, 2, 6])
-@pytest.mark.parametrize("action", ["compose", "new", "open_mail", "wall", "app.keys", "app.command_palette"])
+@pytest.mark.parametrize("action", ["compose", "new_agent", "messages", "wall", "app.help", "app.command_palette"])
 async def test_dashboard_when_it_ends_while_a_screen_opens_then_ends_without_a_fault(
     comm_home: Path, action: str, steps: int
 ) -> None:

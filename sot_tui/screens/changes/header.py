@@ -37,7 +37,7 @@ def format_tabs(status: GitStatus, selected: DiffRange, cells: int) -> list[tupl
     if len("   ".join(names)) > cells:
         names[1] = "All"
     return [
-        (show.safe_content(name, "b u" if at == selected.value else "$faint"), f"view('{at + 1}')")
+        (show.safe_content(name, "b u" if at == selected.value else "$faint"), f"next_view('{at + 1}')")
         for at, name in enumerate(names)
     ]
 

@@ -46,9 +46,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.actions import UserAction
     from sot_tui.screens.window_state import WindowState
 
-_NEEDS_DIFF = frozenset(
-    {"comment", "range", "fold", "mark", "open_outside", "search", "next_change", "previous_change"}
-)
+_NEEDS_DIFF = frozenset({"comment", "range", "fold", "mark", "open_editor", "search", "next_change", "previous_change"})
 _FIRST_PAINT_WAIT_SECS = 0.15
 
 
@@ -146,7 +144,7 @@ class ChangesScreen(BaseScreen[None]):
         self.fleet_changed()
 
     @work(group=OPENING, exit_on_error=False)
-    async def action_view(self, number: str = "") -> None:
+    async def action_next_view(self, number: str = "") -> None:
         """Switch to the next diff tab (such as uncommitted changes), or to the tab with the given number."""
         async with self._loading_lock:
             previous = self._loader.range
@@ -381,7 +379,7 @@ class ChangesScreen(BaseScreen[None]):
         reasons = {
             "There are no changes here": name in _NEEDS_DIFF and not self.diff.files,
             f"That file is on {self.window_state.machine}. To edit it there, press Esc and then ! for a shell": (
-                name == "open_outside" and self.window_state.machine
+                name == "open_editor" and self.window_state.machine
             ),
             "Select a comment first": name == "delete" and not self._selected_comment(),
             "No comment is ready. Press c to write or finish one": name in {"send", "copy"}
@@ -404,11 +402,11 @@ class ChangesScreen(BaseScreen[None]):
     def typing_context(self) -> KeyContext | None:
         """Return the key bindings of the search line or the comment editor, while the user types in it."""
         if self.focused is self.search.field:
-            return KeyContext.HITS
+            return KeyContext.SEARCH
         return KeyContext.COMMENT if self._editor.editing_id else None
 
     @work(group="outside", exit_on_error=False)
-    async def action_open_outside(self) -> None:
+    async def action_open_editor(self) -> None:
         """Open the line under the cursor in the external editor or diff viewer."""
         status, (path, line) = self._shown.status, self.diff.cursor_location()
         base = status.head if self._loader.range is DiffRange.UNCOMMITTED and status.head else self._shown.version.fork
@@ -469,7 +467,7 @@ class ChangesScreen(BaseScreen[None]):
             if name == "back":
                 self.search.close()
             else:
-                self.search.go_to_next_match(1 if name == "further_down" else -1)
+                self.search.go_to_next_match(1 if name == "next_match" else -1)
         elif name == "new_line":
             self._editor.field.insert("\n")
         else:

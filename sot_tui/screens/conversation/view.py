@@ -69,7 +69,7 @@ def _load_renderer() -> None:
 class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
     """A conversation, newest at the bottom. It follows new messages unless the user has scrolled up."""
 
-    BINDINGS: ClassVar[list[BindingType]] = [*actions.make_bindings(actions.KeyContext.LINES)]
+    BINDINGS: ClassVar[list[BindingType]] = [*actions.make_bindings(actions.KeyContext.LISTS)]
     COMPONENT_CLASSES: ClassVar[set[str]] = {f"conversation--{role}" for role in (*_ROLES, *_WITHOUT_COLOUR)}
     DEFAULT_CSS = """
     ConversationView { height: 1fr; width: 1fr; }

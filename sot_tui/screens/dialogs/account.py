@@ -72,7 +72,7 @@ class AccountPicker(Dialog[str]):
         self.get_cached_child("accounts", LineList).show(self._accounts, first=other)
 
     @on(LineList.Opened)
-    def action_keep(self) -> None:
+    def action_accept(self) -> None:
         self.dismiss(self.get_cached_child("accounts", LineList).selected)
 
     def action_back(self) -> None:

@@ -80,14 +80,14 @@ class ConfirmDialog(Dialog[int]):
     def _choose_other_action(self) -> None:
         self.dismiss(2)
 
-    def action_keep(self) -> None:
+    def action_press_button(self) -> None:
         if isinstance(self.focused, Button):
             self.focused.press()
 
-    def action_other(self) -> None:
+    def action_previous_button(self) -> None:
         """Focus the previous button."""
         self.focus_previous("Button")
 
-    def action_other_next(self) -> None:
+    def action_next_button(self) -> None:
         """Focus the next button."""
         self.focus_next("Button")

@@ -34,7 +34,7 @@ _OTHER_ROWS = 4
 class FullScreenQuestion(BaseScreen[str]):
     """Returns the key of the chosen answer, `TERMINAL_KEY` to open the terminal, or "" if cancelled."""
 
-    WHERE = KeyContext.WHOLE
+    WHERE = KeyContext.QUESTION
     DEFAULT_CSS = """
     FullScreenQuestion > #whole-head { height: 1; background: $panel; text-wrap: nowrap; text-overflow: ellipsis; }
     FullScreenQuestion > #whole-text { height: 1fr; text-wrap: nowrap; }
@@ -51,7 +51,7 @@ class FullScreenQuestion(BaseScreen[str]):
         yield show.SafeText(id="whole-head")
         yield self._view
         yield MessageLine(self.window_state)
-        yield KeyLine(KeyContext.WHOLE)
+        yield KeyLine(KeyContext.QUESTION)
 
     def on_mount(self) -> None:
         """Dismiss toasts, which would cover part of the question."""
@@ -78,7 +78,7 @@ class FullScreenQuestion(BaseScreen[str]):
         )
         self.set_text("whole-head", head)
         offered = {"page_down": scrolls, "page_up": scrolls, "open": not question.answers}
-        actions = (action for action in labelled_actions(KeyContext.WHOLE) if offered.get(action.name, True))
+        actions = (action for action in labelled_actions(KeyContext.QUESTION) if offered.get(action.name, True))
         self.get_cached_child("keys", KeyLine).show(
             actions, rows.key_hints(question, "" if view.all_seen else "read on", can_submit=bool(ticks))
         )

@@ -27,23 +27,23 @@ _MAX_WIDTH, _FRAME_CELLS = 84, 6
 _MAX_LINES = 4
 _BORDER = Spacing.all(1)
 _GROUPS = {
-    KeyContext.NAV: {
-        "Keys to watch agents": "switch_view look to_terminal tool_calls zoom wall details",
-        "Keys to review work": "clear_done unclear finished conversations shell",
-        "Keys to manage agents": "queue run_again go_on account away",
-        "Keys to organize the list": "filter aside pin rename mark back",
-        "Keys for messages": "open_mail compose broadcast unsent copy",
-        "Keys for setup and troubleshooting": "machines hooks pushes events locks recover",
+    KeyContext.AGENTS: {
+        "Keys to watch agents": "switch_view scroll_back to_terminal tool_calls zoom wall details",
+        "Keys to review work": "mark_seen undo finished_work history shell",
+        "Keys to manage agents": "queue run_again continue_agents account away",
+        "Keys to organize the list": "filter snooze pin rename mark back",
+        "Keys for messages": "messages compose broadcast drafts copy",
+        "Keys for setup and troubleshooting": "machines set_up_terminals set_up_phone events locks clear_lock",
     },
     KeyContext.CHANGES: {
-        "Keys to move around": "next_change previous_change to_files to_diff fold open_outside reload",
+        "Keys to move around": "next_change previous_change to_files to_diff fold open_editor reload",
         "Keys to manage comments": "range delete copy",
-        "Keys for troubleshooting": "recover",
+        "Keys for troubleshooting": "clear_lock",
     },
-    KeyContext.MAIL: {
-        "Keys to find messages": "search threads sent unsent pane_left pane_right reload",
-        "Keys to share messages": "broadcast copy open_outside",
-        "Keys for troubleshooting": "recover",
+    KeyContext.MESSAGES: {
+        "Keys to find messages": "search threads sent drafts pane_left pane_right reload",
+        "Keys to share messages": "broadcast copy open_editor",
+        "Keys for troubleshooting": "clear_lock",
     },
 }
 """Action names by task, for the screens with many keys. The common actions are in no group, and are listed first."""
@@ -136,7 +136,7 @@ class HelpScreen(Dialog[None]):
                 self._format_action_entry(action) for action in actions.actions_for_context(KeyContext.EVERYWHERE)
             ]
             lines += [Content(""), Content.styled("Keys in a list", "b")]
-            lines += [self._format_action_entry(action) for action in actions.actions_for_context(KeyContext.LINES)]
+            lines += [self._format_action_entry(action) for action in actions.actions_for_context(KeyContext.LISTS)]
         if self._signs:
             lines += [Content(""), Content.styled("Signs here", "b")]
             lines += [self._format_entry(sign, meaning, "b $foreground") for sign, meaning in self._signs]
@@ -152,7 +152,7 @@ class HelpScreen(Dialog[None]):
 
     def _format_action_entry(self, action: actions.UserAction) -> Content:
         entry = self._format_entry(actions.format_keys(action), action.help, "b $accent")
-        if not action.takes_key and action.where is not KeyContext.LINES:
+        if not action.takes_key and action.where is not KeyContext.LISTS:
             self._click_actions[entry.plain.partition("\n")[0]] = actions.qualified_action_string(action)
         return entry
 

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 class NameAndNoteDialog(Dialog[None]):
-    WHERE = KeyContext.NAME
+    WHERE = KeyContext.RENAME
     DEFAULT_CSS = (
         "NameAndNoteDialog TextField#name, NameAndNoteDialog TextField#note { background: "
         "$foreground 10%; margin: 0 0 1 0; }"
@@ -43,13 +43,13 @@ class NameAndNoteDialog(Dialog[None]):
             yield TextField(show.sanitize(mark.name), "Leave empty for the default", id="name", compact=True)
             yield show.SafeText(Content.styled("Note", "b"))
             yield TextField(show.sanitize(mark.note), "Text or #tags", id="note", compact=True, select_on_focus=False)
-            yield KeyLine(KeyContext.NAME)
+            yield KeyLine(KeyContext.RENAME)
 
-    def action_next(self) -> None:
+    def action_next_field(self) -> None:
         self.focus_next()
 
     @on(Input.Submitted)
-    def action_keep(self) -> None:
+    def action_accept(self) -> None:
         self.window_state.update_marks(
             self._key, **{name: self.get_cached_child(name, TextField).value.strip() for name in ("name", "note")}
         )

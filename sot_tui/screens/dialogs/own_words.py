@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 class TextAnswerDialog(Dialog[bool]):
     """Takes a one-line answer to a request. Returns whether the answer was sent."""
 
-    WHERE = KeyContext.OWN_WORDS
+    WHERE = KeyContext.ANSWER
     AUTO_FOCUS = "#own-text"
 
     def __init__(
@@ -54,14 +54,14 @@ class TextAnswerDialog(Dialog[bool]):
             yield show.SafeText(Content("\n").join(map(show.safe_content, (*options, f"{meaning}:"))), id="own-meaning")
             yield TextField(self.window_state.unsent_answers.get(request.id, ""), id="own-text", compact=True)
             yield show.SafeText(id="own-fault")
-            yield KeyLine(KeyContext.OWN_WORDS)
+            yield KeyLine(KeyContext.ANSWER)
 
     def on_mount(self) -> None:
         """For a permission request, label the send key "refuse and send", because a text answer denies the request."""
         if self._request.kind == PERMISSION:
             self.get_cached_child("keys", KeyLine).show(
                 action._replace(label="refuse and send") if action.name == "send" else action
-                for action in labelled_actions(KeyContext.OWN_WORDS)
+                for action in labelled_actions(KeyContext.ANSWER)
             )
 
     @on(Input.Changed)

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 _NOT_NOW = "Not now: "
 _DESCRIPTION_MATCH_SCORE = 0.01
 """Score of a match in the description; lower than that of any match in a name."""
-_NAMES = {"compose": "new message", "broadcast": "to all", "recover": "clear lock"}
+_NAMES = {"compose": "new message", "broadcast": "to all"}
 """Display names for actions that have no key hint label and whose internal name is unsuitable."""
 MAX_INITIAL_AGENTS = 60
 """Maximum number of agents listed before anything is typed; about as many as one user runs."""

@@ -43,7 +43,7 @@ _MAX_WIDTH = 92
 class LockRecoveryDialog(Dialog[None]):
     """Shows the process that holds the registry lock, until this dialog or another process clears it."""
 
-    WHERE = KeyContext.RECOVER
+    WHERE = KeyContext.CLEAR_LOCK
     AUTO_FOCUS = "#recover-cancel"
 
     def __init__(self, window_state: WindowState, lock: LockState) -> None:
@@ -61,7 +61,7 @@ class LockRecoveryDialog(Dialog[None]):
             with Horizontal(id="recover-buttons"):
                 yield Button(Content("Cancel"), id="recover-cancel", compact=True)
                 yield Button(Content("Clear lock"), id="recover-go", variant="error", compact=True)
-            yield KeyLine(KeyContext.RECOVER)
+            yield KeyLine(KeyContext.CLEAR_LOCK)
 
     def on_mount(self) -> None:
         """Show the lock, pause the engine's own registry writes, and inspect the lock again."""
@@ -134,7 +134,7 @@ class LockRecoveryDialog(Dialog[None]):
         clear_button.disabled = self._busy
         cancel.label = Content("Cancel" if can_clear else "Close")
         self.get_cached_child("keys", KeyLine).show(
-            action for action in labelled_actions(KeyContext.RECOVER) if can_clear or action.name != "recover"
+            action for action in labelled_actions(KeyContext.CLEAR_LOCK) if can_clear or action.name != "confirm"
         )
 
     def _format_explanation(self) -> Content:
@@ -168,7 +168,7 @@ class LockRecoveryDialog(Dialog[None]):
         self.dismiss()
 
     @on(Button.Pressed, "#recover-go")
-    def action_recover(self) -> None:
+    def action_confirm(self) -> None:
         """Ask the engine to recheck the lock's holder, and to clear the lock only if that process is proven dead."""
         if self._can_clear_lock() and not self._busy:
             self._busy = True

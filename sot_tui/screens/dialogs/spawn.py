@@ -73,7 +73,7 @@ class StartAgentDialog(Dialog[str]):
     `window_state` is that of the machine chosen in the form.
     """
 
-    WHERE = KeyContext.SPAWN
+    WHERE = KeyContext.NEW_AGENT
     AUTO_FOCUS = ""
 
     def __init__(self, window_state: WindowState, folder: str, size: tuple[int, int]) -> None:
@@ -138,7 +138,7 @@ class StartAgentDialog(Dialog[str]):
             with Horizontal(id="spawn-buttons"):
                 yield Button(Content("Start"), id="spawn-start", variant="primary", compact=True)
                 yield Button(Content("Close"), id="spawn-close", compact=True)
-            yield KeyLine(KeyContext.SPAWN)
+            yield KeyLine(KeyContext.NEW_AGENT)
 
     def on_mount(self) -> None:
         """Restore the form's previous values, and focus the task field."""
@@ -269,9 +269,9 @@ class StartAgentDialog(Dialog[str]):
         """Handle Up, Down, Tab and Enter in a field that has suggestions."""
         match key:
             case "up":
-                self.action_known_up()
+                self.action_suggestion_up()
             case "down":
-                self.action_known_down()
+                self.action_suggestion_down()
             case "tab":
                 self.action_complete()
             case _:
@@ -300,10 +300,10 @@ class StartAgentDialog(Dialog[str]):
             else self._folder_autocomplete
         )
 
-    def action_known_up(self) -> None:
+    def action_suggestion_up(self) -> None:
         self._active_autocomplete.select_previous()
 
-    def action_known_down(self) -> None:
+    def action_suggestion_down(self) -> None:
         self._active_autocomplete.select_next()
 
     @work(group=OPENING, exit_on_error=False)

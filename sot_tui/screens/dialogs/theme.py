@@ -48,7 +48,7 @@ class ThemePicker(Dialog[None]):
             self.app.theme = event.key
 
     @on(LineList.Opened)
-    def action_keep(self) -> None:
+    def action_accept(self) -> None:
         """Save the previewed theme. It applies until the `theme` setting is changed."""
         self.window_state.update_marks(SCREEN, theme=self.app.theme, instead_of=self.window_state.configured_theme)
         self.dismiss()

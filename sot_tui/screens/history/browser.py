@@ -172,9 +172,9 @@ class HistoryBrowser(BaseScreen[None]):
     def refusal_reason(self, name: str) -> str:
         if reason := super().refusal_reason(name):
             return reason
-        if name in {"take_up", "fork", "copy"} and self.result_list.selected not in self.hits:
+        if name in {"resume", "fork", "copy"} and self.result_list.selected not in self.hits:
             return "Select a conversation first"
-        if name in {"take_up", "fork"} and self._is_starting:
+        if name in {"resume", "fork"} and self._is_starting:
             return "Starting …"
         if name == "next_machine" and (len(self.window_state.machines) == 1 or self.window_state.only_machine):
             return "This window shows no other machine"
@@ -182,7 +182,7 @@ class HistoryBrowser(BaseScreen[None]):
 
     def typing_context(self) -> KeyContext | None:
         """Use the text-entry keys while the search field has focus."""
-        return KeyContext.WORDS if isinstance(self.focused, TextField) else None
+        return KeyContext.MESSAGE_SEARCH if isinstance(self.focused, TextField) else None
 
     def on_descendant_focus(self) -> None:
         """Let the preview fill a narrow screen while it has focus."""
@@ -194,7 +194,7 @@ class HistoryBrowser(BaseScreen[None]):
 
     def action_typed(self, name: str) -> None:
         """Handle a click on a key hint while the search field has focus."""
-        (self.action_pane_left if name == "keep" else self.action_back)()
+        (self.action_pane_left if name == "accept" else self.action_back)()
 
     def action_search(self) -> None:
         self.set_focus(self.get_cached_child("search-words", TextField))
@@ -210,12 +210,12 @@ class HistoryBrowser(BaseScreen[None]):
         """Move from the preview to the results, or from the results back to the agent list."""
         (self.action_pane_left if self.focused is self.preview else self.dismiss)()
 
-    def action_finished(self) -> None:
+    def action_finished_work(self) -> None:
         """Switch between the conversations screen and the finished work screen."""
         self.dismiss()
         self.window_state.open.open_history(self.terminal, self.go_to, finished=self.NAME != "finished")
 
-    action_conversations = action_finished
+    action_history = action_finished_work
 
     def action_next_machine(self) -> None:
         """Open the same screen, with the same search, for the next machine."""
@@ -251,12 +251,12 @@ class HistoryBrowser(BaseScreen[None]):
 
     @on(LineList.Opened)
     async def _handle_double_click(self) -> None:
-        await self.action_act("take_up")
+        await self.action_act("resume")
 
     def action_fork(self) -> None:
-        self.action_take_up(fork=True)
+        self.action_resume(fork=True)
 
-    def action_take_up(self, *, fork: bool = False) -> None:
+    def action_resume(self, *, fork: bool = False) -> None:
         """Resume or fork the selected conversation. The app owns the worker, so it outlives this screen."""
         self._is_starting = True
         hit = self.hits[self.result_list.selected or ""]

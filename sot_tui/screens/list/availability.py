@@ -26,27 +26,27 @@ if TYPE_CHECKING:
 
 ON_SELECTED_MACHINE = frozenset(
     {
-        "new",
+        "new_agent",
         "compose",
         "broadcast",
-        "go_on",
+        "continue_agents",
         "account",
-        "conversations",
-        "finished",
+        "history",
+        "finished_work",
         "locks",
         "events",
-        "hooks",
-        "pushes",
+        "set_up_terminals",
+        "set_up_phone",
     }
 )
 """Actions that are about a machine rather than an agent. They apply to the selected agent's machine."""
-_READING = frozenset({"look", "to_terminal", "zoom", "switch_view"})
+_READING = frozenset({"scroll_back", "to_terminal", "zoom", "switch_view"})
 _NEED_TERMINAL = frozenset({"end", "run_again", "type"}) | _READING
 _FOR_MARKED = frozenset({"reply", "merge"})
-_NEED_ADDRESS = frozenset({"open_mail", "copy"})
-_NEED_AGENT = _NEED_TERMINAL | {"reply", "queue", "shell", "mark", "rename", "pin", "changes", "merge", "clear_done"}
+_NEED_ADDRESS = frozenset({"messages", "copy"})
+_NEED_AGENT = _NEED_TERMINAL | {"reply", "queue", "shell", "mark", "rename", "pin", "changes", "merge", "mark_seen"}
 _NEED_AGENT |= {"feedback"}
-_NEED_LINE = _NEED_AGENT | _NEED_ADDRESS | {"open", "aside", "answer", "details"}
+_NEED_LINE = _NEED_AGENT | _NEED_ADDRESS | {"open", "snooze", "answer", "details"}
 _NEED_CONNECTION = (_NEED_LINE - {"mark", "rename", "pin", "details", "copy"}) | ON_SELECTED_MACHINE
 
 
@@ -67,9 +67,9 @@ class ActionAvailability:
         window_state, selection, line = self._selection.machine, self._selection, self._selection.line
         if window_state.outage and name in _NEED_CONNECTION and not (name in _FOR_MARKED and selection.marked):
             return f"{window_state.outage.explain(window_state.clock())}. Nothing was sent"
-        if name in {"go_on", "account"}:
+        if name in {"continue_agents", "account"}:
             return self._usage_limit_refusal_reason(name)
-        if name == "next_need" and not selection.next_need(shown_only=True):
+        if name == "next_waiting" and not selection.next_need(shown_only=True):
             hidden = selection.next_need(shown_only=False)
             return (
                 "The filter hides those who need you; esc shows all"
@@ -78,7 +78,7 @@ class ActionAvailability:
             )
         if name == "tool_calls" and not self._pane.shows_conversation:
             return "No conversation is shown. Press t to see it"
-        if name == "unclear" and not self._seen.can_undo:
+        if name == "undo" and not self._seen.can_undo:
             return "There is nothing to undo"
         if name == "reply" and (selection.marked or self._answerer.free_text_label):
             unreachable = [
@@ -103,7 +103,7 @@ class ActionAvailability:
 
     def _usage_limit_refusal_reason(self, name: str) -> str:
         fleet, now, line = self._selection.machine.fleet, self._selection.machine.now(), self._selection.line
-        if name == "go_on":
+        if name == "continue_agents":
             stopped = rules.local_limited_agents(fleet, now) or rules.local_interrupted_agents(fleet, now)
             return "" if stopped else "No agent on this machine is interrupted or stopped by a limit"
         row = rules.find_row(fleet, line.agent) if line else None
@@ -124,11 +124,11 @@ class ActionAvailability:
             return "" if get_prompt_queue(fleet, agent).prompts else f"No prompts are queued for {line.name}"
         if (agent.label and name in _NEED_ADDRESS) or (name == "reply" and not recipient_for_agent(fleet, line)):
             return f"{line.name} cannot get messages until it runs sot-tui join"
-        if name == "clear_done" and not self._seen.has_unseen_work(line):
+        if name == "mark_seen" and not self._seen.has_unseen_work(line):
             return f"{line.name} has no finished work to mark as seen"
-        if name == "aside" and rules.get_state_with_source(fleet, agent, now).has_reset(now):
+        if name == "snooze" and rules.get_state_with_source(fleet, agent, now).has_reset(now):
             return "Its limit has reset. Press C to continue"
-        if name == "aside" and not rules.get_need_ignoring_snooze(fleet, agent, now):
+        if name == "snooze" and not rules.get_need_ignoring_snooze(fleet, agent, now):
             return "Press d to mark it as seen" if line.why else "There is nothing to snooze"
         if name in {"shell", "changes"} and not (
             rules.is_local(fleet, agent) and (agent.root or rules.find_row(fleet, agent))
@@ -148,7 +148,7 @@ class ActionAvailability:
                 or (
                     name == "end" and not agent.label and not rules.is_live(fleet, agent, self._selection.machine.now())
                 )
-                or (name in {"look", "to_terminal"} and rules.is_remote_row(fleet, agent))
+                or (name in {"scroll_back", "to_terminal"} and rules.is_remote_row(fleet, agent))
             )
             return "" if is_possible else wording.describe_location(fleet, line)
         if name == "run_again" and not rules.describe_how_row_ended(row):
@@ -176,11 +176,11 @@ class ActionAvailability:
                 return sum(len(fleet.rows) for fleet in fleets) + readable > 1
             case "switch_view":
                 return not outside
-            case "unsent":
+            case "drafts":
                 return bool(window_state.drafts.list_unsent())
-            case "unclear":
+            case "undo":
                 return self._seen.is_latest_message  # after another message, "undo" would seem to refer to that one
-            case "clear_done":
+            case "mark_seen":
                 return not (line and line.state is State.BLOCKED)
             case "feedback":
                 return line is not None and line.why is NeedReason.FEEDBACK
@@ -189,7 +189,9 @@ class ActionAvailability:
                 git = status_text.find_git_status(fleet, line)
                 pull = line and rules.find_pull_request_status(fleet, line.agent).pull
                 return bool(git and (git.top if name == "changes" else git.can_merge or pull))
-            case "go_on" if not (line and wording.is_interrupted(window_state.fleet, line, window_state.now())):
+            case "continue_agents" if not (
+                line and wording.is_interrupted(window_state.fleet, line, window_state.now())
+            ):
                 return any(
                     limit.until <= window_state.now()
                     for _, limit in rules.local_limited_agents(window_state.fleet, window_state.now())

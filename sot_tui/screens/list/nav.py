@@ -55,7 +55,7 @@ if TYPE_CHECKING:
 class NavScreen(BaseScreen[None]):
     """The main screen, which shows the agent list. Its actions are described in `actions.TABLE`."""
 
-    WHERE = KeyContext.NAV
+    WHERE = KeyContext.AGENTS
     OFFERS = BLANK = True
     AUTO_FOCUS = "#fleet"
 
@@ -86,7 +86,7 @@ class NavScreen(BaseScreen[None]):
         yield self.selection.filter
         yield self._cockpit.compose()
         yield MessageLine(self.window_state)
-        yield KeyLine(KeyContext.NAV)
+        yield KeyLine(KeyContext.AGENTS)
 
     # -- state -------------------------------------------------------------------------------------------------------
 
@@ -100,7 +100,7 @@ class NavScreen(BaseScreen[None]):
 
     @property
     def active_context(self) -> KeyContext:
-        return KeyContext.ROW if self.terminal.agent else KeyContext.NAV
+        return KeyContext.TERMINAL if self.terminal.agent else KeyContext.AGENTS
 
     @property
     def is_current(self) -> bool:
@@ -113,7 +113,7 @@ class NavScreen(BaseScreen[None]):
     def typing_context(self) -> KeyContext | None:
         if self.prompt_bar.draft:
             return KeyContext.PROMPT
-        return KeyContext.HITS if self.focused is self.pane.search_field else super().typing_context()
+        return KeyContext.SEARCH if self.focused is self.pane.search_field else super().typing_context()
 
     def _is_typing(self) -> bool:
         return self.terminal.is_typing or self.prompt_bar.draft is not None
@@ -235,7 +235,7 @@ class NavScreen(BaseScreen[None]):
         elif what == "machines":
             self.action_machines()
         elif what == "unsent":
-            self.action_unsent()
+            self.action_drafts()
         else:
             self.selection.filter.toggle(f"is:{what}")
 
@@ -300,12 +300,12 @@ class NavScreen(BaseScreen[None]):
         elif session := self.selection.outside_session:
             self._jump_to_tmux_pane(line, session)
         elif not line.agent.label:
-            self.action_open_mail()
+            self.action_messages()
 
-    def action_look(self) -> None:
+    def action_scroll_back(self) -> None:
         self.action_open(types=False)
 
-    action_type, action_to_terminal = action_open, action_look
+    action_type, action_to_terminal = action_open, action_scroll_back
 
     @work(group="jump", exit_on_error=False)
     async def _jump_to_tmux_pane(self, line: AgentListEntry, session: Session) -> None:
@@ -360,14 +360,14 @@ class NavScreen(BaseScreen[None]):
     def action_typed(self, name: str) -> None:
         if self.typing_context() is KeyContext.PROMPT:
             self.prompt_bar.run_box_action(name)
-        elif self.typing_context() is KeyContext.HITS:
-            self.pane.handle_search_key({"further_up": "up", "further_down": "down", "back": "escape"}[name])
+        elif self.typing_context() is KeyContext.SEARCH:
+            self.pane.handle_search_key({"previous_match": "up", "next_match": "down", "back": "escape"}[name])
         else:
             super().action_typed(name)
 
     # -- actions: the list -------------------------------------------------------------------------------------------
 
-    def action_next_need(self) -> None:
+    def action_next_waiting(self) -> None:
         self.go_to(self.selection.next_need(shown_only=True))
 
     def action_filter(self) -> None:
@@ -391,10 +391,10 @@ class NavScreen(BaseScreen[None]):
         self.window_state.update_marks(self.selection.identity, pinned=not line.mark.pinned)
         self.window_state.show_success(f"{'Unpinned' if line.mark.pinned else 'Pinned'} {line.name}")
 
-    def action_clear_done(self) -> None:
+    def action_mark_seen(self) -> None:
         self._seen.mark_seen(self.selection.require_entry())
 
-    def action_unclear(self) -> None:
+    def action_undo(self) -> None:
         identity = self._seen.undo()
         self.selection.lines.release_held_entries()
         self.go_to(identity)
@@ -435,7 +435,7 @@ class NavScreen(BaseScreen[None]):
         await self.prompt_bar.open(draft)
 
     @work(group="aside", exit_on_error=False)
-    async def action_aside(self) -> None:
+    async def action_snooze(self) -> None:
         line = self.selection.require_entry()
         snooze = not rules.is_snoozed(self.selection.machine.fleet, line.agent)
         success = f"Snoozed {line.name} until something changes" if snooze else f"{line.name} needs you again"
@@ -457,7 +457,7 @@ class NavScreen(BaseScreen[None]):
             self.window_state.show_error(f"Away mode is unchanged on {'; '.join(failed)}")
 
     @work(group="new", exit_on_error=False)
-    async def action_new(self) -> None:
+    async def action_new_agent(self) -> None:
         from sot_tui.screens.list import lifecycle
 
         self.terminal.focus_list()
@@ -493,7 +493,7 @@ class NavScreen(BaseScreen[None]):
 
         await lifecycle.run_again(self, self.selection.require_entry(), self.terminal_size)
 
-    def action_go_on(self) -> None:
+    def action_continue_agents(self) -> None:
         from sot_tui.screens.list import limits
 
         line, identity = self.selection.line, self.selection.identity
@@ -507,7 +507,7 @@ class NavScreen(BaseScreen[None]):
 
     # -- actions: other screens --------------------------------------------------------------------------------------
 
-    def action_open_mail(self) -> None:
+    def action_messages(self) -> None:
         self._seen.mark_seen(self.selection.require_entry(), explicit=False)
         self._open_mail(self.selection.machine, self.selection.require_entry().agent.handle)
 
@@ -575,19 +575,19 @@ class NavScreen(BaseScreen[None]):
 
         self.app.push_screen(EventsScreen(self.selection.machine))
 
-    def action_conversations(self) -> None:
+    def action_history(self) -> None:
         self._open_history(finished=False)
 
-    def action_finished(self) -> None:
+    def action_finished_work(self) -> None:
         self._open_history(finished=True)
 
     def _open_history(self, *, finished: bool) -> None:
         self.selection.machine.open.open_history(self.terminal_size(), self.go_to, finished=finished)
 
-    def action_hooks(self) -> None:
+    def action_set_up_terminals(self) -> None:
         self._open_hook_or_push_setup(hooks=True)
 
-    def action_pushes(self) -> None:
+    def action_set_up_phone(self) -> None:
         self._open_hook_or_push_setup(hooks=False)
 
     @work(group=OPENING, exit_on_error=False)

@@ -99,21 +99,21 @@ class MachinesDialog(Dialog[str]):
         )
 
     def refusal_reason(self, name: str) -> str:
-        if (reason := super().refusal_reason(name)) or name in {"back", "keys"}:
+        if (reason := super().refusal_reason(name)) or name in {"back", "help"}:
             return reason
         if self._busy_with or name == "add":
             return self._busy_with
         state = self.window_state.machines.get(self._selected_name) if self._selected_name else None
         if state is None:
             return "Press a to add a machine first"
-        if name == "new" and state.outage:
+        if name == "new_agent" and state.outage:
             return state.outage.explain(state.clock())
         return f"{state.machine} is connected" if name == "reconnect" and not state.outage else ""
 
     def action_back(self) -> None:
         self.dismiss("")
 
-    def action_new(self) -> None:
+    def action_new_agent(self) -> None:
         self.dismiss(self._selected_name)
 
     def action_reconnect(self) -> None:
@@ -183,7 +183,7 @@ class MachinesDialog(Dialog[str]):
 class HostDialog(Dialog["RemoteMachine | None"]):
     """Asks for an ssh destination, and returns the machine that it names."""
 
-    WHERE = KeyContext.HOST
+    WHERE = KeyContext.ADD_MACHINE
     DEFAULT_CSS = """
     HostDialog > Vertical.frame { max-width: 60; }
     HostDialog TextField#host { background: $foreground 10%; margin: 0 0 1 0; }
@@ -198,10 +198,10 @@ class HostDialog(Dialog["RemoteMachine | None"]):
             yield show.SafeText(show.safe_content("Add a machine", "b"))
             yield TextField(self._suggestion, "What you type after ssh, such as me@atlas", id="host", compact=True)
             yield MessageLine(self.window_state)
-            yield KeyLine(KeyContext.HOST)
+            yield KeyLine(KeyContext.ADD_MACHINE)
 
     @on(Input.Submitted)
-    def action_keep(self) -> None:
+    def action_accept(self) -> None:
         try:
             self.dismiss(stored.parse_machine(self.get_cached_child("host", TextField).value.strip()))
         except SotError as error:

@@ -39,7 +39,7 @@ _FRAME_ROWS, _GAP_ROWS, _GAPS_FROM = 6, 5, 30
 """Lines of the top bar, border, title, buttons and key hints; the blank lines between them; the height that has those.
 """
 _PLANNING = "Trying the merge …"
-_CHANGES_PLAN = frozenset({"start", "reply", "merge", "reload", "target", "commit", "undo"})
+_CHANGES_PLAN = frozenset({"confirm", "reply", "method", "reload", "target", "commit", "undo"})
 
 
 class MergeDialog(Dialog[bool]):
@@ -80,9 +80,9 @@ class MergeDialog(Dialog[bool]):
             yield show.SafeText(id="merge-result")
             with Horizontal(id="merge-buttons"):
                 yield Button(Content("Cancel"), id="merge-back", compact=True)
-                yield Button(Content("Merge"), id="merge-start", variant="primary", compact=True)
+                yield Button(Content("Merge"), id="merge-confirm", variant="primary", compact=True)
                 yield Button(Content("Ask agent"), id="merge-reply", compact=True)
-                yield Button(Content("Run in background"), id="merge-aside", compact=True)
+                yield Button(Content("Run in background"), id="merge-background", compact=True)
             yield KeyLine(KeyContext.MERGE)
 
     def on_mount(self) -> None:
@@ -117,7 +117,7 @@ class MergeDialog(Dialog[bool]):
             self._error, self._output = "", MergeOutput()
         self._update_display()
 
-    def action_merge(self) -> None:
+    def action_method(self) -> None:
         """Cycle to the next merge method."""
         self._form.select_next_method()
 
@@ -135,11 +135,11 @@ class MergeDialog(Dialog[bool]):
         branches = dict.fromkeys(branch for preview in self._proposal.previews for branch in preview.branches)
         self.app.push_screen(TargetPicker(self.window_state, list(branches)), plan_again)
 
-    def action_other(self) -> None:
+    def action_previous_button(self) -> None:
         """Focus the previous button."""
         self.focus_previous("#merge-buttons Button")
 
-    def action_other_next(self) -> None:
+    def action_next_button(self) -> None:
         """Focus the next button."""
         self.focus_next("#merge-buttons Button")
 
@@ -167,19 +167,19 @@ class MergeDialog(Dialog[bool]):
         return self.usable_width(_MAX_WIDTH) - 1
 
     def refusal_reason(self, name: str) -> str:
-        if name == "aside":
+        if name == "background":
             return "" if self._running_batch else "No merge is running"
         if name not in _CHANGES_PLAN:
             return ""
         if reason := super().refusal_reason(name) or self._busy_text:
             return reason
         proposal = self._proposal
-        if name == "start":
+        if name == "confirm":
             has_effect = proposal.method == PULL_REQUEST or proposal.build_requests()
             return self._why_cannot_start() or ("" if has_effect else "There is nothing to merge")
         is_possible, reason = {
             "reload": (True, ""),
-            "merge": (proposal.has_commits, "There is nothing to merge"),
+            "method": (proposal.has_commits, "There is nothing to merge"),
             "commit": (bool(proposal.with_leftovers), "Everything is committed"),
             "target": (any(item.branches for item in proposal.previews), "There is no other branch"),
             "undo": (proposal.is_single and bool(proposal.previews[0].folder), "Select one agent to undo a merge"),
@@ -192,7 +192,7 @@ class MergeDialog(Dialog[bool]):
 
     def should_show_key(self, name: str) -> bool:
         """Hide the letter keys while a text field would take them."""
-        is_typing = isinstance(self.focused, Input) and name not in {"start", "back"}
+        is_typing = isinstance(self.focused, Input) and name not in {"confirm", "back"}
         return not is_typing and super().should_show_key(name)
 
     def _why_cannot_start(self) -> str:
@@ -246,9 +246,9 @@ class MergeDialog(Dialog[bool]):
         conflicts = any(merge.description.has_conflicts for merge in proposal.merges)
         request = "resolve" if conflicts else "fix" if self._output.fix_prompt else "commit"
         labels = {
-            "start": VERBS.get(proposal.method, "") if proposal.has_commits else "Clean up",
+            "confirm": VERBS.get(proposal.method, "") if proposal.has_commits else "Clean up",
             "reply": f"Ask it to {request}",
-            "aside": "Run in background",
+            "background": "Run in background",
         }
         for name, label in labels.items():
             button = self.get_cached_child(f"merge-{name}", Button)
@@ -276,7 +276,7 @@ class MergeDialog(Dialog[bool]):
             )
         )
 
-    def action_start(self) -> None:
+    def action_confirm(self) -> None:
         if self._proposal.method == PULL_REQUEST:
             self._switch_to_pull_request()
             return
@@ -336,7 +336,7 @@ class MergeDialog(Dialog[bool]):
             self.app.run_worker(cancel(merge.id), group=OPENING, exit_on_error=False)
         self.dismiss(result=False)
 
-    def action_aside(self) -> None:
+    def action_background(self) -> None:
         """Return to the list and leave the merge running."""
         self._close_with_message(CommandOutcome(good=True))
 

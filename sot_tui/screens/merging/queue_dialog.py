@@ -186,7 +186,7 @@ class MergeQueueDialog(Dialog[None]):
     # -- actions -------------------------------------------------------------------------------------------------------
 
     def refusal_reason(self, name: str) -> str:
-        if name in {"back", "keys"}:
+        if name in {"back", "help"}:
             return ""
         if (item := self._selected) is None:
             return "The merge queue is empty"

@@ -65,7 +65,7 @@ class TargetPicker(Dialog[str]):
 
     @on(Input.Submitted)
     @on(LineList.Opened)
-    def action_keep(self) -> None:
+    def action_accept(self) -> None:
         self.dismiss(self._list.selected or self._filter.value.strip())
 
     def action_back(self) -> None:

@@ -283,9 +283,9 @@ class ComposeScreen(Dialog[None]):
         """Handle Up, Down, Tab and Enter in the recipient field."""
         match key:
             case "up":
-                self.action_known_up()
+                self.action_suggestion_up()
             case "down":
-                self.action_known_down()
+                self.action_suggestion_down()
             case "tab":
                 self.action_complete()
             case _:
@@ -295,10 +295,10 @@ class ComposeScreen(Dialog[None]):
                 self.set_focus(self.get_cached_child("compose-text", SanitizedTextArea))
         return True
 
-    def action_known_up(self) -> None:
+    def action_suggestion_up(self) -> None:
         self._suggestions.select_previous()
 
-    def action_known_down(self) -> None:
+    def action_suggestion_down(self) -> None:
         self._suggestions.select_next()
 
     def action_complete(self) -> None:
@@ -342,7 +342,7 @@ class ComposeScreen(Dialog[None]):
         await self.window_state.drafts.save(self._draft)
 
     @work(group="editor", exclusive=True, exit_on_error=False)
-    async def action_open_outside(self) -> None:
+    async def action_open_editor(self) -> None:
         """Edit the draft in the user's external editor."""
         text, error = await editor.edit_text(self.app, self.window_state, self._draft.text)
         text_area = self.get_cached_child("compose-text", SanitizedTextArea)

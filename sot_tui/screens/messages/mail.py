@@ -68,7 +68,7 @@ class InboxScreen(MessageListScreen):
         return yours if self.is_own_inbox else others
 
     def refusal_reason(self, name: str) -> str:
-        if name == "next_need":
+        if name == "next_unread":
             return "" if self._unopened_lines() else "You have no unread messages here"
         return "" if name == "pane_left" else super().refusal_reason(name)
 
@@ -172,7 +172,7 @@ class InboxScreen(MessageListScreen):
         parts += [f"{below} {'' if parts else 'unread '}below"] if below else []
         return ", ".join(parts)
 
-    def action_next_need(self) -> None:
+    def action_next_unread(self) -> None:
         """Select the user's next unopened message, wrapping around at the end."""
         index, lines = self.get_cached_child("index", LineList), self._unopened_lines()
         current = int(index.selected or 0)

@@ -216,11 +216,11 @@ class MailSearchScreen(MailResultsScreen):
 
     def typing_context(self) -> KeyContext | None:
         """Use the text-entry keys while the search field has focus."""
-        return KeyContext.WORDS if isinstance(self.focused, TextField) else super().typing_context()
+        return KeyContext.MESSAGE_SEARCH if isinstance(self.focused, TextField) else super().typing_context()
 
     def action_typed(self, name: str) -> None:
         """Handle a click on a key hint while the search field has focus."""
-        if name == "keep":
+        if name == "accept":
             self._leave_field(name)
         else:
             self.action_back()
@@ -256,7 +256,7 @@ class MailSearchScreen(MailResultsScreen):
             return "Type words to find in the text, sender, recipient or project of any message."
         return super().placeholder_text()
 
-    def action_open_letter(self) -> None:
+    def action_open_message(self) -> None:
         """Open the inbox that contains the selected message, with that message selected."""
         message = self.selected_message()
         if message is not None:
@@ -350,7 +350,7 @@ class ThreadListScreen(SingleAddressMailScreen):
         count = len(self._threads)
         self.show_title(f"Threads with {self.display_name(self._owner)}", show.pluralize(count, "thread"))
 
-    def action_open_letter(self) -> None:
+    def action_open_message(self) -> None:
         peer = self.get_cached_child("index", LineList).selected
         if peer is None:
             return

@@ -61,7 +61,7 @@ _NOTES = {
 class MessageListScreen(BaseScreen[None]):
     """A list of messages with a reading pane. Subclasses supply the messages, their order and the title."""
 
-    WHERE = KeyContext.MAIL
+    WHERE = KeyContext.MESSAGES
     OFFERS = True
     AUTO_FOCUS = "#index"
     NAME_CELLS: ClassVar[int] = 20
@@ -128,7 +128,7 @@ class MessageListScreen(BaseScreen[None]):
         yield from self.header_widgets()
         yield build_list_with_reader(LineList(self._paint_entry, id="index"))
         yield MessageLine(self.window_state)
-        yield KeyLine(KeyContext.MAIL)
+        yield KeyLine(KeyContext.MESSAGES)
 
     def time_passed(self) -> None:
         """Refresh the message ages, and mark the displayed message as opened after `MARK_OPENED_SECS`."""
@@ -281,8 +281,8 @@ class MessageListScreen(BaseScreen[None]):
 
     @on(LineList.Opened, "#index")
     def _handle_double_click(self) -> None:
-        if self.check_action_allowed("open_letter"):
-            self.action_open_letter()
+        if self.check_action_allowed("open_message"):
+            self.action_open_message()
 
     # -- actions -------------------------------------------------------------------------------------------------------
 
@@ -293,7 +293,7 @@ class MessageListScreen(BaseScreen[None]):
             return "There is nothing further left"
         if name == "pane_right" and self.get_cached_child("letter-text", TextViewer).has_focus:
             return "There is nothing further right"
-        if name == "next_need":
+        if name == "next_unread":
             return "That works in an inbox only"
         if name in {"threads", "sent"}:
             return "" if self.owner_handle() else "You have no address here yet"
@@ -304,7 +304,7 @@ class MessageListScreen(BaseScreen[None]):
             return "No message is selected"
         return _why_cannot_reply(message, self.window_state.fleet.operator) if name == "reply" else ""
 
-    def action_open_letter(self) -> None:
+    def action_open_message(self) -> None:
         self.focus_reading_pane()
 
     def focus_reading_pane(self) -> None:
@@ -332,7 +332,7 @@ class MessageListScreen(BaseScreen[None]):
         self.mark_opened(message)
         return self.app.push_screen(compose.compose_reply(self.window_state, message))
 
-    def action_next_need(self) -> None:
+    def action_next_unread(self) -> None:
         """Select the user's next unopened message. Only the inbox screen implements this."""
 
     def action_search(self) -> AwaitMount | None:
@@ -377,7 +377,7 @@ class MessageListScreen(BaseScreen[None]):
         )
 
     @work(group="editor", exclusive=True, exit_on_error=False)
-    async def action_open_outside(self) -> None:
+    async def action_open_editor(self) -> None:
         """Open the full text of the selected message in the user's editor."""
         message = self.selected_message()
         if message is None:
@@ -407,11 +407,11 @@ class MailTitle(show.SafeText):
 
     def on_click(self) -> None:
         screen = self.screen
-        if isinstance(screen, MessageListScreen) and not screen.refusal_reason("next_need"):
-            screen.action_next_need()
+        if isinstance(screen, MessageListScreen) and not screen.refusal_reason("next_unread"):
+            screen.action_next_unread()
 
 
-_NEEDS_SELECTION = frozenset({"open_letter", "pane_right", "reply", "copy", "open_outside"})
+_NEEDS_SELECTION = frozenset({"open_message", "pane_right", "reply", "copy", "open_editor"})
 """Actions that need a selected message."""
 
 

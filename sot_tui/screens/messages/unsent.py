@@ -38,7 +38,7 @@ _AGE_CELLS = 5
 class DraftsScreen(BaseScreen[None]):
     """Lists the drafts, with a preview of the selected one."""
 
-    WHERE = KeyContext.UNSENT
+    WHERE = KeyContext.DRAFTS
     OFFERS = True
     AUTO_FOCUS = "#index"
 
@@ -51,7 +51,7 @@ class DraftsScreen(BaseScreen[None]):
         yield LockBanner(self.window_state)
         yield message_list.build_list_with_reader(LineList(self._paint_entry, id="index"))
         yield MessageLine(self.window_state)
-        yield KeyLine(KeyContext.UNSENT)
+        yield KeyLine(KeyContext.DRAFTS)
 
     # -- display -------------------------------------------------------------------------------------------------------
 
@@ -166,7 +166,7 @@ class DraftsScreen(BaseScreen[None]):
             self.action_open_draft()
 
     def refusal_reason(self, name: str) -> str:
-        if (reason := super().refusal_reason(name)) or name in {"back", "recover"}:
+        if (reason := super().refusal_reason(name)) or name in {"back", "clear_lock"}:
             return reason
         draft = self._selected_draft()
         if draft is None:

@@ -60,7 +60,7 @@ class AgentPicker(Dialog[str]):
         )
 
     @on(LineList.Opened)
-    def action_keep(self) -> None:
+    def action_accept(self) -> None:
         self.dismiss(self.get_cached_child("agents", LineList).selected)
 
     def action_back(self) -> None:

@@ -88,7 +88,7 @@ class PromptBox(Vertical):
         """Run an action for a key press or a click on a key hint. Any action not listed here submits the prompt."""
         if action == "new_line":
             self.field.insert("\n")
-        elif action == "open_outside":
+        elif action == "open_editor":
             self._edit_in_external_editor()
         elif action == "back":
             self.close()

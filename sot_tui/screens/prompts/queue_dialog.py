@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.messages.drafts import Draft
     from sot_tui.screens.window_state import WindowState
 
-_CHANGES_PROMPT = frozenset({"edit", "earlier", "later", "delete"})
+_CHANGES_PROMPT = frozenset({"edit", "move_up", "move_down", "delete"})
 
 
 class QueueDialog(Dialog[None]):
@@ -133,21 +133,23 @@ class QueueDialog(Dialog[None]):
         return "resume" if action.name == "pause" and self._queue.paused else action.label
 
     def refusal_reason(self, name: str) -> str:
-        if (reason := super().refusal_reason(name)) or name in {"back", "keys"}:
+        if (reason := super().refusal_reason(name)) or name in {"back", "help"}:
             return reason
         if self._selected_index is None:
             return "Nothing is queued"
         if name in _CHANGES_PROMPT and self._selected_prompt().sending:
             return "This prompt is being sent"
-        if name == "earlier" and self._selected_index == 0:
+        if name == "move_up" and self._selected_index == 0:
             return "It is already the first"
         return (
-            "It is already the last" if name == "later" and self._selected_index == len(self._queue.prompts) - 1 else ""
+            "It is already the last"
+            if name == "move_down" and self._selected_index == len(self._queue.prompts) - 1
+            else ""
         )
 
     def should_show_key(self, name: str) -> bool:
         """Show both move hints for every prompt, so that the key hints do not shift under the pointer."""
-        if name in {"earlier", "later"}:
+        if name in {"move_up", "move_down"}:
             return len(self._queue.prompts) > 1 and super().should_show_key("edit")
         return super().should_show_key(name)
 
@@ -205,10 +207,10 @@ class QueueDialog(Dialog[None]):
 
     # -- other actions -------------------------------------------------------------------------------------------------
 
-    def action_earlier(self) -> None:
+    def action_move_up(self) -> None:
         self._move_prompt(self._selected_prompt().id, (self._selected_index or 0) - 1)
 
-    def action_later(self) -> None:
+    def action_move_down(self) -> None:
         self._move_prompt(self._selected_prompt().id, (self._selected_index or 0) + 1)
 
     @work(group=OPENING, exit_on_error=False)

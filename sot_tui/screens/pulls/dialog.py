@@ -87,7 +87,7 @@ class PullRequestDialog(Dialog[None]):
             yield show.SafeText(id="pull-status")
             with Horizontal(classes="pull-buttons"):
                 yield Button(Content("Cancel"), id="pull-back", compact=True)
-                yield Button(Content("Push"), id="pull-start", variant="primary", compact=True)
+                yield Button(Content("Push"), id="pull-confirm", variant="primary", compact=True)
                 yield Button(Content("Ask agent"), id="pull-reply", compact=True)
             yield KeyLine(KeyContext.PULL_REQUEST)
 
@@ -134,7 +134,7 @@ class PullRequestDialog(Dialog[None]):
         return self.get_cached_child(f"pull-{name}", RadioGroup).selected_key
 
     def refusal_reason(self, name: str) -> str:
-        if name not in {"start", "reply", "merge", "reload"}:
+        if name not in {"confirm", "reply", "merge", "reload"}:
             return ""
         if name == "merge":
             is_possible = self._merge_locally and not self._running_job and not (self._plan and self._plan.is_merged)
@@ -149,7 +149,7 @@ class PullRequestDialog(Dialog[None]):
         return self._plan.blocker
 
     def typing_context(self) -> KeyContext | None:
-        return KeyContext.PULL_REQUEST_TEXT if isinstance(self.focused, Input | SanitizedTextArea) else None
+        return KeyContext.CONFIRM_TEXT if isinstance(self.focused, Input | SanitizedTextArea) else None
 
     # -- display -------------------------------------------------------------------------------------------------------
 
@@ -188,12 +188,12 @@ class PullRequestDialog(Dialog[None]):
         )
 
     def _update_buttons(self) -> None:
-        for name in ("start", "reply"):
+        for name in ("confirm", "reply"):
             button, is_refused = self.get_cached_child(f"pull-{name}", Button), bool(self.refusal_reason(name))
             if button.has_focus and is_refused:
                 self.set_focus(None)  # a second Enter must not land on Cancel
             button.display = not is_refused
-        start = self.get_cached_child("pull-start", Button)
+        start = self.get_cached_child("pull-confirm", Button)
         if self._plan and str(start.label) != self._plan.button:
             start.label = Content(self._plan.button)
             start.refresh(layout=True)
@@ -205,7 +205,7 @@ class PullRequestDialog(Dialog[None]):
     async def _handle_button_press(self, event: Button.Pressed) -> None:
         await self.action_act(str(event.button.id).removeprefix("pull-"))
 
-    def action_start(self) -> None:
+    def action_confirm(self) -> None:
         """Take the step, or show the plan's next page if the user has not seen all of it."""
         line = self.window_state.find_entry(self._key)
         if line is None or self._plan is None:
@@ -264,10 +264,10 @@ class PullRequestDialog(Dialog[None]):
         if self._merge_locally:
             self._merge_locally()
 
-    def action_other(self) -> None:
+    def action_previous_button(self) -> None:
         self.focus_previous("Button")
 
-    def action_other_next(self) -> None:
+    def action_next_button(self) -> None:
         self.focus_next("Button")
 
     def action_up(self) -> None:

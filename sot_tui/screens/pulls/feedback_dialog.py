@@ -53,8 +53,8 @@ class FeedbackDialog(Dialog[None]):
             yield show.SafeText(Content.styled("Asking GitHub …", "$second"), id="feedback-status")
             with Horizontal(classes="pull-buttons"):
                 yield Button(Content("Cancel"), id="feedback-back", compact=True)
-                yield Button(Content("Mark seen"), id="feedback-clear_done", compact=True)
-                yield Button(Content("Send"), id="feedback-send", variant="primary", compact=True)
+                yield Button(Content("Mark seen"), id="feedback-mark_seen", compact=True)
+                yield Button(Content("Send"), id="feedback-confirm", variant="primary", compact=True)
             yield KeyLine(KeyContext.FEEDBACK)
 
     def on_mount(self) -> None:
@@ -85,7 +85,7 @@ class FeedbackDialog(Dialog[None]):
             self.update_key_line()
 
     def refusal_reason(self, name: str) -> str:
-        if name in {"send", "clear_done", "copy"} and (self._is_busy or self._feedback is None):
+        if name in {"confirm", "mark_seen", "copy"} and (self._is_busy or self._feedback is None):
             return "Still working" if self._is_busy else "There is no feedback"
         return super().refusal_reason(name)
 
@@ -93,14 +93,14 @@ class FeedbackDialog(Dialog[None]):
     async def _handle_button_press(self, event: Button.Pressed) -> None:
         await self.action_act(str(event.button.id).removeprefix("feedback-"))
 
-    def action_send(self) -> None:
+    def action_confirm(self) -> None:
         """Send the prompt, or show its next page if the user has not seen all of it."""
         if self.get_cached_child("feedback-text", PagedText).show_unseen_page():
             self._show_status("Read to the end, then send again", is_error=False)
         else:
             self._start_finishing(send=True)
 
-    def action_clear_done(self) -> None:
+    def action_mark_seen(self) -> None:
         """Mark the feedback as handled without sending it."""
         self._start_finishing(send=False)
 
@@ -131,10 +131,10 @@ class FeedbackDialog(Dialog[None]):
             self.app.copy_to_clipboard(self._feedback.text)
             self._show_status(show.format_clipboard_notice("the prompt"), is_error=False)
 
-    def action_other(self) -> None:
+    def action_previous_button(self) -> None:
         self.focus_previous("Button")
 
-    def action_other_next(self) -> None:
+    def action_next_button(self) -> None:
         self.focus_next("Button")
 
     def action_up(self) -> None:

@@ -66,7 +66,7 @@ class Pane(Horizontal):
     """Shows the selected agent's terminal or conversation, and its open question."""
 
     BLANK = True
-    BINDINGS: ClassVar[list[BindingType]] = [*actions.make_bindings(actions.KeyContext.ROW, "screen.")]
+    BINDINGS: ClassVar[list[BindingType]] = [*actions.make_bindings(actions.KeyContext.TERMINAL, "screen.")]
 
     class Changed(Message):
         """Posted when the question changes, or the terminal connects or disconnects."""

@@ -67,7 +67,7 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
     """Draws a terminal. `attach` shows a live one, and `show_static_screen` the last screen of one that has ended."""
 
     ALLOW_SELECT = False
-    BINDINGS: ClassVar[list[BindingType]] = [*actions.make_bindings(actions.KeyContext.LINES)]
+    BINDINGS: ClassVar[list[BindingType]] = [*actions.make_bindings(actions.KeyContext.LISTS)]
     COMPONENT_CLASSES: ClassVar[set[str]] = {"terminal--selected", "terminal--hit", "terminal--here"}
     DEFAULT_CSS = """
     TerminalDisplay { height: 1fr; width: 1fr; }

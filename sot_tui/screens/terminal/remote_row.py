@@ -33,7 +33,7 @@ POLL_SECS = 2.0
 class RemoteTerminalScreen(BaseScreen[None]):
     """Shows the terminal of an agent on another machine."""
 
-    WHERE = KeyContext.FAR
+    WHERE = KeyContext.REMOTE_TERMINAL
     AUTO_FOCUS = "#far-text"
 
     def __init__(self, window_state: WindowState, handle: str) -> None:
@@ -47,7 +47,7 @@ class RemoteTerminalScreen(BaseScreen[None]):
         yield LockBanner(self.window_state)
         yield TextViewer(id="far-text")
         yield MessageLine(self.window_state)
-        yield KeyLine(KeyContext.FAR)
+        yield KeyLine(KeyContext.REMOTE_TERMINAL)
 
     def on_mount(self) -> None:
         self._show_header()
@@ -93,5 +93,5 @@ class RemoteTerminalScreen(BaseScreen[None]):
         )
         self.set_text("far-head", title)
 
-    def action_open_mail(self) -> None:
+    def action_messages(self) -> None:
         self.app.push_screen(InboxScreen(self.window_state, self.handle))

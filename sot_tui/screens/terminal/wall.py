@@ -191,11 +191,11 @@ class WallScreen(BaseScreen[tuple[str, list[str]]]):
             self.call_later(self.window_state.show_success, f"No room or no terminal here for {names}")
 
     def refusal_reason(self, name: str) -> str:
-        if name == "next_need":
+        if name == "next_waiting":
             return "" if self.window_state.all_agents.needs else format_nobody_needs_you(self.window_state)
         return (
             super().refusal_reason(name)
-            if self.shown or name in {"back", "recover"}
+            if self.shown or name in {"back", "clear_lock"}
             else "No terminals are running here"
         )
 
@@ -219,8 +219,8 @@ class WallScreen(BaseScreen[tuple[str, list[str]]]):
     def action_open(self) -> None:
         self.dismiss((self.selected, self.shown))
 
-    async def action_next_need(self) -> None:
-        await self.app.run_action("next_need")
+    async def action_next_waiting(self) -> None:
+        await self.app.run_action("next_waiting")
 
     def _move_selection(self, offset: int) -> None:
         self.selected = self.shown[(self.shown.index(self.selected) + offset) % len(self.shown)]

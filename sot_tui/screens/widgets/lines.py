@@ -113,7 +113,7 @@ class LineList(ScrollKeysMixin, ScrollView, can_focus=True):
     """A scrollable list. The callback `paint(key, width, is_selected)` returns the spans of a line."""
 
     ALLOW_SELECT = False
-    BINDINGS: ClassVar[list[BindingType]] = [*actions.make_bindings(actions.KeyContext.LINES)]
+    BINDINGS: ClassVar[list[BindingType]] = [*actions.make_bindings(actions.KeyContext.LISTS)]
     COMPONENT_CLASSES: ClassVar[set[str]] = {
         "lines--cursor",
         "lines--cursor-blurred",

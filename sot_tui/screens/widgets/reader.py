@@ -30,7 +30,7 @@ CHUNK_CHARS = 8000
 class TextViewer(ScrollKeysMixin, ScrollView, can_focus=True):
     """A read-only text view that scrolls with the list keys while it has focus."""
 
-    BINDINGS: ClassVar[list[BindingType]] = [*actions.make_bindings(actions.KeyContext.LINES)]
+    BINDINGS: ClassVar[list[BindingType]] = [*actions.make_bindings(actions.KeyContext.LISTS)]
     COMPONENT_CLASSES: ClassVar[set[str]] = {"reader--quote", "reader--hit", "reader--note", "reader--selected"}
     DEFAULT_CSS = """
     TextViewer {

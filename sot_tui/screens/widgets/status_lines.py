@@ -37,7 +37,7 @@ class MessageLine(show.SafeText):
 
     def update_text(self) -> None:
         status = self._window_state.current_status_message(
-            in_list=getattr(self.screen, "active_context", None) is actions.KeyContext.NAV
+            in_list=getattr(self.screen, "active_context", None) is actions.KeyContext.AGENTS
         )
         self.set_class(status is not None and not status.good, "bad")
         self.set_content(show.safe_content(status.sentence) if status is not None else Content(" "))
@@ -93,7 +93,7 @@ class LockBanner(show.SafeText):
 
     async def on_click(self) -> None:
         """Open the lock recovery dialog."""
-        await self.screen.run_action("act('recover')")
+        await self.screen.run_action("act('clear_lock')")
 
 
 class KeyLine(show.Buttons):
@@ -147,7 +147,7 @@ def _hint_priority(action: actions.UserAction) -> int:
     """Return a hint's priority, lowest first: global keys such as help and quit, then back, then the rest."""
     is_general = action.where is actions.KeyContext.EVERYWHERE or (action.where, action.name) == (
         actions.KeyContext.QUEUE,
-        "keys",
+        "help",
     )
     return 0 if is_general else 1 if action.name == "back" else 2
 

@@ -42,21 +42,21 @@ if TYPE_CHECKING:
 
 WORKING: dict[str, object] = {"state": "working", "floor": "user", "note": "n", "summary": "n"}
 SCREENS: dict[KeyContext, type[BaseScreen[Any]]] = {
-    KeyContext.NAV: NavScreen,
+    KeyContext.AGENTS: NavScreen,
     KeyContext.CHANGES: ChangesScreen,
-    KeyContext.MAIL: InboxScreen,
+    KeyContext.MESSAGES: InboxScreen,
     KeyContext.COMPOSE: ComposeScreen,
-    KeyContext.UNSENT: DraftsScreen,
+    KeyContext.DRAFTS: DraftsScreen,
     KeyContext.CONFIRM: ConfirmDialog,
-    KeyContext.RECOVER: LockRecoveryDialog,
+    KeyContext.CLEAR_LOCK: LockRecoveryDialog,
     KeyContext.LOCKS: LocksScreen,
     KeyContext.EVENTS: EventsScreen,
-    KeyContext.FAR: RemoteTerminalScreen,
+    KeyContext.REMOTE_TERMINAL: RemoteTerminalScreen,
     KeyContext.HELP: HelpScreen,
-    KeyContext.OWN_WORDS: TextAnswerDialog,
+    KeyContext.ANSWER: TextAnswerDialog,
     KeyContext.WALL: WallScreen,
     KeyContext.DETAILS: AgentDetailsDialog,
-    KeyContext.NAME: NameAndNoteDialog,
+    KeyContext.RENAME: NameAndNoteDialog,
     KeyContext.ACCOUNT: AccountPicker,
     KeyContext.QUEUE: QueueDialog,
     KeyContext.PICK_AGENT: AgentPicker,
@@ -97,7 +97,7 @@ async def test_palette_when_opened_then_lists_every_action_that_works_here_and_e
     async with joined(comm_home, (120, 60)) as opened:
         names = "\n".join(await open_palette(opened))
         for action in (
-            *actions.actions_for_context(KeyContext.NAV),
+            *actions.actions_for_context(KeyContext.AGENTS),
             *actions.actions_for_context(KeyContext.EVERYWHERE),
         ):
             if not action.takes_key:
@@ -189,19 +189,21 @@ def test_key_when_it_means_something_then_it_means_the_same_everywhere() -> None
         if (action.where, action.name) == (KeyContext.WALL, "back"):
             keys.discard("w")  # what opens it closes it
         if (action.where, action.name) in {
-            (KeyContext.NAME, "next"),
+            (KeyContext.RENAME, "next_field"),
             (KeyContext.WALL, "right"),
-            (KeyContext.CHANGES, "view"),
+            (KeyContext.CHANGES, "next_view"),
         }:
             keys -= {"tab", "up", "down"}  # they go on to the next field or tile
         # In an answer or a prompt, Enter sends.
         sends = action.name == "send" and action.where in {
-            KeyContext.OWN_WORDS,
+            KeyContext.ANSWER,
             KeyContext.PROMPT,
             KeyContext.EDIT_PROMPT,
         }
-        if sends or (action.where, action.name) == (KeyContext.LOCKS, "recover"):
+        if sends or (action.where, action.name) == (KeyContext.LOCKS, "clear_lock"):
             keys.discard("enter")
+        if (action.where, action.name) == (KeyContext.CLEAR_LOCK, "confirm"):
+            keys.discard("ctrl+r")  # what opens it confirms it
         for key in keys:
             meanings.setdefault(key, set()).add(_meaning(action))
     assert {key: names for key, names in meanings.items() if len(names) > 1} == {}
@@ -210,23 +212,28 @@ def test_key_when_it_means_something_then_it_means_the_same_everywhere() -> None
 def _meaning(action: actions.UserAction) -> str:
     """Return what an action is about, as a person would say it of its key."""
     about = {
-        "open_mail": "go in", "open_letter": "go in", "open_draft": "go in", "lock": "locks", "search": "narrow",
-        "filter": "narrow", "keys": "help", "reload": "again", "known_up": "up", "known_down": "down",
-        "pane_left": "beside", "pane_right": "beside", "other": "beside", "other_next": "beside",
-        "further_up": "up", "further_down": "down", "start": "send", "keep": "go in", "open": "go in", "type": "go in",
+        "messages": "go in", "open_message": "go in", "open_draft": "go in", "lock": "locks", "search": "narrow",
+        "filter": "narrow", "help": "help", "reload": "again",
+        "suggestion_up": "up", "suggestion_down": "down",
+        "pane_left": "beside", "pane_right": "beside",
+        "previous_button": "beside", "next_button": "beside",
+        "previous_match": "up", "next_match": "down", "start": "send",
+        "confirm": "send", "press_button": "go in", "method": "merge",
+        "background": "snooze", "next_unread": "next_waiting", "accept": "go in", "open": "go in",
+        "type": "go in",
         "to_terminal": "beside", "to_list": "beside", "left": "beside", "right": "beside", "copy_text": "copy",
         "comment": "compose", "fold": "go in", "to_files": "beside", "to_diff": "beside",
-        "take_up": "go in", "edit": "go in", "pause": "aside", "threads": "conversation",
-        "switch_view": "conversation", "unclear": "undo",
+        "resume": "go in", "edit": "go in", "pause": "snooze", "threads": "conversation",
+        "switch_view": "conversation", "undo": "undo",
     }  # fmt: skip
     return about.get(action.name, action.name)
 
 
-@pytest.mark.parametrize("where", [KeyContext.NAV, KeyContext.LOCKS, KeyContext.EVENTS])
+@pytest.mark.parametrize("where", [KeyContext.AGENTS, KeyContext.LOCKS, KeyContext.EVENTS])
 async def test_help_when_asked_then_shows_the_keys_of_this_screen_alone(comm_home: Path, where: KeyContext) -> None:
     put(comm_home, anna=WORKING)
     async with joined(comm_home, (120, 95)) as opened:
-        if where is not KeyContext.NAV:
+        if where is not KeyContext.AGENTS:
             await opened.pilot.press("l" if where is KeyContext.LOCKS else "e")
         await opened.pilot.press("question_mark")
         await opened.until(lambda: isinstance(opened.app.screen, HelpScreen))
@@ -237,7 +244,7 @@ async def test_help_when_asked_then_shows_the_keys_of_this_screen_alone(comm_hom
         for other in TABLE:
             if other.where in SCREENS and other.where not in {where, KeyContext.HELP}:
                 general = (
-                    *actions.actions_for_context(KeyContext.LINES),
+                    *actions.actions_for_context(KeyContext.LISTS),
                     *actions.actions_for_context(KeyContext.EVERYWHERE),
                 )
                 mine = {action.help for action in (*actions.actions_for_context(where), *general)}
@@ -254,7 +261,7 @@ async def test_key_line_when_there_is_little_room_then_leaves_out_what_is_wanted
         await opened.pilot.pause()
         can = [
             action
-            for action in actions.actions_for_context(KeyContext.NAV)
+            for action in actions.actions_for_context(KeyContext.AGENTS)
             if action.label and opened.nav.should_show_key(action.name)
         ]
         named = [f"{actions.format_key(action.keys[0])} {opened.nav.label_for_action(action)}" for action in can]

@@ -45,7 +45,7 @@ async def test_lock_of_a_live_holder_when_looked_at_then_no_key_clears_it(comm_h
             assert not dialog.query_one("#recover-go", Button).display
             await opened.pilot.press("ctrl+r", "r", "y", "space", "tab", "tab")
             await opened.pilot.pause()
-            dialog.action_recover()
+            dialog.action_clear_lock()
             await opened.pilot.pause()
             assert (comm_home / ".registry.lock").read_bytes() == record
             assert not list(comm_home.glob(".registry.lock.reclaim.*"))
@@ -86,7 +86,7 @@ async def test_lock_that_nobody_can_prove_when_looked_at_then_the_failed_lines_o
         wanted = words.format(lock=home.lock).replace(" ", "")
         await opened.until(lambda: wanted in flat(opened).replace(" ", ""))
         await opened.pilot.press("ctrl+r")
-        dialog.action_recover()
+        dialog.action_clear_lock()
         await opened.pilot.pause()
         assert lock.exists()
 
