@@ -245,7 +245,7 @@ class HistoryBrowser(BaseScreen[None]):
 
     def action_copy(self) -> None:
         """Copy the selected conversation's id."""
-        conversation = self.hits[self.result_list.selected or ""].id
+        conversation = show.sanitize(self.hits[self.result_list.selected or ""].id)
         self.app.copy_to_clipboard(conversation)
         self.window_state.show_success(show.format_clipboard_notice(conversation))
 
