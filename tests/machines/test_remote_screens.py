@@ -53,6 +53,7 @@ async def test_conversation_of_a_remote_agent_is_shown_and_followed(comm_home, a
         await opened.until(lambda: any(session.transcript for session in remote.fleet.sessions.values()), "its log")
         opened.nav.select(remote.qualify_key(next(iter(remote.fleet.sessions))))
         await sees(opened, "reply 199.")
+        assert opened.nav.pane.conversation._remote, "both machines share this disk, so the path would open here too"
         claude.becomes("busy")
         append(log, answer("still at it"))
         await sees(opened, "still at it")
@@ -79,6 +80,7 @@ async def test_history_of_another_machine_is_searched_previewed_and_resumed_ther
         await opened.pilot.press("at")
         await sees(opened, "Conversations on atlas  1 found")
         await opened.until(lambda: "an ox there" in opened.app.screen.preview.text, "the preview")
+        assert opened.app.screen.preview._remote
         assert "~/api" in opened.screen_text()
         assert "ox here" not in opened.screen_text()
         await opened.pilot.press("enter", "W")
