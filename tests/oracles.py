@@ -15,6 +15,7 @@ import time
 from typing import TYPE_CHECKING, Any, NamedTuple, Self
 
 from sot_tui.wake.cells import BLANK, COLORS, NAMED_COLORS, Cell
+from sot_tui.wake.terminal import TerminalEmulator
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -48,6 +49,13 @@ def capture_screen(rows: tuple[tuple[Cell, ...], ...], x: int, y: int) -> Screen
     """Convert our emulator's rows and cursor to the comparable form, dropping links."""
     parted = ([cell._replace(data=char, link="") for cell in row for char in cell.data] for row in rows)
     return ScreenCapture(tuple(map(_trimmed, parted)), (x, y))
+
+
+def screen_text(output: bytes, columns: int, lines: int) -> str:
+    """Return what a terminal shows after `output`. The dashboard's raw output lacks the cells that did not change."""
+    terminal = TerminalEmulator(columns, lines)
+    terminal.feed(output, now=0.0)
+    return "\n".join("".join([cell.data for cell in row]) for row in terminal.snapshot(now=9.0).rows)
 
 
 def _trimmed(cells: list[Cell]) -> tuple[Cell, ...]:

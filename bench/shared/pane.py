@@ -1,7 +1,8 @@
 """A program in a terminal of its own, and the bytes it sends there: what a person would see is what is timed.
 
 The reader is this process, so a sample is taken with the clock of who waits. Text is looked for with its colours and
-cursor moves taken out; what the program has sent before `forget` does not count.
+cursor moves taken out; what the program has sent before `forget` does not count. The dashboard sends only the cells
+that changed, so text is also looked for in the screen lines that have changed since then.
 """
 
 from __future__ import annotations
@@ -14,9 +15,13 @@ from typing import TYPE_CHECKING, Self
 
 from ptyprocess import PtyProcess, PtyProcessError
 
+from sot_tui.wake.terminal import TerminalEmulator
+
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
     from types import TracebackType
+
+    from sot_tui.wake.cells import Cell
 
 SIZE = (120, 40)
 DEADLINE_SECS = 60.0
@@ -33,6 +38,10 @@ class Pane:
     def __init__(
         self, command: Sequence[str], environ: Mapping[str, str], cwd: str, size: tuple[int, int] = SIZE
     ) -> None:
+        self._terminal = TerminalEmulator(*size, history=0)
+        self._not_emulated = b""
+        self._forgotten_lines = self._screen_lines()
+        self.bytes_received = 0
         self.began = time.perf_counter()
         self._process = PtyProcess.spawn(list(command), cwd=cwd, env=dict(environ), dimensions=(size[1], size[0]))
         self._sent = b""
@@ -62,10 +71,18 @@ class Pane:
     def forget(self) -> None:
         """Let nothing that was sent so far count."""
         self._sent = b""
+        self._forgotten_lines = self._screen_lines()
 
     def shown(self) -> str:
-        """Return what was sent since, as text."""
-        return _CONTROL.sub(b"", self._sent).decode("utf-8", "replace")
+        """Return what was sent since, as text, and the screen lines that it changed."""
+        lines = [new for old, new in zip(self._forgotten_lines, self._screen_lines(), strict=False) if new != old]
+        changed = ["".join([cell.data for cell in line]) for line in lines]
+        return "\n".join([_CONTROL.sub(b"", self._sent).decode("utf-8", "replace"), *changed])
+
+    def _screen_lines(self) -> tuple[tuple[Cell, ...], ...]:
+        self._terminal.feed(self._not_emulated, now=0.0)
+        self._not_emulated = b""
+        return self._terminal.snapshot(now=DEADLINE_SECS).rows
 
     def until(self, pattern: str) -> float:
         """Read until what was sent fits `pattern`, a regular expression; return when the read ended that brought it."""
@@ -91,6 +108,8 @@ class Pane:
             raise AssertionError(f"the program has ended\n{self.shown()[-_TOLD:]}") from ended
         self._read_at = time.perf_counter()
         self._sent += part
+        self._not_emulated += part
+        self.bytes_received += len(part)
         return True
 
     _read_at = 0.0

@@ -36,6 +36,7 @@ from sot_tui.screens.key_queue import KeyQueue
 from sot_tui.screens.list.nav import NavScreen
 from sot_tui.screens.machines.connections import MachineConnections
 from sot_tui.screens.machines.outage import describe_unseen_machines
+from sot_tui.screens.output.frame_encoder import ScreenUpdate
 from sot_tui.screens.quiet_terminal import redirect_diagnostics
 from sot_tui.screens.terminal import reserved_keys
 from sot_tui.screens.terminal.cells import UnderlineStyleFilter
@@ -182,9 +183,17 @@ class SotApp(App[None]):
         self.shown.set()
 
     def _display(self, screen: Screen[object], renderable: RenderableType | None) -> None:
-        """Skip frames while the terminal is not reading output. The driver repaints everything once it catches up."""
-        skip = renderable is not None and isinstance(self._driver, TerminalDriver) and self._driver.should_skip_frame()
-        super()._display(screen, None if skip else renderable)
+        """Let our driver draw the frame: it sends only the cells that changed, and never waits for the terminal."""
+        if isinstance(self._driver, TerminalDriver) and isinstance(renderable, ScreenUpdate):
+            if self._running and not self._closed and not self._batch_count:  # Textual's own conditions
+                self._driver.draw_frame(renderable)
+            renderable = None
+        super()._display(screen, renderable)
+
+    def on_resize(self) -> None:
+        """Redraw everything, even at the old size: the terminal may have been smaller in between, and lost cells."""
+        if isinstance(self._driver, TerminalDriver):
+            self._driver.redraw_every_cell()
 
     def _handle_exception(self, error: Exception) -> None:
         """End the app, and keep the error for `main`. Textual's own report would print local variables."""

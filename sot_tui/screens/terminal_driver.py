@@ -2,6 +2,7 @@
 
 * Input that is not UTF-8 becomes U+FFFD, and a sequence that Textual's parser fails on is dropped.
 * Writes never wait. While the terminal is not being read, frames are skipped; afterwards the screen is repainted.
+* A frame holds only the cells that changed (`screens/output/`).
 * SIGTSTP, SIGTTIN and SIGTTOU do not stop the process, because that would stop the engine and keep its locks held.
   In the background the dashboard leaves the terminal alone, and it takes it again after `fg`.
 
@@ -23,11 +24,15 @@ from contextlib import suppress
 from queue import Full
 from typing import TYPE_CHECKING
 
+from rich.color import ColorSystem
 from textual import events
+from textual._ansi_sequences import SYNC_END, SYNC_START
 from textual._time import get_time
 from textual._xterm_parser import XTermParser
 from textual.drivers.linux_driver import LinuxDriver
 
+from sot_tui.screens.output.escape_writer import RESET_STYLE
+from sot_tui.screens.output.frame_encoder import FrameEncoder, terminal_erases_in_colour
 from sot_tui.screens.terminal import key_values
 
 if TYPE_CHECKING:
@@ -37,6 +42,7 @@ if TYPE_CHECKING:
     from textual.message import Message
 
     from sot_tui.engine.client import KeyPress
+    from sot_tui.screens.output.frame_encoder import ScreenUpdate
 
 _READ_BYTES = 4096
 """Bytes per read. A large paste takes several reads."""
@@ -46,7 +52,7 @@ _ESCAPE_S = 0.02
 """The same timeout while keys go to an agent, which should get Escape at once. Terminals send sequences in one piece.
 """
 _BEHIND_WRITES = 12
-"""Frames are skipped while this many writes are queued; a frame takes up to three."""
+"""Frames are skipped while this many writes are queued; a frame is one write."""
 _QUEUED_WRITES = 1024
 """Beyond this, even titles and alerts are dropped."""
 _LAST_WRITE_S = 5.0
@@ -55,6 +61,9 @@ _STALL_S = 0.5
 """A write that takes longer is a stall. Keys that arrive up to this long after one may have been pressed during it."""
 _FOREGROUND_POLL_S = 0.25
 """Shells send no signal when they bring a running job to the foreground."""
+_SIDE_MARGINS_QUERY = "\x1b[?69$p"
+_SIDE_MARGINS_REPLIES = frozenset({"\x1b[?69;1$y", "\x1b[?69;2$y"})
+"""The replies of a terminal that supports left and right margins (DECLRMM): they are on, or off."""
 
 
 def _is_background_job(descriptor: int) -> bool:
@@ -125,8 +134,11 @@ class KeyParser(XTermParser):
     """Textual's input parser, changed to report the exact key pressed while keys go to an agent."""
 
     exact = False
+    side_margins_reported = False
+    """Whether the terminal has replied that it supports left and right margins. Textual discards that reply."""
 
     def _sequence_to_key_events(self, sequence: str, alt: bool = False) -> Iterable[events.Key]:
+        self.side_margins_reported |= sequence in _SIDE_MARGINS_REPLIES
         named = super()._sequence_to_key_events(sequence, alt)
         key = key_values.parse_sequence("\x1b" * alt + sequence, complete=alt) if alt or len(sequence) > 1 else None
         if key is None:
@@ -188,6 +200,9 @@ class TerminalDriver(LinuxDriver):
         assert stream is not None  # noqa: S101  (`cli` has checked that it is a terminal)
         self.output = TerminalOutput(stream.fileno(), stream.encoding, self._on_drained)
         self._file = self.output  # type: ignore[assignment]  # the writer thread needs no more of a file
+        self._encoder = FrameEncoder(erases_in_colour=terminal_erases_in_colour(os.environ))
+        self._drawn_screen = 0
+        """The `id` of the Textual screen in the last frame."""
         self._skipped_frame = False
         self._foreground_poll: asyncio.TimerHandle | None = None
         self._loop = asyncio.get_running_loop()
@@ -197,6 +212,7 @@ class TerminalDriver(LinuxDriver):
 
     def start_application_mode(self) -> None:
         """Take over the terminal or, in a background job, wait until it is in the foreground."""
+        self._encoder.forget_screen()
         if _is_background_job(self.fileno):
             self._poll_for_foreground()
         else:
@@ -209,6 +225,7 @@ class TerminalDriver(LinuxDriver):
     def stop_application_mode(self) -> None:
         """Restore the terminal's settings. In a background job the shell owns the terminal, so only stop reading."""
         if not _is_background_job(self.fileno):
+            self.write(RESET_STYLE)
             super().stop_application_mode()
         elif self._key_thread is not None:
             self.exit_event.set()
@@ -242,7 +259,31 @@ class TerminalDriver(LinuxDriver):
             self._foreground_poll.cancel()
         self._foreground_poll = self._loop.call_later(_FOREGROUND_POLL_S, self._retake_terminal)
 
-    def should_skip_frame(self) -> bool:
+    def _request_terminal_sync_mode_support(self) -> None:
+        """Also ask for left and right margins. Apple's Terminal has neither, and would print part of the query."""
+        super()._request_terminal_sync_mode_support()
+        if self.input_tty and os.environ.get("TERM_PROGRAM") != "Apple_Terminal":
+            self.write(_SIDE_MARGINS_QUERY)
+
+    def draw_frame(self, update: ScreenUpdate) -> None:
+        """Send the cells that an update changes, unless the terminal is too far behind."""
+        if self._should_skip_frame():
+            return
+        app = self._app
+        if self._drawn_screen != id(app.screen):  # so that opening any dialog repairs what another program drew here
+            self._drawn_screen = id(app.screen)
+            self._encoder.forget_screen()
+        cursor = app.screen.outer_size.clamp_offset(app.cursor_position)
+        color_system = app.console._color_system or ColorSystem.TRUECOLOR  # noqa: SLF001  (as Textual's strips do)
+        if frame := self._encoder.encode(update, cursor, color_system):
+            self.write(f"{SYNC_START}{frame}{SYNC_END}" if app._sync_available else frame)  # noqa: SLF001
+
+    def redraw_every_cell(self) -> None:
+        """Send the whole screen again, because the terminal may no longer show what was sent."""
+        self._encoder.forget_screen()
+        self._app.refresh()
+
+    def _should_skip_frame(self) -> bool:
         """Return whether the terminal is too far behind for another frame. If so, a full repaint will follow."""
         if self._writer_thread is None:
             return True
@@ -294,6 +335,7 @@ class TerminalDriver(LinuxDriver):
                     # An incomplete UTF-8 character decodes to "", which the parser would take as end of input.
                     if text := decode(data):
                         parser = self._dispatch_parsed_input(parser, parser.feed(text))
+                        self._encoder.has_side_margins |= parser.side_margins_reported
                         if parser.exact and text[-1] == "\x1b":
                             parser.shorten_escape_timeout()
                 parser = self._dispatch_parsed_input(parser, parser.tick())

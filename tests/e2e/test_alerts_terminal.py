@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 import pexpect
 import pytest
 
+from tests.oracles import screen_text
 from tests.screens.real import put
 
 if TYPE_CHECKING:
@@ -53,6 +54,9 @@ class Watched:
             assert time.monotonic() < end, f"it never came: {what}\n{said[-600:]!r}"
         return said
 
+    def until_shown(self, *texts: str) -> None:
+        self.until(lambda said: all(text in screen_text(said, 100, 30) for text in texts), " and ".join(texts))
+
     def quit(self) -> bytes:
         self.child.send("q")
         self.child.expect(pexpect.EOF)
@@ -87,7 +91,7 @@ def test_need_when_it_is_new_then_the_terminal_is_told_once_and_rung_once(
     """OSC 9, OSC 777 and the bell are sent only if the settings ask for them."""
     begun(comm_home)
     one = watched(f'osc = "{osc}"\nbell = true\n')
-    one.until(lambda said: b"since before" in said and b"No new messages" in said, "the fleet and the join")
+    one.until_shown("since before", "No new messages")
     time.sleep(2.5)  # a tick and more: what stood there at the start is told of never
     assert starts not in one.said
     assert b"\x07" not in one.said
@@ -108,9 +112,9 @@ def test_need_when_nothing_is_asked_then_the_terminal_is_told_nothing(
 ) -> None:
     begun(comm_home)
     one = watched("")
-    one.until(lambda said: b"since before" in said and b"No new messages" in said, "the fleet and the join")
+    one.until_shown("since before", "No new messages")
     put(comm_home, anna=ASKS)
-    one.until(lambda said: b"Bash?" in said, "the need")
+    one.until_shown("Bash?")
     said = one.quit()
     assert b"\x1b]9;" not in said
     assert b"\x1b]777" not in said

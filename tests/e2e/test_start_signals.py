@@ -21,6 +21,7 @@ import pytest
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.comm import registry
 from sot_tui.wire import daemon_lock
+from tests.oracles import screen_text
 from tests.screens.real import entry, put
 
 if TYPE_CHECKING:
@@ -69,6 +70,10 @@ class Start:
 
     def until_said(self, words: bytes) -> None:
         self.child.expect_exact(words)
+
+    def until_shown(self, words: str) -> None:
+        while words not in screen_text(self.said, 100, 30):
+            self.child.read_nonblocking(65536, DEADLINE_SECS)
 
     def end(self) -> None:
         """Read what it says until it has ended."""
@@ -171,8 +176,8 @@ def test_dashboard_when_it_was_stopped_all_the_same_then_goes_on_and_gives_the_t
     """SIGSTOP is heard by nobody; whoever wakes it may have set the terminal to their own liking meanwhile."""
     before = entry(home, "anna")
     one = start()
-    one.until_said(b"anna")
-    one.until_said(b"You")  # the engine is there, with its threads
+    one.until_shown("anna")
+    one.until_shown("You")  # the engine is there, with its threads
     modes, threads = one.modes_now(), threads_of(one.pid)
     one.child.kill(signal.SIGSTOP)
     until(lambda: is_stopped(one.pid), "it is stopped")
@@ -199,7 +204,9 @@ def test_dashboard_when_its_terminal_is_gone_and_nobody_passes_it_on_then_it_end
     """The kernel tells the session's first process alone; `make run` in a window of its own tells nobody."""
     command = f"trap : HUP; {sys.executable} -m sot_tui; :"
     leader = pexpect.spawn("sh", ["-c", command], dimensions=(30, 100), timeout=DEADLINE_SECS)
-    leader.expect_exact(b"No new messages")
+    output = b""
+    while "No new messages" not in screen_text(output, 100, 30):
+        output += leader.read_nonblocking(65536, DEADLINE_SECS)
     dashboard = int(daemon_lock.read_last_lock_holder(home, os.environ).pid)
     os.close(leader.child_fd)
     until(lambda: SystemProcessInfo().start_time(dashboard) is None, "it ends without a terminal")

@@ -32,10 +32,10 @@ def blocked(terminal: Terminal):
         os.close(tty)
 
 
-def keep_drawing(terminal: Terminal):
+def keep_drawing(terminal: Terminal, width: int = 111):
     """Make the dashboard write far more frames than any queue holds."""
-    for width in range(60):
-        terminal.tmux("resize-window", "-x", str(111 + width % 2))
+    for step in range(60):
+        terminal.tmux("resize-window", "-x", str(width + step % 2))
         time.sleep(0.03)  # resizes that come together make one frame
 
 

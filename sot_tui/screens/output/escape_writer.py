@@ -1,0 +1,103 @@
+"""Builds the escape sequences of a frame. It tracks the cursor and the current style, and sends only what changes."""
+
+from __future__ import annotations
+
+from itertools import groupby
+from operator import attrgetter
+from typing import TYPE_CHECKING
+from zlib import crc32
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from sot_tui.screens.output.screen_cells import OutputCell, OutputStyle
+    from sot_tui.screens.output.scrolling import ScrollRegion
+
+RESET_STYLE = "\x1b[0m"
+_END_LINK = "\x1b]8;;\x1b\\"
+_MIN_ERASED_CELLS = 10
+"""Fewer spaces are shorter than the sequences that erase them and move past them."""
+_STYLE, _TEXT = attrgetter("style"), attrgetter("text")
+
+
+class EscapeWriter:
+    """Collects the output of one frame at a time. The terminal keeps its current style between frames."""
+
+    def __init__(self, *, erases_in_colour: bool) -> None:
+        self._erases_in_colour = erases_in_colour
+        self._parts: list[str] = []
+        self._cursor: tuple[int, int] | None = None
+        self._style: OutputStyle | None = None
+        self._link = ""
+
+    def forget_style(self) -> None:
+        """Send the next style in full, because something else may have changed the terminal's."""
+        self._style = None
+
+    def take_frame(self) -> str:
+        """Return the collected output and start a new frame."""
+        self._set_link("")
+        frame, self._parts, self._cursor = "".join(self._parts), [], None
+        return frame
+
+    @property
+    def is_empty(self) -> bool:
+        return not self._parts
+
+    def move_to(self, x: int, y: int) -> None:
+        if self._cursor == (x, y):
+            return
+        if self._cursor is not None and self._cursor[1] == y and self._cursor[0] < x:
+            self._parts.append(f"\x1b[{x - self._cursor[0]}C")
+        else:
+            self._parts.append(f"\x1b[{y + 1};{x + 1}H")
+        self._cursor = (x, y)
+
+    def draw_cells(self, line: Sequence[OutputCell], y: int, start: int, end: int) -> None:
+        """Draw the columns of a line from `start` up to `end`."""
+        x = start
+        for style, group in groupby(line[start:end], _STYLE):
+            cells = list(group)
+            text = "".join(map(_TEXT, cells))
+            self.move_to(x, y)
+            self._set_style(style)
+            x += len(cells)
+            blanks = len(text) - len(text.rstrip(" ")) if self._erases_in_colour and cells[-1].is_blank else 0
+            if blanks >= _MIN_ERASED_CELLS:
+                self._parts += (text[:-blanks], "\x1b[K" if x == len(line) else f"\x1b[{blanks}X")
+                self._cursor = (x - blanks, y)
+            else:
+                self._parts.append(text)
+                self._cursor = (x, y)
+        if end == len(line):  # the cursor stops at the edge, and characters of uncertain width may have shifted it
+            self._cursor = None
+
+    def scroll(self, region: ScrollRegion, screen_width: int) -> None:
+        """Scroll a region by deleting or inserting lines at its top, which more terminals support than SU and SD."""
+        top, bottom, left, right, distance = region
+        sequence = f"\x1b[{top + 1};{bottom}r\x1b[{top + 1};{left + 1}H"
+        sequence += f"\x1b[{distance}M" if distance > 0 else f"\x1b[{-distance}L"
+        if right - left < screen_width:
+            sequence = f"\x1b[?69h\x1b[{left + 1};{right}s{sequence}\x1b[?69l"
+        self._parts.append(f"{sequence}\x1b[r")
+        self._cursor = None
+
+    def _set_style(self, style: OutputStyle) -> None:
+        old, self._style = self._style, style
+        self._set_link(style.link)
+        if old is None or (old.attributes, old.underline_sequences) != (style.attributes, style.underline_sequences):
+            codes = [
+                code for code in (style.attributes, style.foreground, style.background) if code not in {"", "39", "49"}
+            ]
+            self._parts.append(f"\x1b[{';'.join(['0', *codes])}m{style.underline_sequences}")
+            return
+        colours = ((old.foreground, style.foreground), (old.background, style.background))
+        if changed := [new for previous, new in colours if new != previous]:
+            self._parts.append(f"\x1b[{';'.join(changed)}m")
+
+    def _set_link(self, link: str) -> None:
+        if link != self._link:
+            self._link = link
+            # The id tells the terminal that parts drawn on different lines, or in different frames, are one link.
+            link_id = crc32(link.encode(errors="replace"))
+            self._parts.append(f"\x1b]8;id={link_id};{link}\x1b\\" if link else _END_LINK)

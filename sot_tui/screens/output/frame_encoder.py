@@ -1,0 +1,154 @@
+"""Keeps a copy of what the user's terminal shows, and encodes each of Textual's updates as the difference to it.
+
+Every frame that is returned must reach the terminal. If one may not have, or if anything else may have drawn there,
+call `forget_screen`.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from itertools import compress, count
+from operator import is_not
+from typing import TYPE_CHECKING
+
+from textual._compositor import ChopsUpdate, LayoutUpdate
+
+from sot_tui.screens.output import scrolling
+from sot_tui.screens.output.escape_writer import EscapeWriter
+from sot_tui.screens.output.screen_cells import UNKNOWN_CELL, make_cell, split_into_cells
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping, Sequence
+
+    from rich.color import ColorSystem
+    from textual.strip import Strip
+
+    from sot_tui.screens.output.screen_cells import OutputCell
+
+ScreenUpdate = LayoutUpdate | ChopsUpdate
+"""Textual's update of the whole screen, or of parts of it."""
+
+_MAX_REDRAWN_GAP = 4
+"""Redrawing this many unchanged cells is no longer than moving the cursor past them."""
+_MIN_SCROLLED_LINES = 3
+
+
+def terminal_erases_in_colour(environ: Mapping[str, str]) -> bool:
+    """Return whether erased cells get the current background colour. By default they do not in GNU Screen."""
+    return "STY" not in environ and ("TMUX" in environ or not environ.get("TERM", "").startswith("screen"))
+
+
+class FrameEncoder:
+    """Encodes screen updates for one terminal: it scrolls content that moved, then draws the cells that differ."""
+
+    def __init__(self, *, erases_in_colour: bool = True) -> None:
+        self.has_side_margins = False
+        """Whether the terminal can scroll a range of columns (DECSLRM). Otherwise only whole lines are scrolled."""
+        self._writer = EscapeWriter(erases_in_colour=erases_in_colour)
+        self._size = (0, 0)
+        # Lines are replaced, never changed in place, so these two can share them.
+        self._wanted: list[list[OutputCell]] = []
+        self._shown: list[list[OutputCell]] = []
+        self._cursor: tuple[int, int] | None = None
+
+    def forget_screen(self) -> None:
+        """Make the next frame draw every cell."""
+        width, height = self._size
+        self._shown = [[UNKNOWN_CELL] * width] * height
+        self._cursor = None
+        self._writer.forget_style()
+
+    def encode(self, update: ScreenUpdate, cursor: tuple[int, int], color_system: ColorSystem) -> str:
+        """Return the output that applies an update and places the cursor. It is empty if nothing changed."""
+        if (size := _screen_size(update)) != self._size:
+            self._size = size
+            self.forget_screen()
+            self._wanted = list(self._shown)
+        if changed_lines := self._apply_update(update, color_system):
+            (left, right), lines = max(changed_lines.items(), key=lambda item: len(item[1]))
+            if len(lines) >= _MIN_SCROLLED_LINES:
+                self._scroll_if_shorter(range(min(lines), max(lines) + 1), left, right)
+        for y, (old, new) in enumerate(zip(self._shown, self._wanted, strict=True)):
+            if old is not new and old != new:
+                for start, end in _find_changed_spans(old, new):
+                    self._writer.draw_cells(new, y, start, end)
+        self._shown = list(self._wanted)
+        if cursor != self._cursor or not self._writer.is_empty:
+            self._writer.move_to(*cursor)
+            self._cursor = cursor
+        return self._writer.take_frame()
+
+    def _apply_update(self, update: ScreenUpdate, color_system: ColorSystem) -> dict[tuple[int, int], list[int]]:
+        """Store the update's cells. Return the lines that changed in each range of columns, which is one widget's."""
+        changed_lines = defaultdict(list)
+        for x, y, strip in _positioned_strips(update):
+            line = self._wanted[y]
+            cells = split_into_cells(strip, color_system)[: max(0, len(line) - x)]
+            if cells != line[x : x + len(cells)]:
+                self._wanted[y] = _overwrite_cells(line, x, cells)
+                changed_lines[x, x + len(cells)].append(y)
+        return changed_lines
+
+    def _scroll_if_shorter(self, lines: range, left: int, right: int) -> None:
+        region = scrolling.find_moved_region(self._shown, self._wanted, lines, left, right)
+        if region is None:
+            return
+        width = self._size[0]
+        # Terminals ignore margins around a single column.
+        if not self.has_side_margins or right - left < 2 or scrolling.splits_wide_character(self._shown, region):
+            region = region._replace(left=0, right=width)
+        scrolled, affected = scrolling.simulate_scroll(self._shown, region), slice(region.top, region.bottom)
+        if scrolling.is_worth_scrolling(self._shown[affected], scrolled, self._wanted[affected]):
+            self._writer.scroll(region, width)
+            self._shown[affected] = scrolled
+
+
+def _screen_size(update: ScreenUpdate) -> tuple[int, int]:
+    if isinstance(update, LayoutUpdate):
+        return update.region.width, update.region.height
+    return (update.chop_ends[0][-1] if update.chops else 0), len(update.chops)
+
+
+def _positioned_strips(update: ScreenUpdate) -> Iterator[tuple[int, int, Strip]]:
+    """Yield the column, line and content of each strip that an update draws."""
+    if isinstance(update, LayoutUpdate):
+        for y, strips in enumerate(update.strips):
+            x = 0
+            for strip in filter(None, strips):
+                yield x, y, strip
+                x += strip.cell_length
+        return
+    for y, left, right in update.spans:
+        if 0 <= y < len(update.chops):
+            for (x, chop), end in zip(update.chops[y].items(), update.chop_ends[y], strict=False):
+                if chop is not None and x < right and end > left:
+                    yield x, y, chop
+
+
+def _overwrite_cells(line: list[OutputCell], x: int, cells: list[OutputCell]) -> list[OutputCell]:
+    """Return a line with `cells` written at column `x`. What is left of a wide character becomes a space."""
+    before, after = line[:x], line[x + len(cells) :]
+    if before and not line[x].text:
+        before[-1] = make_cell(" ", before[-1].style)
+    if after and not after[0].text:
+        after[0] = make_cell(" ", after[0].style)
+    return before + cells + after
+
+
+def _find_changed_spans(old: Sequence[OutputCell], new: Sequence[OutputCell]) -> Iterator[tuple[int, int]]:
+    """Yield the ranges of columns to draw. They never split a wide character."""
+    if scrolling.may_be_misaligned(old) or scrolling.may_be_misaligned(new):
+        yield 0, len(new)
+        return
+    changed = compress(count(), map(is_not, old, new))
+    start = last = next(changed)
+    for x in changed:
+        if x - last > _MAX_REDRAWN_GAP + 1:
+            yield _widen_to_whole_characters(new, start, last + 1)
+            start = x
+        last = x
+    yield _widen_to_whole_characters(new, start, last + 1)
+
+
+def _widen_to_whole_characters(line: Sequence[OutputCell], start: int, end: int) -> tuple[int, int]:
+    return (start if line[start].text else start - 1), (end if end == len(line) or line[end].text else end + 1)

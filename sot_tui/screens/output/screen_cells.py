@@ -1,0 +1,107 @@
+"""Splits Textual's strips into one cell for each column, so that two frames can be compared.
+
+Styles and cells are interned and compared by identity, which keeps comparing a line out of Python's loop. If a cache
+evicts one, equal cells look different and are sent again, which is harmless.
+"""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from functools import lru_cache
+from itertools import repeat
+from typing import TYPE_CHECKING
+
+from rich.cells import split_graphemes
+from textual.strip import Strip
+
+if TYPE_CHECKING:
+    from rich.color import ColorSystem
+
+_SGR_PARAMETER = re.compile(r"[34]8;5;\d+|[34]8;2;\d+;\d+;\d+|\d+")
+_FOREGROUND, _BACKGROUND = re.compile(r"[39]\d\b"), re.compile(r"(4|10)\d\b")
+_INVISIBLE_ON_SPACE = frozenset({"1", "2", "3"})
+"""Bold, dim and italic."""
+_FIRST_EMOJI = "\U0001f000"
+
+
+@dataclass(frozen=True, eq=False, slots=True)
+class OutputStyle:
+    """A style as SGR parameters, split into the parts that a terminal can change separately."""
+
+    attributes: str = ""
+    foreground: str = "39"
+    background: str = "49"
+    underline_sequences: str = ""
+    """Whole escape sequences for a curly or coloured underline."""
+    link: str = ""
+
+
+@dataclass(frozen=True, eq=False, slots=True)
+class OutputCell:
+    """One column of the user's terminal. The right half of a wide character has no text."""
+
+    text: str
+    style: OutputStyle
+    is_blank: bool = False
+    """Whether it shows only its background colour, so that erasing can draw it."""
+    has_uncertain_width: bool = False
+    """Whether terminals disagree about its width, as they do for emoji and joined characters."""
+
+
+UNKNOWN_CELL = OutputCell(" ", OutputStyle())
+"""Stands for content that is not known. It differs from every real cell."""
+
+
+def split_into_cells(strip: Strip, color_system: ColorSystem) -> list[OutputCell]:
+    """Return the cells of a strip, with the styles that Textual itself would send."""
+    cells: list[OutputCell] = []
+    for text, style, _ in strip:
+        if style is None:
+            output_style = _parse_style("", "")
+        else:
+            codes = style._ansi  # noqa: SLF001  (Textual is pinned, and `UnderlineStyleFilter` sets this attribute)
+            output_style = _parse_style(
+                Strip.render_ansi(style, color_system) if codes is None else codes, style.link or ""
+            )
+        leading_marks, segment_cells = _split_segment(text, output_style)
+        if leading_marks and cells:  # they combine with the last character of the segment before
+            at = -1 if cells[-1].text else -2
+            cells[at] = make_cell(cells[at].text + leading_marks, cells[at].style)
+        cells += segment_cells
+    return cells
+
+
+@lru_cache(16384)
+def make_cell(text: str, style: OutputStyle) -> OutputCell:
+    is_blank = text == " " and not style.link and _INVISIBLE_ON_SPACE.issuperset(re.findall(r"\d+", style.attributes))
+    return OutputCell(text, style, is_blank, has_uncertain_width=len(text) > 1 or text >= _FIRST_EMOJI)
+
+
+@lru_cache(1024)
+def _split_segment(text: str, style: OutputStyle) -> tuple[str, tuple[OutputCell, ...]]:
+    """Return the zero-width characters at the start of a text, and the cells of the rest."""
+    if text.isascii() and text.isprintable():
+        return "", tuple(map(make_cell, text, repeat(style)))
+    leading_marks = ""
+    cells: list[OutputCell] = []
+    for start, end, width in split_graphemes(text)[0]:
+        if width:
+            cells += [make_cell(text[start:end], style), *[make_cell("", style)] * (width - 1)]
+        else:
+            leading_marks += text[start:end]
+    return leading_marks, tuple(cells)
+
+
+@lru_cache(4096)
+def _parse_style(codes: str, link: str) -> OutputStyle:
+    parameters, _, underline = codes.partition("m")
+    attributes, foreground, background = [], "39", "49"
+    for parameter in _SGR_PARAMETER.findall(parameters):
+        if _FOREGROUND.match(parameter):
+            foreground = parameter
+        elif _BACKGROUND.match(parameter):
+            background = parameter
+        else:
+            attributes.append(parameter)
+    return OutputStyle(";".join(attributes), foreground, background, underline and f"{underline}m", link)

@@ -1,0 +1,87 @@
+"""Finds content that moved up or down between two frames, so that the terminal can scroll it instead of redrawing it.
+
+A wrong guess only costs bytes: whatever still differs after the scroll is drawn as usual.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from itertools import compress
+from operator import attrgetter, is_not
+from typing import TYPE_CHECKING
+
+from sot_tui.base.light_typing import NamedTuple
+from sot_tui.screens.output.screen_cells import UNKNOWN_CELL
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from sot_tui.screens.output.screen_cells import OutputCell
+
+    Lines = Sequence[list[OutputCell]]
+
+_SCROLL_BYTES, _MOVE_BYTES, _STYLE_BYTES = 40, 8, 20
+"""Typical lengths of the escape sequences, for estimates."""
+_IS_BLANK, _STYLE, _HAS_UNCERTAIN_WIDTH = attrgetter("is_blank"), attrgetter("style"), attrgetter("has_uncertain_width")
+
+
+class ScrollRegion(NamedTuple):
+    """A rectangle whose content moves up by `distance` lines, or down if negative. Bottom and right are exclusive."""
+
+    top: int
+    bottom: int
+    left: int
+    right: int
+    distance: int
+
+
+def may_be_misaligned(line: Sequence[OutputCell]) -> bool:
+    """Return whether the terminal may have put this line's characters in other columns than we expect."""
+    return any(map(_HAS_UNCERTAIN_WIDTH, line))
+
+
+def find_moved_region(old: Lines, new: Lines, lines: range, left: int, right: int) -> ScrollRegion | None:
+    """Return the part of a rectangle that moved, by the distance that most of its lines agree on."""
+    before = {y: tuple(old[y][left:right]) for y in lines}
+    after = {y: tuple(new[y][left:right]) for y in lines}
+    old_position = {cells: y for y, cells in before.items()}
+    occurrences = Counter(before.values())  # a repeated line, such as a blank one, could have come from anywhere
+    distances = Counter(old_position[cells] - y for y, cells in after.items() if occurrences[cells] == 1)
+    del distances[0]
+    if not distances:
+        return None
+    distance = distances.most_common(1)[0][0]
+    moved = [y for y in lines if after[y] == before.get(y + distance)]
+    return ScrollRegion(moved[0] + min(distance, 0), moved[-1] + 1 + max(distance, 0), left, right, distance)
+
+
+def splits_wide_character(screen: Lines, region: ScrollRegion) -> bool:
+    """Return whether a wide character lies across the region's left or right edge."""
+    edges = [x for x in (region.left, region.right) if x < len(screen[0])]
+    return any(not line[x].text for line in screen[region.top : region.bottom] for x in edges)
+
+
+def simulate_scroll(screen: Lines, region: ScrollRegion) -> list[list[OutputCell]]:
+    """Return the region's lines after a scroll. Vacated cells are unknown, since terminals fill them differently."""
+    top, bottom, left, right, distance = region
+    unknown = [UNKNOWN_CELL] * len(screen[0])
+    lines = list(screen[top:bottom])
+    if right - left < len(unknown):
+        lines = [unknown if may_be_misaligned(line) else line for line in lines]
+    sources = [lines[y + distance] if 0 <= y + distance < len(lines) else unknown for y in range(len(lines))]
+    return [line[:left] + source[left:right] + line[right:] for line, source in zip(lines, sources, strict=True)]
+
+
+def is_worth_scrolling(unscrolled: Lines, scrolled: Lines, wanted: Lines) -> bool:
+    """Return whether reaching `wanted` probably takes fewer bytes after the scroll."""
+    return _SCROLL_BYTES + _estimate_bytes(scrolled, wanted) < _estimate_bytes(unscrolled, wanted)
+
+
+def _estimate_bytes(old: Lines, new: Lines) -> int:
+    total = 0
+    for old_line, new_line in zip(old, new, strict=True):
+        if old_line != new_line:
+            changed = list(compress(new_line, map(is_not, old_line, new_line)))
+            style_changes = len(set(map(_STYLE, changed))) - 1
+            total += _MOVE_BYTES + len(changed) - sum(map(_IS_BLANK, changed)) + _STYLE_BYTES * style_changes
+    return total
