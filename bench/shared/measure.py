@@ -45,6 +45,8 @@ class Figure(NamedTuple):
     rounds: int = 9
     peer: str = ""
     """The peer's name, where it is no bare loop; without a `bare`, of one that is not installed."""
+    sample_unit: str = ""
+    """What the samples count, if they are not seconds and the target is a ratio."""
 
 
 class Taken(NamedTuple):

@@ -37,7 +37,7 @@ _FOLDERS = re.compile(r"(?:/[\w.-]+)+/")
 def row(taken: Taken) -> tuple[str, ...]:
     """Return a figure's cells."""
     figure, found = taken.figure, judged(taken)
-    unit = unit_of(figure.target)
+    unit = unit_of(figure.target) or figure.sample_unit
     peer = figure.peer or (BARE if figure.bare else "")
     if figure.bare:
         peer += f" {_sample(spread(taken.bare).middle, unit)}"

@@ -1,0 +1,136 @@
+"""Bytes that the dashboard sends to its terminal, which is what a user on a slow link waits for.
+
+One figure is typing in a terminal where a log scrolls, beside tmux with the same split. It is taken twice, because both
+programs scroll differently in a terminal that has left and right margins. The other is one cursor move in the list.
+"""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+import sys
+from contextlib import contextmanager
+from functools import partial
+from itertools import cycle
+from typing import TYPE_CHECKING
+
+from bench.rows import Box
+from bench.shared.fleets import COMMAND
+from bench.shared.measure import Figure
+from bench.shared.pane import Pane
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping
+    from pathlib import Path
+
+AGENT = r"""
+import itertools, os, random, select, time, tty
+name = os.environ.get("SOT_WORKSPACE", "agent-0")
+words = "compiling linking test passed cache src/api/limits.py warning retry request 200 GET /v1/orders in 12ms".split()
+rng, numbers, typed = random.Random(name), itertools.count(), b""
+def log_line():
+    text = " ".join(rng.choices(words, k=rng.randint(3, 9)))[:64]
+    return f"\r\x1b[K\x1b[3{rng.randint(1, 6)}m{name} {next(numbers):05}\x1b[m {text}\r\n".encode()
+tty.setraw(0)
+os.write(1, b"\x1b]7501;state=working:app=claude-code\a" + b"".join(log_line() for _ in range(60)) + b"> ")
+due = None  # the log starts to scroll at the first key
+while True:
+    if select.select([0], [], [], due and max(0, due - time.monotonic()))[0]:
+        key = os.read(0, 1)
+        if due is None:
+            due = time.monotonic()
+            with open(__file__ + ".width", "w") as file:
+                file.write(str(os.get_terminal_size().columns))
+        typed = typed[-40:] + key
+        os.write(1, key)
+    else:
+        due += 0.05
+        os.write(1, log_line() + b"> " + typed)
+"""
+"""An agent with an input line below a log, which scrolls by twenty lines a second."""
+
+_SIZE = (140, 40)
+_NAMES = [f"agent-{number}" for number in range(8)]
+_TYPED, _KEY_SECS = b"please run the tests", 0.1
+_MOVE_SECS = 0.5
+"""Long enough for the newly selected agent's terminal to be painted."""
+_HAS_SIDE_MARGINS = b"\x1b[?69;2$y"
+
+
+def figures(folder: Path) -> Iterator[Figure]:
+    """Yield the cursor move, then typing without and with side margins."""
+    folder.mkdir()
+    script = folder / "logs.py"
+    script.write_text(AGENT)
+    box = Box(folder, dict.fromkeys(_NAMES, str(script)))
+    environ = {**box.environ, "TERM": "xterm-256color", "COLORTERM": "truecolor", "LC_ALL": "C.UTF-8"}
+    for name in ("TMUX", "STY", "NO_COLOR"):
+        environ.pop(name, None)
+    try:
+        for name in _NAMES:
+            box.make(name, "claude")
+        box.until_ready()
+        box.leave()
+        (folder / "config/sot/tui.toml").write_text('on_leave = "never"\n')
+        with Pane([COMMAND], environ, str(folder), _SIZE) as pane:
+            pane.until(f"{len(_NAMES)} working")
+            pane.press(b"g")
+            pane.drain(2.0)
+            keys = cycle([b"j"] * (len(_NAMES) - 1) + [b"k"] * (len(_NAMES) - 1))
+            move = partial(_kilobytes_per_move, pane, keys)
+            yield Figure("bytes sent for one cursor move in the list", move, None, 1, "<= 6 kB", rounds=13)
+            yield from _typing_figures(pane, script, environ)
+    finally:
+        box.close()
+
+
+def _typing_figures(pane: Pane, script: Path, environ: Mapping[str, str]) -> Iterator[Figure]:
+    pane.press(b"\r")
+    pane.until("every other key")
+    pane.drain(1.0)
+    pane.press(b"hello")
+    pane.until("> hello")
+    width = int(script.with_suffix(".py.width").read_text())
+    for has_margins, suffix in ((False, ""), (True, ", side margins")):
+        if has_margins:
+            pane.press(_HAS_SIDE_MARGINS)
+        with _tmux_with_split(script, width, environ, has_margins=has_margins) as tmux:
+            ours, theirs = partial(_kilobytes_while_typing, pane), tmux and partial(_kilobytes_while_typing, tmux)
+            name = f"bytes sent while typing under a scrolling log{suffix}"
+            yield Figure(name, ours, theirs, 1, "<= 1.0", rounds=3, peer="tmux", sample_unit="kB")
+
+
+@contextmanager
+def _tmux_with_split(
+    script: Path, width: int, environ: Mapping[str, str], *, has_margins: bool
+) -> Iterator[Pane | None]:
+    """Yield a tmux client with the agent in a right pane of `width` columns, or None if tmux is not installed."""
+    if not shutil.which("tmux"):
+        yield None
+        return
+    tmux = ["tmux", "-S", str(script.with_name(f"tmux-{has_margins}.sock")), "-f", "/dev/null"]
+    command = [*tmux, "-T", "RGB,margins" if has_margins else "RGB"]
+    command += ["new-session", "sh", "-c", f"printf '%s\\n' {' '.join(_NAMES)}; exec cat", ";"]
+    command += ["split-window", "-h", "-l", str(width), sys.executable, "-I", str(script)]
+    with Pane(command, environ, str(script.parent), _SIZE) as client:
+        try:
+            client.until("00059")
+            yield client
+        finally:
+            subprocess.run([*tmux, "kill-server"], check=False)
+
+
+def _kilobytes_per_move(pane: Pane, keys: Iterator[bytes]) -> float:
+    before = pane.bytes_received
+    pane.press(next(keys))
+    pane.drain(_MOVE_SECS)
+    return (pane.bytes_received - before) / 1000
+
+
+def _kilobytes_while_typing(pane: Pane) -> float:
+    pane.drain(0.5)  # the output that piled up during the other program's turn
+    before = pane.bytes_received
+    for key in _TYPED:
+        pane.press(bytes([key]))
+        pane.drain(_KEY_SECS)
+    return (pane.bytes_received - before) / 1000
