@@ -36,6 +36,7 @@ def figures(folder: Path) -> Iterator[Figure]:
     (folder / "gh").write_text(f'#!/bin/sh\nprintf x >> "{folder}/asked"; echo []\n')
     (folder / "gh").chmod(0o755)
     (folder / "asked").touch()
+    (folder / "asked").touch()
     for tree in trees[-_CONFLICTING:]:
         (tree / "src/0/1.py").write_text(f"{tree.name}\n")
     environ = fleet.environ | {"PATH": f"{folder}:{fleet.environ['PATH']}"}

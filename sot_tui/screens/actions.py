@@ -38,7 +38,7 @@ class KeyContext(Enum):
     PICK_TARGET = "while you choose a branch to merge into"
     MERGE_QUEUE = "in the merge queue"
     PULL_REQUEST = "at a pull request"
-    CONFIRM_TEXT = "while you edit a pull request's text"
+    PULL_REQUEST_TEXT = "while you edit a pull request's text"
     FEEDBACK = "at a pull request's feedback"
     CLEAR_LOCK = "when you clear a lock"
     LOCKS = "in the list of locks"
@@ -529,9 +529,9 @@ _ACTIONS = (
     UserAction(KeyContext.PULL_REQUEST, "page_up", ("pageup",), "", "One page up."),
     UserAction(KeyContext.PULL_REQUEST, "page_down", ("pagedown",), "", "One page down."),
     UserAction(KeyContext.PULL_REQUEST, "help", ("question_mark",), "help", _KEYS_HELP),
-    UserAction(KeyContext.CONFIRM_TEXT, "confirm", ("ctrl+s",), "confirm", "Push, and open the pull request."),
-    UserAction(KeyContext.CONFIRM_TEXT, "down", ("tab",), "next field", "Go to the next field."),
-    UserAction(KeyContext.CONFIRM_TEXT, "back", ("escape",), "cancel", "Close without opening it."),
+    UserAction(KeyContext.PULL_REQUEST_TEXT, "confirm", ("ctrl+s",), "confirm", "Push, and open the pull request."),
+    UserAction(KeyContext.PULL_REQUEST_TEXT, "complete", ("tab",), "next field", "Go to the next field."),
+    UserAction(KeyContext.PULL_REQUEST_TEXT, "back", ("escape",), "cancel", "Close without opening it."),
     UserAction(
         KeyContext.FEEDBACK,
         "confirm",
@@ -620,7 +620,7 @@ TYPING = frozenset(
         KeyContext.COMMENT,
         KeyContext.PROMPT,
         KeyContext.EDIT_PROMPT,
-        KeyContext.CONFIRM_TEXT,
+        KeyContext.PULL_REQUEST_TEXT,
     }
 )
 """Contexts in which a text field has focus: keys insert text, except those that end the input."""

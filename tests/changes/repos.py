@@ -1,6 +1,5 @@
 """Real repositories, and a stand-in for `gh`."""
 
-import json
 import os
 import subprocess
 from contextlib import asynccontextmanager
@@ -82,11 +81,6 @@ def files_below(folder):
     return {path: (path.stat().st_ino, path.read_bytes()) for path in folder.rglob("*") if path.is_file()}
 
 
-def pull(number, branch, head, state="OPEN", checks=()):
-    said = {"number": number, "url": f"https://example.com/pull/{number}", "state": state, "isDraft": False}
-    return said | {"headRefName": branch, "headRefOid": head, "statusCheckRollup": list(checks)}
-
-
 class Gh:
     def __init__(self, folder, monkeypatch):
         folder.mkdir()
@@ -95,18 +89,10 @@ class Gh:
         (folder / "gh").write_text(f'#!/bin/sh\ncd "{folder}"; echo "$*" >> calls; . ./does\n')
         (folder / "gh").chmod(0o755)
         monkeypatch.setenv("PATH", f"{folder}:{os.environ['PATH']}")
-        self.lists([])
+        self.does("exit 1")
 
     def does(self, script):
         (self.folder / "does").write_text(script)
-
-    def lists(self, pulls):
-        """Like gh, give 30 unless told otherwise."""
-        (self.folder / "pulls").write_text("".join(json.dumps(one) + "\n" for one in pulls))
-        self.does(
-            'n=30; while [ $# -gt 0 ]; do [ "$1" = --limit ] && n=$2; shift; done\n'
-            "echo [; head -n $n pulls | paste -sd, -; echo ]"
-        )
 
     @property
     def calls(self):

@@ -149,7 +149,7 @@ class PullRequestDialog(Dialog[None]):
         return self._plan.blocker
 
     def typing_context(self) -> KeyContext | None:
-        return KeyContext.CONFIRM_TEXT if isinstance(self.focused, Input | SanitizedTextArea) else None
+        return KeyContext.PULL_REQUEST_TEXT if isinstance(self.focused, Input | SanitizedTextArea) else None
 
     # -- display -------------------------------------------------------------------------------------------------------
 
@@ -276,6 +276,8 @@ class PullRequestDialog(Dialog[None]):
     @on(Input.Submitted)
     def action_down(self) -> None:
         self.focus_next()
+
+    action_complete = action_down
 
     def action_page_up(self) -> None:
         self.get_cached_child("pull-details", PagedText).scroll_page_up(animate=False)

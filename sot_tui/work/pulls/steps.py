@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from sot_tui.work.pulls.plan import PullRequestPlan
 
 _WRITE_TIMEOUT_S = 90
+_GH_DECORATION = re.compile(r"^(?:X|GraphQL:|Message:) |, Locations: .*")
 
 
 class PullRequestOptions(NamedTuple):
@@ -175,7 +176,7 @@ def _change_pull_request(
             f"Merged pull request #{pull.number} into {plan.base}",
         )
     if not result.ok:
-        raise RefusedError(f"GitHub refused: {result.error.removeprefix('X ').removeprefix('GraphQL: ')}")
+        raise RefusedError(f"GitHub refused: {_GH_DECORATION.sub('', result.error)}")
     if plan.step is PullRequestStep.MARK_READY:
         return f"Pull request #{pull.number} is ready for review"
     if plan.step is PullRequestStep.AUTO_MERGE:
