@@ -42,12 +42,11 @@ class ConfirmedMerge:
         """Merge and clean up. Raises SotError if the plan no longer holds."""
         if self._job.has_started and (earlier_result := self._finish_earlier_run()):
             return earlier_result
-        for _ in range(MAX_ATTEMPTS):
-            plan, options = self._plan_again()
-            result = steps.execute_plan(self._context, plan, options)
+        for _ in range(MAX_ATTEMPTS - 1):
+            result = steps.execute_plan(self._context, *self._plan_again())
             if result.failure is not MergeFailure.TARGET_MOVED:
-                break
-        return result
+                return result
+        return steps.execute_plan(self._context, *self._plan_again())
 
     def _plan_within_consent(self) -> MergePlan:
         """Plan on the current target, ending and removing nothing that the user was not shown."""
