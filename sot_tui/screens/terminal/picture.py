@@ -11,7 +11,6 @@ from itertools import groupby
 from typing import TYPE_CHECKING, ClassVar
 
 from rich.style import Style
-from textual.geometry import Region
 from textual.message import Message
 from textual.widget import Widget
 
@@ -19,6 +18,7 @@ from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.screens import actions, themes
 from sot_tui.screens.terminal import cells
+from sot_tui.screens.terminal.moved_lines import refresh_changed_lines
 from sot_tui.screens.widgets.step_keys import ScrollKeysMixin
 
 if TYPE_CHECKING:
@@ -318,11 +318,13 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
 
     def repaint(self) -> None:
         """Repaint only the lines that have changed."""
-        width, height = self.size
+        height = self.size.height
         if len(self._painted) != height:
             self._painted = [()] * height
-        if changed := [line for line in range(height) if self._line_repaint_key(line) != self._painted[line]]:
-            self.refresh(*([Region(0, line, width, 1) for line in changed] if len(changed) < height - 1 else []))
+        keys = map(self._line_repaint_key, range(height))
+        if changed := {line: key for line, key in enumerate(keys) if key != self._painted[line]}:
+            for line in refresh_changed_lines(self, self._painted, changed):
+                self._painted[line] = changed[line]
 
     def render_line(self, y: int) -> Strip:
         row, spans, width = state = self._line_repaint_key(y)

@@ -204,6 +204,17 @@ def test_log_when_it_scrolls_then_only_the_new_line_is_sent(margins, names, firs
     assert ("\x1b[?69h\x1b[19;48s" in frame) is margins
 
 
+def test_log_when_a_wide_character_lies_across_its_edge_then_side_margins_are_not_used():
+    encoder, names = FrameEncoder(), list("ABCDEFGHIJ")
+    encoder.has_side_margins = True
+    before = log_screen(2, names)
+    before.strips[4] = [Strip([Segment("x" * 17 + "字" + "x" * 29)])]
+    encode(encoder, before)
+    frame = encode(encoder, log_screen(3, names))
+    assert "\x1b[1M" in frame
+    assert "\x1b[?69h" not in frame
+
+
 def test_frame_when_one_cell_or_none_changed_then_nothing_else_is_sent():
     encoder, names = FrameEncoder(), ["shop 4m"] * HEIGHT
     encode(encoder, log_screen(0, names))

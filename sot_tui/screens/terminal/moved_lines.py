@@ -1,0 +1,34 @@
+"""Repaints a widget's changed lines without rendering again those that only moved, as most do when a log scrolls.
+
+Textual caches a widget's finished lines by their position, so a scroll would discard them all. This moves them within
+that cache, which is private; Textual's version is pinned. Textual still clears the cache when a style changes.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from textual.geometry import Region
+
+if TYPE_CHECKING:
+    from collections.abc import Hashable, Mapping, Sequence
+
+    from textual.widget import Widget
+
+
+def refresh_changed_lines(widget: Widget, painted: Sequence[Hashable], changed: Mapping[int, Hashable]) -> list[int]:
+    """Refresh the lines in `changed`, and return those that were reused and will not be passed to `render_line`.
+
+    Both arguments hold keys that determine how a line looks: `painted` as last rendered, and `changed` as it is now.
+    The widget must have no border or padding at its top.
+    """
+    cache = widget._styles_cache  # noqa: SLF001
+    strips, dirty = cache._cache, cache._dirty_lines  # noqa: SLF001
+    may_have_scrolled = len(changed) > 2
+    reusable = {painted[y]: strips[y] for y in changed if may_have_scrolled and y in strips and y not in dirty}
+    width = widget.size.width
+    widget.refresh(*([Region(0, y, width, 1) for y in changed] if len(changed) < len(painted) - 1 else []))
+    reused = {y: strip for y, key in changed.items() if reusable and (strip := reusable.get(key)) is not None}
+    strips.update(reused)
+    dirty.difference_update(reused)
+    return list(reused)
