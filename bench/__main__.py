@@ -1,4 +1,4 @@
-"""`python -m bench [name ...]`: take every figure, or those of the named parts (files here), and print the table.
+"""`python -m bench [name ...]`: take every figure, or those of the named parts (modules here), and print the table.
 
 With `--write`, each part's rows replace their old ones in docs/internals/benchmarks.md as soon as they are measured.
 `--quick` takes three rounds of each, to see that all of them work. A figure that fails loses no other one: its row says
@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import importlib
 import os
+import pkgutil
 import platform
 import signal
 import sys
@@ -28,7 +29,7 @@ if TYPE_CHECKING:
     from bench.shared.measure import Figure
 
 _T = TypeVar("_T")
-_PARTS = sorted(path.stem for path in Path(__file__).parent.glob("[a-z]*.py"))
+_PARTS = sorted({module.name for module in pkgutil.iter_modules([str(Path(__file__).parent)])} - {"__main__", "shared"})
 _DOCUMENT = Path(__file__).parent.parent / "docs" / "internals" / "benchmarks.md"
 _QUICK_ROUNDS = 3
 _LATEST_SECS = 150

@@ -11,6 +11,7 @@ import os
 import re
 import select
 import time
+from contextlib import suppress
 from typing import TYPE_CHECKING, Self
 
 from ptyprocess import PtyProcess, PtyProcessError
@@ -27,6 +28,8 @@ SIZE = (120, 40)
 DEADLINE_SECS = 60.0
 """How long a text is waited for; what never comes is a fault of the bench."""
 _CHUNK = 1 << 16
+_READS_PER_FRAME = 8
+"""A terminal delivers at most 4 kB in one read."""
 _TOLD = 4000
 """Characters of what came instead that a fault tells."""
 _CONTROL = re.compile(rb"\x1b\[[0-?]*[ -/]*[@-~]|\x1b\][^\x07\x1b]*(?:\x07|\x1b\\)|\x1b[@-Z\\^_]|[\x00-\x1f]")
@@ -91,6 +94,7 @@ class Pane:
         while not wanted.search(self.shown()):
             if not self._read(deadline - time.perf_counter()):
                 raise AssertionError(f"it never came: {pattern!r}\n{self.shown()[-_TOLD:]}")
+            self._read_rest_of_frame()
         return self._read_at
 
     def drain(self, secs: float) -> None:
@@ -98,6 +102,13 @@ class Pane:
         until = time.perf_counter() + secs
         while (left := until - time.perf_counter()) > 0:
             self._read(left)
+
+    def _read_rest_of_frame(self) -> None:
+        """Read what has already arrived, so that emulating a frame's first part does not delay reading its last."""
+        with suppress(AssertionError):  # the program has ended, which the next read reports if the text is missing
+            for _ in range(_READS_PER_FRAME):
+                if not self._read(0.0):
+                    break
 
     def _read(self, secs: float) -> bool:
         if not select.select([self._process.fd], [], [], max(0.0, secs))[0]:
