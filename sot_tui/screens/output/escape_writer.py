@@ -73,13 +73,13 @@ class EscapeWriter:
             self._cursor = None
 
     def scroll(self, region: ScrollRegion, screen_width: int) -> None:
-        """Scroll a region by deleting or inserting lines at its top, which more terminals support than SU and SD."""
+        """Scroll a region, and reset the margins."""
         top, bottom, left, right, distance = region
-        sequence = f"\x1b[{top + 1};{bottom}r\x1b[{top + 1};{left + 1}H"
-        sequence += f"\x1b[{distance}M" if distance > 0 else f"\x1b[{-distance}L"
         if right - left < screen_width:
-            sequence = f"\x1b[?69h\x1b[{left + 1};{right}s{sequence}\x1b[?69l"
-        self._parts.append(f"{sequence}\x1b[r")
+            sequence = f"\x1b[?69h\x1b[{left + 1};{right}s\x1b[{abs(distance)}{'S' if distance > 0 else 'T'}\x1b[?69l"
+        else:  # delete or insert lines at the top, because simple terminals lack SU and SD
+            sequence = f"\x1b[{top + 1}H\x1b[{abs(distance)}{'M' if distance > 0 else 'L'}"
+        self._parts.append(f"\x1b[{top + 1};{bottom}r{sequence}\x1b[r")
         self._cursor = None
 
     def _set_style(self, style: OutputStyle) -> None:
