@@ -104,11 +104,11 @@ def test_host_when_a_handler_blocks_the_ui_loop_then_agents_are_woken(windows, h
     plant = f"""
 import os, time
 from sot_tui.screens.app import SotApp
-def action_keys(self):
+def action_help(self):
     open({str(stuck)!r}, "w").close()
     while os.path.exists({str(stuck)!r}):
         sum(range(10_000)); {handler}
-SotApp.action_keys = action_keys
+SotApp.action_help = action_help
 """
     host = open_with(windows, plant)
     windows.served_by(0)
