@@ -36,7 +36,9 @@ class Weight(NamedTuple):
     standard_library_only: bool = False
 
 
-LIGHT = frozenset({"base", "comm", "wire", "agents", "github", "session", "fleet", "work", "hooks", "setup", "history"})
+LIGHT = frozenset(
+    {"base", "comm", "keys", "wire", "agents", "github", "session", "fleet", "work", "hooks", "setup", "history"}
+)
 
 ROOMS = {
     **dict.fromkeys(sorted(LIGHT - {"setup"}), Weight(HEAVY | DEAR, LIGHT, standard_library_only=True)),

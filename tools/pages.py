@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Generate the pages in docs/reference/ that come from tables in the code, so that the two never disagree.
 
-settings.md comes from sot_tui/base/config.py, keys.md from sot_tui/screens/actions.py, and commands.md from each
+settings.md comes from sot_tui/base/config.py, keys.md from sot_tui/keys/table.py, and commands.md from each
 command's --help. In socket.md, only the table of window commands is generated.
 
 tools/pages.py            write the pages
@@ -20,6 +20,7 @@ from pathlib import Path
 from sot_tui import cli, sotd
 from sot_tui.base.config import KEYS, SettingSpec, SettingType
 from sot_tui.engine.client import COMMANDS
+from sot_tui.keys.settings import get_section_name
 from sot_tui.screens import actions
 
 DOCS = Path(__file__).resolve().parents[1] / "docs" / "reference"
@@ -27,11 +28,15 @@ DOCS = Path(__file__).resolve().parents[1] / "docs" / "reference"
 _HEAD = """\
 # Settings
 
-`$XDG_CONFIG_HOME/sot/tui.toml`, or `~/.config/sot/tui.toml` when the variable is not set. The file is optional, and
-sot-tui never writes it. `sot-tui info` prints every setting with its value and source.
+`$XDG_CONFIG_HOME/sot/tui.toml`, or `~/.config/sot/tui.toml` when the variable is not set. The file is optional.
+"Open settings" in the palette (`^p`) opens it in your editor, and first creates it with examples if it is missing.
+Otherwise sot-tui never writes it. `sot-tui info` prints every setting with its value and source.
 
 An unknown key, a value of the wrong type or an unreadable file causes one warning, in `sot-tui doctor` and on the
-dashboard's message line, and the default is used. Changes apply at the next start; quiet hours apply at once.
+dashboard's message line, and the default is used.
+
+Changes apply within a few seconds of saving, also in a running daemon. Only `operator`, `agent_folders`, `ascii` and
+`mouse` need a restart. The table `[keys]` [rebinds keys](keys.md#changing-keys); put it last in the file.
 
 | Key | Type | Default | What it does |
 |---|---|---|---|
@@ -61,14 +66,40 @@ _KEYS_HEAD = """\
 # Keys
 
 `?` shows the keys of the screen you are on, `^p` (Ctrl+P) finds any action by its name. The last line of each screen
-shows as many of the available actions as fit, and you can click them. A key means the same everywhere. If it cannot
+shows as many of the available actions as fit, and you can click them. If a key cannot
 act right now, it tells you why.
 
 `F9` goes to the next agent who needs you, even while you type in a terminal. `F12` and `^]` leave a terminal. All three
 are [settings](settings.md).
+
+## Changing keys
+
+Name the action in the `[keys]` table of your [settings](settings.md). The tables below list the names.
+The help, the key line and the messages follow as soon as you save.
+
+```toml
+[keys]                      # on every screen that has the action
+snooze = "s"
+new_agent = ["n", "ctrl+n"] # several keys; hints show the first
+broadcast = []              # no key; it stays in the palette
+
+[keys.in_prompt]            # only here; this wins over [keys]
+send = "ctrl+s"
+new_line = "enter"
+```
+
+- Your keys replace the action's default keys, which become free for other actions.
+- A key is a character (`x` and `X` differ), `f1` to `f20`, `enter`, `esc`, `tab`, `space`, `backspace`, `delete`,
+  `insert`, `home`, `end`, `pageup`, `pagedown`, `up`, `down`, `left` or `right`, after any of `ctrl+`, `alt+` and
+  `shift+`. `^x`, `C-x` and `<c-x>` work too. Not every terminal sends every combination.
+- An entry with an unknown action or key, or with a key that another action has on the same screen, is not used. The
+  dashboard and `sot-tui doctor` report it with its line, and the action keeps its keys.
+- Where you type text, keys that type or edit cannot be bound. There, `open_editor = "i"` leaves `^o` in place.
+- `answer` takes ten keys: for No, and then for answers 1 to 9. `back` and `command_palette` cannot be unbound.
+- The editing keys of text fields, and the keys inside the palette, are fixed.
 """
 _KEYS_FOOT = """
-`make docs` generates this page from `sot_tui/screens/actions.py`.
+`make docs` generates this page from `sot_tui/keys/table.py`.
 """
 
 _COMMANDS_HEAD = """\
@@ -139,8 +170,11 @@ def keys() -> str:
 
 
 def _place(where: actions.KeyContext) -> str:
-    lines = (f"| {_keys_of(action)} | {action.help} |\n" for action in actions.actions_for_context(where))
-    return f"\n## {where.value.capitalize()}\n\n| Key | What it does |\n|---|---|\n{''.join(lines)}"
+    lines = (
+        f"| {_keys_of(action)} | `{action.name}` | {action.help} |\n" for action in actions.actions_for_context(where)
+    )
+    heading = f"\n## {where.value.capitalize()}\n\n`[keys.{get_section_name(where)}]`\n\n"
+    return f"{heading}| Key | Action | What it does |\n|---|---|---|\n{''.join(lines)}"
 
 
 def _keys_of(action: actions.UserAction) -> str:

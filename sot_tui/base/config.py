@@ -213,6 +213,8 @@ class Config(NamedTuple):
     warnings: tuple[str, ...] = ()
     unreadable: bool = False
     """Whether the file exists but could not be read or parsed."""
+    key_bindings: Mapping[str, object] | None = None
+    """The `[keys]` table as it was written. `sot_tui.keys.settings` checks it."""
 
     def get_str(self, name: str) -> str:
         return str(self.values[name])
@@ -235,7 +237,7 @@ def load_config(environ: Mapping[str, str], disk: Disk | None = None) -> Config:
     """Load the user's settings. The file takes precedence over the environment, and both over the defaults."""
     path = paths.settings_file(environ)
     table, error = read_toml(path, disk or Disk())
-    table = normalize_key_spelling(table or {}, [key.name for key in KEYS])
+    table = normalize_key_spelling(table or {}, known := [*(key.name for key in KEYS), "keys"])
     warnings = [f"{path} is not used: {error}"] if error else []
     values: dict[str, str | bool | float] = {}
     sources: dict[str, SettingSource] = {}
@@ -249,10 +251,34 @@ def load_config(environ: Mapping[str, str], disk: Disk | None = None) -> Config:
                 )
             else:
                 values[key.name], sources[key.name] = value, SettingSource.FILE
-    warnings += unknown_key_warnings(
-        path, table, [key.name for key in KEYS], lambda name: format_key_location(path, disk, name)
-    )
-    return Config(path, values, sources, tuple(warnings), unreadable=bool(error))
+    warnings += unknown_key_warnings(path, table, known, lambda name: format_key_location(path, disk, name))
+    if not isinstance(bindings := table.get("keys", {}), dict):
+        warnings.append(f"{path}: 'keys' is not a table like [keys]{format_key_location(path, disk, 'keys')}")
+        bindings = None
+    return Config(path, values, sources, tuple(warnings), unreadable=bool(error), key_bindings=bindings)
+
+
+class SettingsFile:
+    """The current settings, for a process that runs long enough for the user to change them."""
+
+    def __init__(self, environ: Mapping[str, str]) -> None:
+        self._environ = environ
+        self._version = self._read_version()
+        self.config = load_config(environ)
+
+    def _read_version(self) -> tuple[int, ...]:
+        try:
+            info = Disk().target_stat(paths.settings_file(self._environ))
+        except (OSError, ValueError):
+            return ()
+        return info.st_ino, info.st_size, info.st_mtime_ns, info.st_ctime_ns
+
+    def reload_if_changed(self) -> bool:
+        """Read the file again if it was touched, and return whether `config` has changed."""
+        if (version := self._read_version()) == self._version:
+            return False
+        self._version, previous, self.config = version, self.config, load_config(self._environ)
+        return self.config != previous or bool(self.config.key_bindings)  # their line numbers may have moved
 
 
 def _get_env_or_default(key: SettingSpec, environ: Mapping[str, str]) -> tuple[str | bool | float, SettingSource]:
@@ -313,11 +339,13 @@ def format_key_location(path: str, disk: Disk | None, *keys: str) -> str:
             text_encoding.decode_text((disk or Disk()).read_up_to(path, MAX_FILE_BYTES))
             .lower()
             .replace("-", "_")
+            .replace("\r\n", "\n")
+            .replace("\r", "\n")
             .split("\n")
         )
     except (OSError, ValueError):
         return ""
-    wanted, table = ".".join(keys).lower().replace("-", "_"), ""
+    wanted, table = ".".join(keys).lower().replace("-", "_").replace(" ", ""), ""
     for number, line in enumerate(lines, 1):
         name = re.sub(r"""[\s"']""", "", line.partition("#")[0].partition("=")[0])
         if name.startswith("["):
@@ -354,14 +382,15 @@ def unknown_key_warnings(
     """Return a warning for each unknown key. If there are many, the last warning only counts the rest."""
     unknown = [name for name in names if name not in known]
     warnings = [
-        f"{where}: the key {quote_and_truncate(name)} is not known{_suggest_similar_key(name, known)}{line(name)}"
+        f"{where}: the key {quote_and_truncate(name)} is not known{suggest_similar_name(name, known)}{line(name)}"
         for name in unknown[:_MAX_REPORTED_KEYS]
     ]
     extra_count = len(unknown) - _MAX_REPORTED_KEYS
     return [*warnings, f"{where}: {extra_count} more of its keys are not known"] if extra_count > 0 else warnings
 
 
-def _suggest_similar_key(name: str, known: Sequence[str]) -> str:
+def suggest_similar_name(name: str, known: Sequence[str]) -> str:
+    """Return `; perhaps 'NAME' is meant` for the closest known name; empty if none is close."""
     from difflib import get_close_matches  # noqa: PLC0415  (only needed after a typo)
 
     close = get_close_matches(name, known, n=1)

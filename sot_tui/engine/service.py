@@ -24,7 +24,7 @@ from sot_tui.engine.client import IN_PROCESS, Command, CommandChannel, CommandOr
 from sot_tui.engine.commands import CommandContext, RunningServices
 from sot_tui.engine.core import EngineCore
 from sot_tui.engine.executors import GrowingThreadPool
-from sot_tui.engine.fleet_events import LogEvent, MailCounted, ServiceFailed
+from sot_tui.engine.fleet_events import LogEvent, MailCounted, ServiceFailed, ServiceRecovered
 from sot_tui.engine.git import commands as git_commands
 from sot_tui.engine.git.reviews import ReviewService
 from sot_tui.engine.git.status import GitStatusService
@@ -138,7 +138,7 @@ class Engine:
         """
         self._home, self._environ = home, environ
         self._tick_s = tick_s
-        self.config = config.load_config(environ)
+        self._settings = config.SettingsFile(environ)
         doubt_secs = self.config.get_seconds("doubt_secs")
         initial = Fleet(
             home=home.path,
@@ -216,10 +216,7 @@ class Engine:
         """Start all services, in dependency order."""
         await self._group.__aenter__()
         registry_lock.pop_evicted_lock_holders()  # discard locks that this process reclaimed before this engine started
-        for number, warning in enumerate(warnings := self.config.warnings, 1):
-            # Each warning gets its own name, so that one does not replace another.
-            name = "settings" if len(warnings) == 1 else f"settings, {number} of {len(warnings)}"
-            self.core.apply_event(ServiceFailed(name, warning, self._home.clock.now()))
+        self._report_settings_warnings()
         marks = await self.core.run_in_thread("desk", lambda: snoozes.read(self._home, self._environ))
         self.core.update(aside=marks.by_handle)
         if marks.error:
@@ -316,8 +313,7 @@ class Engine:
             self._services.start("prompts", self._deliver_prompts)
             self._services.start("merges", self._run_merge_queue)
             self._services.start("notices", self._announce_mail)
-            if any(map(self.config.get_str, config.ON_CHANGE)):
-                self._services.start("your commands", self._run_on_change_commands)
+            self._start_user_commands_if_set()
             if sys.platform == "darwin":
                 self._services.start("stay awake", partial(stay_awake.prevent_sleep_while_away, self.core))
             self._services.start("socket", self._serve_control_socket)
@@ -388,6 +384,31 @@ class Engine:
 
     # -- services ------------------------------------------------------------------------------------------------------
 
+    @property
+    def config(self) -> config.Config:
+        """The user's current settings."""
+        return self._settings.config
+
+    def _apply_changed_settings(self) -> None:
+        self.core.update(doubt_secs=self.config.get_seconds("doubt_secs"))
+        self._report_settings_warnings()
+        if self.fleet.stance is EngineRole.HOST:
+            self._start_user_commands_if_set()
+
+    def _report_settings_warnings(self) -> None:
+        """Replace the earlier warnings about the settings with the current ones."""
+        for failure in self.fleet.faults:
+            if failure.duty.partition(",")[0] == "settings":
+                self.core.apply_event(ServiceRecovered(failure.duty))
+        for number, warning in enumerate(warnings := self.config.warnings, 1):
+            # Each warning gets its own name, so that one does not replace another.
+            name = "settings" if len(warnings) == 1 else f"settings, {number} of {len(warnings)}"
+            self.core.apply_event(ServiceFailed(name, warning, self._home.clock.now()))
+
+    def _start_user_commands_if_set(self) -> None:
+        if not self._services.is_started("your commands") and any(map(self.config.get_str, config.ON_CHANGE)):
+            self._services.start("your commands", self._run_on_change_commands)
+
     async def _poll_registry(self, mark_healthy: Callable[[], None]) -> None:
         """Read the registry and inspect its lock, on every tick and after every file event."""
         await self._home_ready.wait()
@@ -400,6 +421,8 @@ class Engine:
             if not self._first_scan_done.is_set():
                 await asyncio.sleep(HEAD_START_SECS)
                 self._first_scan_done.set()
+            if await self.core.run_in_thread("look", self._settings.reload_if_changed):
+                self._apply_changed_settings()
             self._stamps.on_registry_scanned()
             self._mail_hint.set()
             mark_healthy()
@@ -532,7 +555,7 @@ class Engine:
         from sot_tui.engine.maintenance import on_change  # noqa: PLC0415  (as above)
 
         await on_change.run_state_change_commands(
-            self.core, self.config, [row.id for row in self.rows.list_rows()] if self.rows else (), mark_healthy
+            self.core, self._settings, [row.id for row in self.rows.list_rows()] if self.rows else (), mark_healthy
         )
 
     async def _watch_agent_sessions(self, mark_healthy: Callable[[], None]) -> None:

@@ -36,6 +36,9 @@ class ServiceSupervisor:
         """Run a service until stopped. The service receives a `mark_healthy` callback to call after each good round."""
         self._tasks.append(self._group.create_task(self._run_with_restarts(name, service), name=f"sot-{name}"))
 
+    def is_started(self, name: str) -> bool:
+        return any(task.get_name() == f"sot-{name}" for task in self._tasks)
+
     def stop_all(self) -> None:
         for task in self._tasks:
             task.cancel()

@@ -1,679 +1,52 @@
-"""The table of all user actions and their keys.
-
-Key bindings, the line of key hints, the help and the command palette are all built from this table, so they cannot
-disagree. A key has the same meaning everywhere. Each action is implemented on its screen as `action_<name>`. It runs
-only if `BaseScreen.refusal_reason` is empty; otherwise that reason is shown.
-"""
+"""Connects the action table to Textual, and names the keys that are in effect for hints and messages."""
 
 from __future__ import annotations
 
 import sys
-from enum import Enum
 
 from textual.binding import Binding
+from textual.events import Key
 
-from sot_tui.base.light_typing import NamedTuple
-
-
-class KeyContext(Enum):
-    """A screen, dialog or input mode that has its own key bindings."""
-
-    EVERYWHERE = "everywhere"
-    LISTS = "in a list"
-    AGENTS = "in the list of agents"
-    TERMINAL = "while you read a terminal or a conversation"
-    WALL = "on the wall"
-    CHANGES = "in an agent's changes"
-    COMMENT = "while you write a comment"
-    PROMPT = "while you write a prompt"
-    QUEUE = "in an agent's queue"
-    EDIT_PROMPT = "while you edit a queued prompt"
-    PICK_AGENT = "while you choose an agent for a draft"
-    MESSAGES = "in messages"
-    COMPOSE = "while you write a message"
-    DRAFTS = "in drafts"
-    CONFIRM = "when you are asked to confirm"
-    NEW_AGENT = "when you start an agent"
-    MERGE = "when you merge"
-    PICK_TARGET = "while you choose a branch to merge into"
-    MERGE_QUEUE = "in the merge queue"
-    PULL_REQUEST = "at a pull request"
-    PULL_REQUEST_TEXT = "while you edit a pull request's text"
-    FEEDBACK = "at a pull request's feedback"
-    CLEAR_LOCK = "when you clear a lock"
-    LOCKS = "in the list of locks"
-    EVENTS = "in the event log"
-    HISTORY = "in conversations and finished work"
-    REMOTE_TERMINAL = "at a terminal on another machine"
-    QUESTION = "at a long question"
-    ANSWER = "while you write an answer"
-    DETAILS = "in the details"
-    RENAME = "while you edit a name or note"
-    THEME = "while you choose a theme"
-    ACCOUNT = "while you choose an account"
-    MACHINES = "in the list of machines"
-    ADD_MACHINE = "while you name a machine to add"
-    HELP = "in the help"
-    FILTER = "while you type a filter"
-    SEARCH = "while you search a terminal, a conversation or a diff"
-    MESSAGE_SEARCH = "while you search messages"
-
-
-class UserAction(NamedTuple):
-    """A user action in one key context, with its keys and help text."""
-
-    where: KeyContext
-    name: str
-    keys: tuple[str, ...]
-    label: str
-    """One or two words for the key line. Empty for obvious keys, such as the arrows."""
-    help: str
-    """One sentence for the help and the palette."""
-    writes: bool = False
-    """Whether the action can write to disk. A read-only dashboard refuses such actions."""
-    takes_key: bool = False
-    """Whether the pressed key is passed to the action as an argument. Such keys are displayed as a range."""
-
-
-_KEYS_HELP = "Show the keys that work here."
-_DRAFTS = "Show drafts, and prompts or messages that could not be sent."
-_NEW_LINE = "Start a new line."
-_EDITOR = "Continue writing in your editor."
-_SWITCH = "Switch between the agent's terminal and its conversation."
-_TOOL_CALLS = "Unfold or fold the tool calls in the conversation."
-_RECOVER = "Clear a lock that a dead process has left on the address book."
-
-_ACTIONS = (
-    UserAction(
-        KeyContext.AGENTS,
-        "answer",
-        tuple("0123456789"),
-        "",
-        "Answer the question; 0 is always No. If part of it is hidden, show it all first.",
-        writes=True,
-        takes_key=True,
-    ),
-    UserAction(
-        KeyContext.AGENTS,
-        "open",
-        ("enter",),
-        "type",
-        "Type in its terminal, go to its tmux pane, or open its messages. Submits a multiple choice.",
-    ),
-    UserAction(
-        KeyContext.AGENTS,
-        "continue_agents",
-        ("C",),
-        "continue",
-        "Continue this interrupted agent, or else all that are interrupted or stopped by a usage limit.",
-        writes=True,
-    ),
-    UserAction(KeyContext.AGENTS, "run_again", ("a",), "run again", "Run an ended agent again.", writes=True),
-    UserAction(KeyContext.AGENTS, "account", ("U",), "account", "Move it to another account. Asks first.", writes=True),
-    UserAction(
-        KeyContext.AGENTS, "queue", ("Q",), "queue", "Edit, reorder, remove, pause or resume its queued prompts."
-    ),
-    UserAction(
-        KeyContext.AGENTS, "mark_seen", ("d",), "mark seen", "Mark finished work as seen, as a click does.", writes=True
-    ),
-    UserAction(KeyContext.AGENTS, "undo", ("backspace",), "undo", 'Undo the last "mark seen".', writes=True),
-    UserAction(
-        KeyContext.AGENTS,
-        "feedback",
-        ("E",),
-        "feedback",
-        "Read its pull request's failed checks and comments, and send them to it.",
-        writes=True,
-    ),
-    UserAction(KeyContext.AGENTS, "next_waiting", ("space",), "next need", "Go to the next agent who needs you."),
-    UserAction(KeyContext.AGENTS, "changes", ("f",), "changes", "Show what this agent has changed, and comment on it."),
-    UserAction(
-        KeyContext.AGENTS,
-        "merge",
-        ("M",),
-        "merge",
-        "Merge its branch, or those of all marked agents. Shows the plan first.",
-        writes=True,
-    ),
-    UserAction(
-        KeyContext.AGENTS, "merge_queue", ("L",), "", "Show the merge queue: follow, cancel, hand back or undo."
-    ),
-    UserAction(KeyContext.AGENTS, "new_agent", ("n",), "new agent", "Start an agent.", writes=True),
-    UserAction(
-        KeyContext.AGENTS,
-        "reply",
-        ("r",),
-        "prompt",
-        "Prompt this agent or all marked ones, or answer in words. What takes no prompts gets a message.",
-        writes=True,
-    ),
-    UserAction(KeyContext.AGENTS, "switch_view", ("t",), "conversation", _SWITCH),
-    UserAction(KeyContext.AGENTS, "drafts", ("u",), "drafts", _DRAFTS),
-    UserAction(
-        KeyContext.AGENTS,
-        "messages",
-        ("m",),
-        "messages",
-        'Read this agent\'s messages, or your own if "You" is selected.',
-    ),
-    UserAction(KeyContext.AGENTS, "wall", ("w",), "wall", "Watch up to nine agents side by side."),
-    UserAction(
-        KeyContext.AGENTS,
-        "filter",
-        ("slash",),
-        "filter",
-        "Filter the list: any text, is:needs, state:idle, host:name, !not.",
-    ),
-    UserAction(
-        KeyContext.AGENTS, "end", ("x",), "end", "End the agent, or remove an ended one. Asks first.", writes=True
-    ),
-    UserAction(
-        KeyContext.AGENTS, "snooze", ("z",), "snooze", "Snooze it until something changes, or undo that.", writes=True
-    ),
-    UserAction(
-        KeyContext.AGENTS,
-        "scroll_back",
-        ("v",),
-        "scroll back",
-        "Scroll, search and copy in its terminal or conversation.",
-    ),
-    UserAction(KeyContext.AGENTS, "to_terminal", ("right",), "", "Same as v."),
-    UserAction(KeyContext.AGENTS, "tool_calls", ("O",), "", _TOOL_CALLS),
-    UserAction(KeyContext.AGENTS, "zoom", ("Z",), "full screen", "Type in its terminal on the full screen."),
-    UserAction(
-        KeyContext.AGENTS, "shell", ("exclamation_mark",), "shell", "Open a shell in this agent's folder.", writes=True
-    ),
-    UserAction(
-        KeyContext.AGENTS, "details", ("I",), "details", "Show details: why it has this status, and since when."
-    ),
-    UserAction(KeyContext.AGENTS, "history", ("h",), "history", "Search all conversations, and resume or fork one."),
-    UserAction(KeyContext.AGENTS, "finished_work", ("W",), "", "Show the work that was finished today and this week."),
-    UserAction(
-        KeyContext.AGENTS, "mark", ("plus",), "mark", "Mark or unmark it, for the wall or for one prompt to several."
-    ),
-    UserAction(
-        KeyContext.AGENTS, "rename", ("N",), "rename", "Give it a name and a note that only you see.", writes=True
-    ),
-    UserAction(KeyContext.AGENTS, "pin", ("p",), "pin", "Pin it to the top of its section, or unpin it.", writes=True),
-    UserAction(KeyContext.AGENTS, "compose", ("c",), "", "Write a new message to anybody.", writes=True),
-    UserAction(KeyContext.AGENTS, "broadcast", ("b",), "", "Write to all agents at once.", writes=True),
-    UserAction(
-        KeyContext.AGENTS, "away", ("A",), "", "Toggle away mode: agents ask here, not in their terminals.", writes=True
-    ),
-    UserAction(KeyContext.AGENTS, "copy", ("y",), "", "Copy the agent's address."),
-    UserAction(KeyContext.AGENTS, "events", ("e",), "", "Show the event log."),
-    UserAction(KeyContext.AGENTS, "machines", ("at",), "", "Add or remove other machines, or start an agent on one."),
-    UserAction(KeyContext.AGENTS, "locks", ("l",), "", "Show which program has locked the agent list or an inbox."),
-    UserAction(
-        KeyContext.AGENTS, "set_up_terminals", ("H",), "", "Set up your other terminals. Asks first.", writes=True
-    ),
-    UserAction(
-        KeyContext.AGENTS,
-        "set_up_phone",
-        ("P",),
-        "",
-        "Set up push notifications to your phone. Asks first.",
-        writes=True,
-    ),
-    UserAction(KeyContext.AGENTS, "clear_lock", ("ctrl+r",), "", _RECOVER),
-    UserAction(KeyContext.AGENTS, "back", ("escape",), "", "Clear the filter, or else the marks."),
-    UserAction(
-        KeyContext.TERMINAL,
-        "type",
-        ("enter", "i"),
-        "type",
-        "Type in this terminal, or go to its tmux pane.",
-        writes=True,
-    ),
-    UserAction(
-        KeyContext.TERMINAL, "search", ("slash",), "search", "Search the terminal and its history, or the conversation."
-    ),
-    UserAction(
-        KeyContext.TERMINAL,
-        "copy_text",
-        ("y",),
-        "copy",
-        "Copy the selection, else the screen or the last visible answer.",
-    ),
-    UserAction(KeyContext.TERMINAL, "tool_calls", ("O",), "tool calls", _TOOL_CALLS),
-    UserAction(KeyContext.TERMINAL, "switch_view", ("t",), "conversation", _SWITCH),
-    UserAction(KeyContext.TERMINAL, "run_again", ("a",), "run again", "Run an ended agent again.", writes=True),
-    UserAction(
-        KeyContext.TERMINAL, "end", ("x",), "end", "End the agent, or remove an ended one. Asks first.", writes=True
-    ),
-    UserAction(KeyContext.TERMINAL, "messages", ("m",), "messages", "Read this agent's messages."),
-    UserAction(
-        KeyContext.TERMINAL, "zoom", ("Z",), "full screen", "Give the terminal the full screen, or show the list again."
-    ),
-    UserAction(KeyContext.TERMINAL, "to_list", ("left",), "", "Go to the list."),
-    UserAction(KeyContext.TERMINAL, "to_terminal", ("right",), "", "Go from the list to the terminal."),
-    UserAction(
-        KeyContext.TERMINAL,
-        "back",
-        ("escape", "ctrl+right_square_bracket"),
-        "back",
-        "Scroll to the end; then go back to the list.",
-    ),
-    UserAction(
-        KeyContext.WALL, "open", ("enter",), "type", "Type in the terminal, or read the conversation; then come back."
-    ),
-    UserAction(KeyContext.WALL, "left", ("left", "shift+tab"), "select", "Select the previous terminal."),
-    UserAction(KeyContext.WALL, "right", ("right", "tab"), "", "Select the next terminal."),
-    UserAction(KeyContext.WALL, "up", ("up", "k"), "", "Select the terminal above."),
-    UserAction(KeyContext.WALL, "down", ("down", "j"), "", "Select the terminal below."),
-    UserAction(KeyContext.WALL, "next_waiting", ("space",), "next need", "Go to the next agent who needs you."),
-    UserAction(KeyContext.WALL, "clear_lock", ("ctrl+r",), "", _RECOVER),
-    UserAction(KeyContext.WALL, "back", ("escape", "w"), "back", "Go back to the list."),
-    UserAction(
-        KeyContext.CHANGES,
-        "comment",
-        ("c",),
-        "comment",
-        "Comment on the line or range, or edit a comment.",
-        writes=True,
-    ),
-    UserAction(KeyContext.CHANGES, "send", ("ctrl+s",), "send", "Send your comments as one prompt.", writes=True),
-    UserAction(KeyContext.CHANGES, "next_view", ("tab",), "view", "Switch: since you last looked, all, not committed."),
-    UserAction(
-        KeyContext.CHANGES, "merge", ("M",), "merge", "Merge this work. Shows what will happen first.", writes=True
-    ),
-    UserAction(
-        KeyContext.CHANGES,
-        "mark",
-        ("plus",),
-        "viewed",
-        "Mark the file as viewed until it changes, or undo that.",
-        writes=True,
-    ),
-    UserAction(KeyContext.CHANGES, "search", ("slash",), "search", "Search the file names and the diff."),
-    UserAction(KeyContext.CHANGES, "to_files", ("left",), "files", "Go to the list of files and comments."),
-    UserAction(KeyContext.CHANGES, "to_diff", ("right",), "", "Go to the diff."),
-    UserAction(
-        KeyContext.CHANGES, "open_editor", ("o",), "editor", "Open this line in your editor or viewer.", writes=True
-    ),
-    UserAction(KeyContext.CHANGES, "range", ("V",), "range", "Start a range of lines to comment on.", writes=True),
-    UserAction(
-        KeyContext.CHANGES, "fold", ("enter",), "fold", "Show folded lines. On a file's name, fold or unfold the file."
-    ),
-    UserAction(KeyContext.CHANGES, "delete", ("delete", "D"), "delete", "Delete the comment. Asks first.", writes=True),
-    UserAction(
-        KeyContext.CHANGES,
-        "next_change",
-        ("right_square_bracket",),
-        "next change",
-        "Go to the next change; in a search, the next match.",
-    ),
-    UserAction(
-        KeyContext.CHANGES, "previous_change", ("left_square_bracket",), "", "Go to the previous change or match."
-    ),
-    UserAction(KeyContext.CHANGES, "copy", ("y",), "", "Copy the comments that are ready to send."),
-    UserAction(KeyContext.CHANGES, "reload", ("R",), "refresh", "Read the changes again."),
-    UserAction(KeyContext.CHANGES, "clear_lock", ("ctrl+r",), "", _RECOVER),
-    UserAction(
-        KeyContext.CHANGES, "back", ("escape",), "back", "End the search or range, or else go back. Comments are kept."
-    ),
-    UserAction(KeyContext.COMMENT, "accept", ("enter",), "add comment", "Add the comment, ready to send."),
-    UserAction(KeyContext.COMMENT, "new_line", ("alt+enter", "ctrl+j"), "new line", _NEW_LINE),
-    UserAction(KeyContext.COMMENT, "send", ("ctrl+s",), "", "Add the comment, and send all that are ready."),
-    UserAction(KeyContext.COMMENT, "back", ("escape",), "close", "Stop writing. A draft is kept, but not sent."),
-    UserAction(
-        KeyContext.PROMPT, "send", ("enter", "ctrl+s"), "send", "Send the prompt. A busy agent gets it after its turn."
-    ),
-    UserAction(KeyContext.PROMPT, "new_line", ("ctrl+j", "alt+enter"), "new line", _NEW_LINE),
-    UserAction(KeyContext.PROMPT, "back", ("escape",), "keep draft", "Close, and keep the draft."),
-    UserAction(KeyContext.PROMPT, "open_editor", ("ctrl+o",), "editor", _EDITOR),
-    UserAction(KeyContext.QUEUE, "pause", ("z",), "pause", "Pause the queue, or resume it.", writes=True),
-    UserAction(KeyContext.QUEUE, "edit", ("enter",), "edit", "Edit the selected prompt.", writes=True),
-    UserAction(
-        KeyContext.QUEUE, "delete", ("delete", "D"), "remove", "Remove it from the queue. Asks first.", writes=True
-    ),
-    UserAction(KeyContext.QUEUE, "move_up", ("K", "shift+up"), "up", "Move it up, to be sent earlier.", writes=True),
-    UserAction(
-        KeyContext.QUEUE, "move_down", ("J", "shift+down"), "down", "Move it down, to be sent later.", writes=True
-    ),
-    UserAction(KeyContext.QUEUE, "copy", ("y",), "", "Copy the prompt."),
-    UserAction(KeyContext.QUEUE, "back", ("escape",), "close", "Close the queue."),
-    UserAction(KeyContext.QUEUE, "help", ("question_mark",), "help", _KEYS_HELP),
-    UserAction(
-        KeyContext.EDIT_PROMPT, "send", ("enter", "ctrl+s"), "save", "Put this text in the place of the queued one."
-    ),
-    UserAction(KeyContext.EDIT_PROMPT, "new_line", ("ctrl+j", "alt+enter"), "new line", _NEW_LINE),
-    UserAction(
-        KeyContext.EDIT_PROMPT, "back", ("escape",), "keep draft", "Leave the queue as it is; your edit is a draft."
-    ),
-    UserAction(KeyContext.EDIT_PROMPT, "open_editor", ("ctrl+o",), "editor", _EDITOR),
-    UserAction(KeyContext.PICK_AGENT, "accept", ("enter",), "choose", "Open the draft as a prompt for this agent."),
-    UserAction(KeyContext.PICK_AGENT, "back", ("escape",), "cancel", "Leave the draft as it is."),
-    UserAction(KeyContext.LOCKS, "clear_lock", ("ctrl+r", "enter"), "clear lock", _RECOVER),
-    UserAction(KeyContext.LOCKS, "reload", ("R",), "refresh", "Check all locks again."),
-    UserAction(KeyContext.LOCKS, "back", ("escape",), "back", "Go back."),
-    UserAction(
-        KeyContext.QUESTION,
-        "answer",
-        tuple("0123456789"),
-        "",
-        "Answer; 0 is always No. Until you have seen it all, a Yes shows the next page.",
-        writes=True,
-        takes_key=True,
-    ),
-    UserAction(
-        KeyContext.QUESTION,
-        "open",
-        ("enter",),
-        "its terminal",
-        "Submit your ticks, or go to the terminal if no number answers.",
-    ),
-    UserAction(KeyContext.QUESTION, "page_down", ("pagedown",), "next page", "Show the next page."),
-    UserAction(KeyContext.QUESTION, "page_up", ("pageup",), "previous page", "Show the previous page."),
-    UserAction(KeyContext.QUESTION, "down", ("down", "j"), "", "One line down."),
-    UserAction(KeyContext.QUESTION, "up", ("up", "k"), "", "One line up."),
-    UserAction(KeyContext.QUESTION, "back", ("escape",), "back", "Go back without answering."),
-    UserAction(KeyContext.ANSWER, "send", ("enter",), "send", "Send the answer.", writes=True),
-    UserAction(KeyContext.ANSWER, "back", ("escape",), "back", "Go back without answering; your text is kept."),
-    UserAction(KeyContext.DETAILS, "back", ("escape", "I", "enter"), "close", "Close the details."),
-    UserAction(KeyContext.RENAME, "accept", ("enter",), "save", "Save the name and the note."),
-    UserAction(KeyContext.RENAME, "next_field", ("tab", "down", "up"), "next field", "Go to the other field."),
-    UserAction(KeyContext.RENAME, "back", ("escape",), "cancel", "Close without saving."),
-    UserAction(KeyContext.THEME, "accept", ("enter",), "keep", "Use this theme from now on."),
-    UserAction(KeyContext.THEME, "back", ("escape",), "cancel", "Go back to the theme you had."),
-    UserAction(KeyContext.MACHINES, "add", ("a",), "add", "Add a machine that you can reach with ssh.", writes=True),
-    UserAction(KeyContext.MACHINES, "new_agent", ("n", "enter"), "new agent", "Start an agent on it.", writes=True),
-    UserAction(KeyContext.MACHINES, "reconnect", ("r",), "reconnect", "Try to connect now."),
-    UserAction(KeyContext.MACHINES, "remove", ("x",), "remove", "Take it off the list. Asks first.", writes=True),
-    UserAction(KeyContext.MACHINES, "back", ("escape",), "back", "Go back to the list."),
-    UserAction(KeyContext.ADD_MACHINE, "accept", ("enter",), "add", "Connect to it, and add it."),
-    UserAction(KeyContext.ADD_MACHINE, "back", ("escape",), "cancel", "Add nothing."),
-    UserAction(KeyContext.ACCOUNT, "accept", ("enter",), "choose", "Choose this account."),
-    UserAction(KeyContext.ACCOUNT, "back", ("escape",), "cancel", "Keep the account it has."),
-    UserAction(KeyContext.REMOTE_TERMINAL, "messages", ("m",), "messages", "Read this agent's messages."),
-    UserAction(KeyContext.REMOTE_TERMINAL, "back", ("escape",), "back", "Go back."),
-    UserAction(KeyContext.EVENTS, "filter", ("slash",), "filter", "Filter the log: any text, kind:mail, !not."),
-    UserAction(KeyContext.EVENTS, "copy", ("y",), "copy", "Copy the selected line."),
-    UserAction(KeyContext.EVENTS, "clear_lock", ("ctrl+r",), "", _RECOVER),
-    UserAction(KeyContext.EVENTS, "back", ("escape",), "back", "Clear the filter, or else go back."),
-    UserAction(
-        KeyContext.HISTORY, "resume", ("enter",), "resume", "Continue this conversation in the list.", writes=True
-    ),
-    UserAction(
-        KeyContext.HISTORY, "fork", ("F",), "fork", "Continue in a copy; the original stays as it is.", writes=True
-    ),
-    UserAction(KeyContext.HISTORY, "search", ("slash",), "search", "Change the words to look for."),
-    UserAction(KeyContext.HISTORY, "pane_right", ("right",), "read", "Scroll in the conversation."),
-    UserAction(KeyContext.HISTORY, "pane_left", ("left",), "", "Go back to the results."),
-    UserAction(
-        KeyContext.HISTORY,
-        "finished_work",
-        ("W",),
-        "finished work",
-        "Show the work that was finished today and this week.",
-    ),
-    UserAction(KeyContext.HISTORY, "history", ("h",), "history", "Search all conversations."),
-    UserAction(KeyContext.HISTORY, "copy", ("y",), "copy id", "Copy the conversation's id."),
-    UserAction(KeyContext.HISTORY, "tool_calls", ("O",), "tool calls", _TOOL_CALLS),
-    UserAction(
-        KeyContext.HISTORY, "headless", ("full_stop",), "headless", "Show or hide runs by scripts, such as claude -p."
-    ),
-    UserAction(KeyContext.HISTORY, "next_machine", ("at",), "machine", "Look on the next machine."),
-    UserAction(KeyContext.HISTORY, "reload", ("R",), "", "Read the conversations again."),
-    UserAction(KeyContext.HISTORY, "back", ("escape",), "back", "Go back."),
-    UserAction(KeyContext.MESSAGES, "reply", ("r",), "reply", "Reply to the selected message.", writes=True),
-    UserAction(
-        KeyContext.MESSAGES,
-        "open_message",
-        ("enter",),
-        "open",
-        "Open the selected message; from a search, in its inbox.",
-    ),
-    UserAction(KeyContext.MESSAGES, "next_unread", ("space",), "next unread", "Go to your next unread message."),
-    UserAction(KeyContext.MESSAGES, "compose", ("c",), "new message", "Write a new message to anybody.", writes=True),
-    UserAction(KeyContext.MESSAGES, "search", ("slash",), "search", "Search all inboxes."),
-    UserAction(
-        KeyContext.MESSAGES, "pane_left", ("left",), "panes", "Go from the message to the index, and on to the agents."
-    ),
-    UserAction(KeyContext.MESSAGES, "pane_right", ("right",), "", "Go from the index to the message."),
-    UserAction(KeyContext.MESSAGES, "threads", ("t",), "threads", "Show the conversation with each agent."),
-    UserAction(KeyContext.MESSAGES, "sent", ("s",), "sent", "Show sent messages, and whether they were read."),
-    UserAction(KeyContext.MESSAGES, "broadcast", ("b",), "to all", "Write to all agents at once.", writes=True),
-    UserAction(KeyContext.MESSAGES, "copy", ("y",), "copy", "Copy the message."),
-    UserAction(
-        KeyContext.MESSAGES, "open_editor", ("o",), "editor", "Open the whole message in your editor.", writes=True
-    ),
-    UserAction(KeyContext.MESSAGES, "drafts", ("u",), "drafts", _DRAFTS),
-    UserAction(KeyContext.MESSAGES, "reload", ("R",), "refresh", "Load the messages again."),
-    UserAction(KeyContext.MESSAGES, "clear_lock", ("ctrl+r",), "", _RECOVER),
-    UserAction(KeyContext.MESSAGES, "back", ("escape",), "back", "Go back."),
-    UserAction(KeyContext.COMPOSE, "send", ("ctrl+s",), "send", "Send the message.", writes=True),
-    UserAction(
-        KeyContext.COMPOSE, "complete", ("tab",), "complete", "Accept the suggested address, or go to the next field."
-    ),
-    UserAction(KeyContext.COMPOSE, "suggestion_up", ("up",), "", "Select the suggestion above."),
-    UserAction(KeyContext.COMPOSE, "suggestion_down", ("down",), "", "Select the suggestion below."),
-    UserAction(KeyContext.COMPOSE, "open_editor", ("ctrl+o",), "editor", _EDITOR),
-    UserAction(KeyContext.COMPOSE, "back", ("escape",), "keep draft", "Close, and keep the draft."),
-    UserAction(KeyContext.COMPOSE, "help", ("f1",), "help", _KEYS_HELP),
-    UserAction(KeyContext.DRAFTS, "open_draft", ("enter",), "open", "Continue writing the selected draft."),
-    UserAction(KeyContext.DRAFTS, "send", ("ctrl+s",), "send again", "Send it as it is.", writes=True),
-    UserAction(
-        KeyContext.DRAFTS, "reply", ("r",), "prompt", "Make it a prompt for an agent of your choice.", writes=True
-    ),
-    UserAction(KeyContext.DRAFTS, "copy", ("y",), "copy", "Copy its text."),
-    UserAction(KeyContext.DRAFTS, "delete", ("delete", "D"), "delete", "Delete it. Asks first.", writes=True),
-    UserAction(KeyContext.DRAFTS, "clear_lock", ("ctrl+r",), "", _RECOVER),
-    UserAction(KeyContext.DRAFTS, "back", ("escape",), "back", "Go back."),
-    UserAction(KeyContext.CONFIRM, "back", ("escape",), "cancel", "Cancel; nothing changes."),
-    UserAction(KeyContext.CONFIRM, "previous_button", ("left",), "choose", "Go to the button on the left."),
-    UserAction(KeyContext.CONFIRM, "next_button", ("right",), "", "Go to the button on the right."),
-    UserAction(KeyContext.CONFIRM, "press_button", ("enter",), "press", "Press the chosen button."),
-    UserAction(KeyContext.NEW_AGENT, "start", ("ctrl+s",), "start", "Start the agent.", writes=True),
-    UserAction(
-        KeyContext.NEW_AGENT,
-        "complete",
-        ("tab",),
-        "complete",
-        "Accept the suggested folder or account, or go to the next field.",
-    ),
-    UserAction(KeyContext.NEW_AGENT, "suggestion_up", ("up",), "", "Select the suggestion above."),
-    UserAction(KeyContext.NEW_AGENT, "suggestion_down", ("down",), "", "Select the suggestion below."),
-    UserAction(KeyContext.NEW_AGENT, "back", ("escape",), "close", "Close; what you filled in is kept."),
-    UserAction(KeyContext.NEW_AGENT, "help", ("f1",), "help", _KEYS_HELP),
-    UserAction(KeyContext.MERGE, "confirm", ("ctrl+s",), "confirm", "Do what the dialog says.", writes=True),
-    UserAction(KeyContext.MERGE, "reply", ("r",), "ask agent", "Ask the agent to resolve, fix or commit.", writes=True),
-    UserAction(KeyContext.MERGE, "back", ("escape",), "cancel", "Close, and stop a running check."),
-    UserAction(KeyContext.MERGE, "background", ("z",), "background", "Go back to the list while the merge continues."),
-    UserAction(KeyContext.MERGE, "method", ("M",), "method", "Switch between merge, squash, rebase and pull request."),
-    UserAction(KeyContext.MERGE, "commit", ("S",), "commit", "Commit the uncommitted work first, or leave it out."),
-    UserAction(KeyContext.MERGE, "target", ("B",), "target", "Choose the branch to merge into."),
-    UserAction(
-        KeyContext.MERGE, "undo", ("backspace",), "undo", "Undo the project's last merge. Asks first.", writes=True
-    ),
-    UserAction(KeyContext.MERGE, "reload", ("R",), "refresh", "Look at both branches again."),
-    UserAction(KeyContext.MERGE, "previous_button", ("left",), "", "Go to the button or choice on the left."),
-    UserAction(KeyContext.MERGE, "next_button", ("right",), "", "Go to the button or choice on the right."),
-    UserAction(KeyContext.MERGE, "up", ("up",), "", "Go to the previous field."),
-    UserAction(KeyContext.MERGE, "down", ("down",), "", "Go to the next field."),
-    UserAction(KeyContext.MERGE, "page_up", ("pageup",), "", "One page up."),
-    UserAction(KeyContext.MERGE, "page_down", ("pagedown",), "", "One page down."),
-    UserAction(KeyContext.MERGE, "help", ("question_mark",), "help", _KEYS_HELP),
-    UserAction(KeyContext.PICK_TARGET, "accept", ("enter",), "choose", "Plan the merge into this branch."),
-    UserAction(KeyContext.PICK_TARGET, "back", ("escape",), "cancel", "Close; the target stays."),
-    UserAction(KeyContext.PICK_TARGET, "up", ("up",), "", "Select the branch above."),
-    UserAction(KeyContext.PICK_TARGET, "down", ("down",), "", "Select the branch below."),
-    UserAction(KeyContext.MERGE_QUEUE, "reply", ("r",), "ask agent", "Send the agent the prompt that is shown."),
-    UserAction(KeyContext.MERGE_QUEUE, "end", ("x",), "cancel", "Cancel this merge, and stop its check."),
-    UserAction(KeyContext.MERGE_QUEUE, "cancel_all", ("X",), "cancel all", "Cancel every unfinished merge."),
-    UserAction(KeyContext.MERGE_QUEUE, "merge", ("M",), "try again", "Plan this merge again."),
-    UserAction(
-        KeyContext.MERGE_QUEUE, "undo", ("backspace",), "undo", "Undo this merge if it was the last. Asks first."
-    ),
-    UserAction(KeyContext.MERGE_QUEUE, "delete", ("delete", "D"), "dismiss", "Take a finished merge off the list."),
-    UserAction(KeyContext.MERGE_QUEUE, "back", ("escape",), "close", "Close; the merges continue."),
-    UserAction(KeyContext.MERGE_QUEUE, "help", ("question_mark",), "help", _KEYS_HELP),
-    UserAction(
-        KeyContext.PULL_REQUEST,
-        "confirm",
-        ("ctrl+s",),
-        "confirm",
-        "Do what the dialog says. If part of it is hidden, show that first.",
-        writes=True,
-    ),
-    UserAction(
-        KeyContext.PULL_REQUEST, "reply", ("r",), "ask agent", "Ask the agent to resolve, fix or commit.", writes=True
-    ),
-    UserAction(KeyContext.PULL_REQUEST, "back", ("escape",), "cancel", "Close, and stop a running check."),
-    UserAction(KeyContext.PULL_REQUEST, "merge", ("M",), "merge locally", "Merge on this machine instead."),
-    UserAction(KeyContext.PULL_REQUEST, "reload", ("R",), "refresh", "Ask GitHub again."),
-    UserAction(KeyContext.PULL_REQUEST, "up", ("up",), "", "Go to the previous field."),
-    UserAction(KeyContext.PULL_REQUEST, "down", ("down",), "", "Go to the next field."),
-    UserAction(KeyContext.PULL_REQUEST, "previous_button", ("left",), "", "Go to the button or choice on the left."),
-    UserAction(KeyContext.PULL_REQUEST, "next_button", ("right",), "", "Go to the button or choice on the right."),
-    UserAction(KeyContext.PULL_REQUEST, "page_up", ("pageup",), "", "One page up."),
-    UserAction(KeyContext.PULL_REQUEST, "page_down", ("pagedown",), "", "One page down."),
-    UserAction(KeyContext.PULL_REQUEST, "help", ("question_mark",), "help", _KEYS_HELP),
-    UserAction(KeyContext.PULL_REQUEST_TEXT, "confirm", ("ctrl+s",), "confirm", "Push, and open the pull request."),
-    UserAction(KeyContext.PULL_REQUEST_TEXT, "complete", ("tab",), "next field", "Go to the next field."),
-    UserAction(KeyContext.PULL_REQUEST_TEXT, "back", ("escape",), "cancel", "Close without opening it."),
-    UserAction(
-        KeyContext.FEEDBACK,
-        "confirm",
-        ("ctrl+s",),
-        "send",
-        "Send it as your prompt. If part of it is hidden, show that first.",
-        writes=True,
-    ),
-    UserAction(
-        KeyContext.FEEDBACK, "mark_seen", ("d",), "mark seen", "Take it off the list without sending it.", writes=True
-    ),
-    UserAction(KeyContext.FEEDBACK, "back", ("escape",), "cancel", "Close; it still needs you."),
-    UserAction(KeyContext.FEEDBACK, "copy", ("y",), "copy", "Copy the prompt, to edit it yourself."),
-    UserAction(KeyContext.FEEDBACK, "up", ("up", "k"), "", "One line up."),
-    UserAction(KeyContext.FEEDBACK, "down", ("down", "j"), "", "One line down."),
-    UserAction(KeyContext.FEEDBACK, "previous_button", ("left",), "", "Go to the button or choice on the left."),
-    UserAction(KeyContext.FEEDBACK, "next_button", ("right",), "", "Go to the button or choice on the right."),
-    UserAction(KeyContext.FEEDBACK, "page_up", ("pageup",), "", "One page up."),
-    UserAction(KeyContext.FEEDBACK, "page_down", ("pagedown",), "", "One page down."),
-    UserAction(KeyContext.FEEDBACK, "help", ("question_mark",), "help", _KEYS_HELP),
-    UserAction(KeyContext.CLEAR_LOCK, "back", ("escape",), "close", "Close; nothing changes."),
-    UserAction(
-        KeyContext.CLEAR_LOCK,
-        "confirm",
-        ("ctrl+r",),
-        "clear lock",
-        "Check again that its holder is dead, then clear the lock.",
-        writes=True,
-    ),
-    UserAction(KeyContext.HELP, "back", ("escape", "question_mark", "f1", "enter"), "close", "Close the help."),
-    UserAction(KeyContext.FILTER, "accept", ("enter",), "keep filter", "Keep the filter, and go to the list."),
-    UserAction(KeyContext.FILTER, "back", ("escape",), "show all", "Clear the filter."),
-    UserAction(KeyContext.SEARCH, "previous_match", ("up",), "up", "Go to the previous match."),
-    UserAction(KeyContext.SEARCH, "next_match", ("down",), "down", "Go to the next match."),
-    UserAction(KeyContext.SEARCH, "back", ("escape",), "close", "End the search, and stay at the match."),
-    UserAction(KeyContext.MESSAGE_SEARCH, "accept", ("enter",), "results", "Go to the results."),
-    UserAction(KeyContext.MESSAGE_SEARCH, "back", ("escape",), "back", "Go back."),
-    UserAction(KeyContext.LISTS, "up", ("up", "k"), "", "One line up."),
-    UserAction(KeyContext.LISTS, "down", ("down", "j"), "", "One line down."),
-    UserAction(KeyContext.LISTS, "page_up", ("pageup",), "", "One page up."),
-    UserAction(KeyContext.LISTS, "page_down", ("pagedown",), "", "One page down."),
-    UserAction(KeyContext.LISTS, "first", ("home", "g"), "", "Go to the first line."),
-    UserAction(KeyContext.LISTS, "last", ("end", "G"), "", "Go to the last line."),
-    UserAction(KeyContext.EVERYWHERE, "help", ("question_mark",), "help", _KEYS_HELP),
-    UserAction(KeyContext.EVERYWHERE, "command_palette", ("ctrl+p",), "", "Find any action or agent by name."),
-    UserAction(KeyContext.EVERYWHERE, "change_theme", ("T",), "", "Choose a theme."),
-    UserAction(KeyContext.EVERYWHERE, "quit", ("q",), "quit", "Close the dashboard. Your agents keep running."),
+from sot_tui.keys.keymap import Keymap, get_default_keys, list_active_actions
+from sot_tui.keys.names import format_key
+from sot_tui.keys.table import (
+    DIALOGS,
+    KEYS_WITHOUT_FN,
+    TABLE,
+    TYPING,
+    KeyContext,
+    UserAction,
+    actions_for_context,
+    find_action,
 )
-_KEYS_WITHOUT_FN = {"pageup": "ctrl+b", "pagedown": "ctrl+f", "f1": "ctrl+g"}
-"""A second key for each key that needs fn on a laptop. It is added wherever the first is bound."""
-TABLE = tuple(
-    action._replace(keys=(*action.keys, *(_KEYS_WITHOUT_FN[key] for key in action.keys if key in _KEYS_WITHOUT_FN)))
-    for action in _ACTIONS
-)
-"""Every action, in key line order: the most used come first."""
 
-DIALOGS = frozenset(
-    {
-        KeyContext.COMPOSE,
-        KeyContext.CONFIRM,
-        KeyContext.NEW_AGENT,
-        KeyContext.MERGE,
-        KeyContext.PICK_TARGET,
-        KeyContext.MERGE_QUEUE,
-        KeyContext.PULL_REQUEST,
-        KeyContext.FEEDBACK,
-        KeyContext.CLEAR_LOCK,
-        KeyContext.HELP,
-        KeyContext.ANSWER,
-        KeyContext.DETAILS,
-        KeyContext.RENAME,
-        KeyContext.THEME,
-        KeyContext.ACCOUNT,
-        KeyContext.MACHINES,
-        KeyContext.ADD_MACHINE,
-        KeyContext.QUEUE,
-        KeyContext.PICK_AGENT,
-    }
-)
-"""The modal contexts. Of the global keys, only the palette's works in them."""
-TYPING = frozenset(
-    {
-        KeyContext.FILTER,
-        KeyContext.SEARCH,
-        KeyContext.MESSAGE_SEARCH,
-        KeyContext.COMMENT,
-        KeyContext.PROMPT,
-        KeyContext.EDIT_PROMPT,
-        KeyContext.PULL_REQUEST_TEXT,
-    }
-)
-"""Contexts in which a text field has focus: keys insert text, except those that end the input."""
+__all__ = ["DIALOGS", "TABLE", "TYPING", "KeyContext", "UserAction", "actions_for_context", "find_action", "format_key"]
+
 _NEVER_REFUSED = frozenset({KeyContext.EVERYWHERE, KeyContext.LISTS})
 """Contexts whose actions belong to the app or to a list widget, and are never refused."""
-
-_BY_NAME = {(action.where, action.name): action for action in TABLE}
-_KEY_LABELS = {
-    "enter": "enter",
-    "escape": "esc",
-    "question_mark": "?",
-    "at": "@",
-    "f1": "F1",
-    "ctrl+p": "^p",
-    "ctrl+b": "^b",
-    "ctrl+f": "^f",
-    "ctrl+g": "^g",
-    "space": "space",
-    "up": "↑",
-    "down": "↓",
-    "pageup": "pgup",
-    "pagedown": "pgdn",
-    "home": "home",
-    "end": "end",
-    "ctrl+s": "^s",
-    "ctrl+o": "^o",
-    "ctrl+j": "^j",
-    "slash": "/",
-    "plus": "+",
-    "full_stop": ".",
-    "left_square_bracket": "[",
-    "right_square_bracket": "]",
-    "exclamation_mark": "!",
-    "tab": "tab",
-    "left": "←",
-    "right": "→",
-    "delete": "del",
-    "ctrl+r": "^r",
-    "ctrl+right_square_bracket": "^]",
-}
+_keymap = Keymap()
+"""The keys in effect. A process shows one dashboard, and messages that name a key are built all over it."""
 
 
-def actions_for_context(context: KeyContext) -> tuple[UserAction, ...]:
-    """Return the actions of a key context, excluding the global ones."""
-    return tuple(action for action in TABLE if action.where is context)
+def use_keymap(keymap: Keymap) -> None:
+    """Put a keymap into effect for key presses, hints and messages."""
+    global _keymap  # noqa: PLW0603  (see `_keymap`)
+    _keymap = keymap
 
 
-def find_action(context: KeyContext, name: str) -> UserAction:
-    """Look up an action by name. The agent list also has the terminal's actions, since they share a screen."""
-    return (
-        _BY_NAME.get((context, name))
-        or _BY_NAME[KeyContext.TERMINAL if context is KeyContext.AGENTS else context, name]
-    )
+def translate_key_event(event: Key, pressed: str, context: KeyContext, *, in_text_field: bool) -> Key | None:
+    """Return the event that the screen should get for the key named `pressed`, or None if it should get none."""
+    key = _keymap.translate(pressed, context, in_text_field=in_text_field) if _keymap.changes else pressed
+    if key is None or key == pressed:
+        return event if key else None
+    textual_names = {
+        standard: name
+        for action in list_active_actions(context)
+        for standard, name in zip(get_default_keys(action), action.keys, strict=True)
+    }
+    translated = Key(textual_names[key], None)
+    translated.character, translated.time = None, event.time  # without a character, no text field types it
+    return translated
 
 
 def action_string(action: UserAction) -> str:
@@ -707,19 +80,31 @@ def action_string_for_key(action: UserAction, key: str) -> str:
     return f"act('{action.name}', '{key}')"
 
 
-def format_key(key: str) -> str:
-    """Return the display name of a key, such as `^p` for `ctrl+p`."""
-    return _KEY_LABELS.get(key, key)
-
-
 def format_keys(action: UserAction) -> str:
-    """Return the display names of all keys of an action."""
-    # 0 is not one of the numbered answers; the action's text explains it.
-    return "1-9" if action.takes_key else " ".join(map(format_key, action.keys))
+    """Return the display names of all keys of an action; empty if it has none."""
+    keys = _keymap.get_keys(action)
+    if action.takes_key:  # the first key is not one of the numbered answers; the action's text explains it
+        return "1-9" if keys == action.keys else " ".join(map(format_key, keys[1:]))
+    return " ".join(map(format_key, keys))
 
 
 def format_primary_key(action: UserAction) -> str:
-    """Return the key to show in an action's key hint: its first key, or both arrows for `left`."""
-    if sys.platform == "darwin" and action.keys[0] in _KEYS_WITHOUT_FN:
-        return format_key(_KEYS_WITHOUT_FN[action.keys[0]])
-    return "←→" if action.keys[0] == "left" else format_key(action.keys[0])
+    """Return the key for an action's key hint: its first key, or both arrows for `left`. Empty if it has none."""
+    first, *others = _keymap.get_keys(action) or ("",)
+    if sys.platform == "darwin" and KEYS_WITHOUT_FN.get(first) in others:
+        first = KEYS_WITHOUT_FN[first]
+    return "←→" if first == "left" else first and format_key(first)
+
+
+def key_for(name: str, context: KeyContext = KeyContext.AGENTS) -> str:
+    """Return how to run an action, for a message: its first key or, if it has none, its entry in the palette."""
+    keys = _keymap.get_keys(find_action(context, name))
+    return format_key(keys[0]) if keys else f'{key_for("command_palette", KeyContext.EVERYWHERE)} "{name}"'
+
+
+def key_for_answer(default_key: str, context: KeyContext = KeyContext.AGENTS) -> str:
+    """Return the key that picks an answer, given its digit, or `enter` for submitting."""
+    if not default_key.isdecimal():
+        return key_for("open", context)
+    keys = _keymap.get_keys(find_action(context, "answer"))
+    return format_key(keys[int(default_key)]) if int(default_key) < len(keys) else default_key

@@ -17,6 +17,7 @@ from sot_tui.engine.client import EventTopic
 from sot_tui.fleet import labels, overview, state as rules
 from sot_tui.fleet.state import NeedReason
 from sot_tui.fleet.values import RegistryReadStatus
+from sot_tui.screens.actions import key_for
 from sot_tui.screens.event_reader import EventLogReader
 
 if TYPE_CHECKING:
@@ -162,4 +163,11 @@ def format_push_toasts(events: Iterable[EventLogEntry]) -> list[tuple[str, bool]
     if len(pushes) <= MAX_TOASTS:
         return pushes
     failed = sum(not good for _, good in pushes)
-    return [(f"{len(pushes)} pushes" + (f", {failed} of them failed" if failed else "") + "; e shows them", not failed)]
+    return [
+        (
+            f"{len(pushes)} pushes"
+            + (f", {failed} of them failed" if failed else "")
+            + f"; {key_for('events')} shows them",
+            not failed,
+        )
+    ]

@@ -28,17 +28,19 @@ from sot_tui.comm.home import current_home
 from sot_tui.engine.window.connection import EngineConnection
 from sot_tui.fleet import overview
 from sot_tui.fleet.user_marks import MarksFile
-from sot_tui.screens import alerts, clipboard, opener, show, themes
-from sot_tui.screens.actions import KeyContext, make_bindings
-from sot_tui.screens.base_screen import BaseScreen, format_worker_error
+from sot_tui.keys.keymap import Keymap
+from sot_tui.screens import actions, alerts, clipboard, opener, show, themes
+from sot_tui.screens.actions import KeyContext, key_for, make_bindings
+from sot_tui.screens.base_screen import OPENING, BaseScreen, format_worker_error
 from sot_tui.screens.glyphs import AsciiFilter
 from sot_tui.screens.key_queue import KeyQueue
 from sot_tui.screens.list.nav import NavScreen
+from sot_tui.screens.live_settings import LiveSettings
 from sot_tui.screens.machines.connections import MachineConnections
 from sot_tui.screens.machines.outage import describe_unseen_machines
 from sot_tui.screens.output.frame_encoder import ScreenUpdate
 from sot_tui.screens.quiet_terminal import redirect_diagnostics
-from sot_tui.screens.terminal import reserved_keys
+from sot_tui.screens.terminal import key_values
 from sot_tui.screens.terminal.cells import UnderlineStyleFilter
 from sot_tui.screens.terminal_driver import TerminalDriver, key_for_agent
 from sot_tui.screens.window_state import WindowState
@@ -108,6 +110,9 @@ class SotApp(App[None]):
         # `sot-tui web` names its own driver in the environment.
         driver = None if os.environ.get("TEXTUAL_DRIVER") else TerminalDriver
         super().__init__(driver_class=driver, ansi_color=True if no_colour else None)
+        actions.use_keymap(Keymap())
+        self.settings: LiveSettings | None = None
+        """Set only in the real dashboard."""
         if signs is not None:
             self._filters.append(signs)
         theme = themes.MONO if no_colour else theme
@@ -123,9 +128,7 @@ class SotApp(App[None]):
             self.register_theme(custom_theme)
         self._set_initial_theme(theme if theme in self.available_themes else themes.DEFAULT)
         if self.theme != theme:
-            self.window_state.show_error(
-                f"There is no theme {theme!r}, so {themes.DEFAULT} is used. Press T to choose one"
-            )
+            self._report_unknown_theme(theme)
         self._unsubscribe: Callable[[], None] | None = None
         self._window_title = ""
         self._osc, self._bell = osc, bell
@@ -145,6 +148,22 @@ class SotApp(App[None]):
         self.set_class(not dark, "-light-mode", update=False)
         self._refresh_truecolor_filter(self.ansi_theme)
         self.stylesheet.set_variables(self.get_css_variables())
+
+    def _report_unknown_theme(self, theme: str) -> None:
+        key = key_for("change_theme", KeyContext.EVERYWHERE)
+        self.window_state.show_error(f"There is no theme {theme!r}, so {self.theme} is used. Press {key} to choose one")
+
+    def apply_changed_settings(self, config: Config) -> None:
+        """Switch to the new theme and alerts, and redraw everything that names a key."""
+        self._osc, self._bell = config.get_str("osc"), config.get_bool("bell")
+        if (theme := config.get_str("theme")) != self.window_state.configured_theme:
+            self.window_state.configured_theme = theme
+            if theme not in self.available_themes:
+                self._report_unknown_theme(theme)
+            elif not self.no_color:
+                self.theme = theme
+        for screen in self._open_screens():
+            screen.keys_changed()
 
     def get_css_variables(self) -> dict[str, str]:
         """Return the theme's variables. Skip the work for Textual's initial theme, which is never drawn."""
@@ -254,6 +273,16 @@ class SotApp(App[None]):
             key = event.text if isinstance(event, Paste) else key_for_agent(event)
             if self.nav.router.route_key(key):
                 return
+            if isinstance(event, Key) and isinstance(screen := self.screen, BaseScreen):
+                translated = actions.translate_key_event(
+                    event,
+                    key_values.to_key_name(key) if key and not isinstance(key, str) else event.key,
+                    screen.typing_context() or screen.active_context,
+                    in_text_field=screen.focused is not None and screen.focused.check_consume_key("a", "a"),
+                )
+                if translated is None:
+                    return
+                event = translated
         await super().on_event(event)
 
     def copy_to_clipboard(self, text: str) -> None:
@@ -393,7 +422,14 @@ class SotApp(App[None]):
 
     def action_help_quit(self) -> None:
         """On Ctrl+C, tell the user which key closes the dashboard."""
-        self.window_state.show_success("Press q to close the dashboard (esc first, if you are typing)")
+        close, back = key_for("quit", KeyContext.EVERYWHERE), key_for("back", KeyContext.PROMPT)
+        self.window_state.show_success(f"Press {close} to close the dashboard ({back} first, if you are typing)")
+
+    def action_open_settings(self) -> None:
+        if self.settings is None:
+            self.window_state.show_error("The settings cannot be opened from this window")
+        else:
+            self.run_worker(self.settings.open_in_editor(self), group=OPENING, exit_on_error=False)
 
     def action_help(self) -> None:
         from sot_tui.screens.dialogs.help import HelpScreen
@@ -421,7 +457,8 @@ def main(*, readonly: bool = False, on: str = "") -> int:
 
 
 async def _run_dashboard(*, readonly: bool, on: str) -> int:
-    home, config = current_home(), settings.load_config(os.environ)
+    home, settings_file = current_home(), settings.SettingsFile(os.environ)
+    config = settings_file.config
     connection = EngineConnection(home, os.environ, readonly=readonly)
     marks_file = MarksFile(home, os.environ)
     marks = marks_file.read()
@@ -429,7 +466,6 @@ async def _run_dashboard(*, readonly: bool, on: str) -> int:
     app = SotApp(
         connection,
         theme=chosen_theme or config.get_str("theme"),
-        editor=config.get_str("editor"),
         signs=_make_ascii_filter(config),
         osc=config.get_str("osc"),
         bell=config.get_bool("bell"),
@@ -439,9 +475,9 @@ async def _run_dashboard(*, readonly: bool, on: str) -> int:
         marks_file,
         config.get_str("theme"),
     )
-    app.window_state.home, app.window_state.viewer = home, config.get_str("viewer")
-    app.window_state.keys, error = reserved_keys.read_reserved_keys(config)
-    app.window_state.show_error(error or marks.error)
+    app.window_state.home = home
+    app.settings = LiveSettings(settings_file, app.window_state, app.apply_changed_settings, readonly=readonly)
+    app.window_state.show_error(marks.error)
     for number in _SIGNALS:
         # Nothing needs restoring before this point. A signal before the app starts keeps it from starting.
         asyncio.get_running_loop().add_signal_handler(number, app.exit)
@@ -454,11 +490,13 @@ async def _run_dashboard(*, readonly: bool, on: str) -> int:
         machines.show_only(on)
     following = asyncio.create_task(machines.follow_machine_list(after=app.shown))
     starting = asyncio.create_task(_load_engine_and_screens(app, connection, home))
+    reloading = asyncio.create_task(app.settings.follow_file())
     watching = asyncio.create_task(_exit_when_terminal_closes(app))
     try:
         await app.run_async(mouse=config.get_bool("mouse"))
     finally:
         watching.cancel()
+        reloading.cancel()
         starting.cancel()
         following.cancel()
         await asyncio.wait([following])

@@ -256,6 +256,13 @@ class BaseScreen(Screen[T]):
     def fleet_changed(self) -> None:
         """Called when there is a newer snapshot of the agents. Subclasses redraw the parts that changed."""
 
+    def keys_changed(self) -> None:
+        """Redraw the hints and texts that name a key, after the settings have changed."""
+        for line in self.query(KeyLine):
+            line.on_resize()
+        self.fleet_changed()
+        self.update_status_lines()
+
     def time_passed(self) -> None:
         """Called periodically so that subclasses can update the ages they show."""
 

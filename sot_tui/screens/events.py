@@ -15,7 +15,7 @@ from textual.content import Content
 from sot_tui.engine.client import CommandOutcome
 from sot_tui.fleet import filters
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.actions import KeyContext, key_for
 from sot_tui.screens.base_screen import MEDIUM_FROM, BaseScreen
 from sot_tui.screens.event_reader import EventLogReader
 from sot_tui.screens.widgets.filter import FilterLine
@@ -94,7 +94,9 @@ class EventsScreen(BaseScreen[None]):
             lines.select(shown[-1])
             lines.repaint()
         filter_error = filters.unknown_field_warning(self._filter.text, _FIELDS)
-        count = Content.styled(f"{len(shown)} of {len(self._events)} · esc shows all", "$second")
+        count = Content.styled(
+            f"{len(shown)} of {len(self._events)} · {key_for('back', KeyContext.EVENTS)} shows all", "$second"
+        )
         self._filter.show_count(show.safe_content(filter_error, "$error") if filter_error else count)
         where = f"also in {self._file}" if self._file else "not saved, because this dashboard is read-only"
         subtitle = f"{len(self._events)} line{'' if len(self._events) == 1 else 's'} · {where}"
@@ -105,7 +107,9 @@ class EventsScreen(BaseScreen[None]):
     @on(LineList.Moved, "#events")
     def _show_detail(self) -> None:
         event = self._selected_event()
-        no_matches = "Nothing matches. Try any text, kind:mail or !not. Press esc to show all"
+        no_matches = (
+            f"Nothing matches. Try any text, kind:mail or !not. Press {key_for('back', KeyContext.EVENTS)} to show all"
+        )
         if event is None and self._events and self._filter.text:
             self.set_text("events-detail", show.hanging_indent("  ", no_matches, self.size.width - 1, 2, _DETAIL_LINES))
             return

@@ -18,7 +18,7 @@ from sot_tui.engine.client import InspectAllLocks
 from sot_tui.fleet import proc_locks
 from sot_tui.fleet.values import LockPhase
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.actions import KeyContext, key_for
 from sot_tui.screens.base_screen import MEDIUM_FROM, WIDE_FROM, BaseScreen
 from sot_tui.screens.widgets.lines import LineList, LineSpan
 from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine
@@ -229,7 +229,7 @@ def _registry_lock_entry(lock: LockState, now: float) -> LockListEntry:
     detail = (
         ("holder", holder),
         ("proof", lock.verdict),
-        ("next", "Press ^r to clear it" if lock.dead else lock.recovery),
+        ("next", f"Press {key_for('clear_lock', KeyContext.LOCKS)} to clear it" if lock.dead else lock.recovery),
         ("held for" if lock.status_word == "held" else "unread for", age),
         ("waiting", _NO_TRACE),
         ("record", lock.record or "unreadable"),

@@ -20,6 +20,7 @@ from sot_tui.fleet.machine_keys import qualify_key, split_key
 from sot_tui.fleet.overview import Overview
 from sot_tui.fleet.user_marks import MarksFile, UserMarks
 from sot_tui.fleet.values import EngineRole, State
+from sot_tui.screens.actions import key_for
 from sot_tui.screens.list.overview_cache import OverviewCache
 from sot_tui.screens.merging.progress_text import format_queue_status
 from sot_tui.screens.messages.drafts import DraftStore
@@ -92,6 +93,8 @@ class WindowState(_PerMachineState):
     """Answer text that was typed but not sent, by request id."""
     ticks: TickedOptions = field(default_factory=TickedOptions)
     keys: ReservedKeys = field(default_factory=ReservedKeys)
+    key_warnings: tuple[str, ...] = ()
+    """The key settings that are not used. They stay on the message line until they are fixed."""
     typed_at: float = 0.0
     """Monotonic time of the key press or click that is being handled."""
     screen_lag: float = 0.0
@@ -110,8 +113,8 @@ class WindowState(_PerMachineState):
     """The machine that `--on` names. Then no other machine's agents are listed, not even this one's."""
     viewer: str = ""
     """The command that shows changes, if it is not the editor."""
-    setup_hints: dict[str, str] = field(default_factory=dict)
-    """The setup steps offered on first start, each with its hint text."""
+    setup_hints: dict[str, tuple[str, str]] = field(default_factory=dict)
+    """The setup steps offered on first start, each with its action and the words after its key."""
     marked: set[str] = field(default_factory=set)
     """Identities of the agents that the user has marked for the wall or for a message."""
     on_marks: Callable[[], object] = lambda: None
@@ -219,7 +222,8 @@ class WindowState(_PerMachineState):
     @property
     def setup_hint_text(self) -> str:
         """The first-start setup hints, joined into one line."""
-        return f"Press {', '.join(self.setup_hints.values())}" if self.setup_hints else ""
+        hints = ", ".join(f"{key_for(action)} {purpose}" for action, purpose in self.setup_hints.values())
+        return hints and f"Press {hints}"
 
     def format_names(self, keys: Iterable[str]) -> str:
         """Return the names of the list entries with these keys, sorted and separated by commas."""
@@ -331,11 +335,14 @@ class WindowState(_PerMachineState):
             return self.last_outcome
         if self.fleet.faults:
             *others, failure = self.fleet.faults
-            more = f" · {len(others)} more: e lists them" if others else ""
+            more = f" · {len(others)} more: {key_for('events')} lists them" if others else ""
             advice = _SERVICE_ADVICE.get(failure.duty, "")
             return CommandOutcome(
                 good=False, sentence=f"{failure.duty}: {failure.sentence}{f' · {advice}' if advice else ''}{more}"
             )
+        if self.key_warnings:
+            more = f" · {len(self.key_warnings) - 1} more: run sot-tui doctor" * (len(self.key_warnings) > 1)
+            return CommandOutcome(good=False, sentence=self.key_warnings[0] + more)
         for machine in self.machines.values() if in_list else ():
             if machine.fleet.merges and (status := format_queue_status(machine.fleet, machine.now())):
                 return status

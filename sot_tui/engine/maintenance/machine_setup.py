@@ -33,7 +33,7 @@ _GRANTED_PERMISSIONS = {
     SetupComponent.PLUGIN: "Claude Code join and read its messages unasked",
     SetupComponent.SANDBOX_RULES: "Codex message from outside its sandbox",
 }
-_SETTINGS_CHANGED = "The agents' settings have changed since you were asked, so nothing was set up. Press {key} again"
+_SETTINGS_CHANGED = "The agents' settings have changed since you were asked, so nothing was set up. Please try again"
 
 
 @handles(PreviewHookSetup, rescan=False)
@@ -97,7 +97,7 @@ def _summarize_setup_plan(plan: SetupPlan, environ: Mapping[str, str]) -> tuple[
 def _apply_hook_setup(home: CommHome, environ: Mapping[str, str], command: ApplyHookSetup) -> CommandOutcome:
     plan = _plan_hook_setup(home, environ)
     if _summarize_setup_plan(plan, environ) != command.confirmed:
-        raise RefusedError(_SETTINGS_CHANGED.format(key="H"))
+        raise RefusedError(_SETTINGS_CHANGED)
     try:
         result = other_terminals.apply_plan(home, environ, plan)
     except SotError as error:
@@ -138,7 +138,7 @@ def _save_and_test_push(home: CommHome, environ: Mapping[str, str], command: App
         raise RefusedError("That is not an address like https://server/topic")
     lacking = _find_targets_without_push_hooks(home, environ)
     if _format_agent_names(lacking) != command.confirmed_agents:
-        raise RefusedError(_SETTINGS_CHANGED.format(key="P"))
+        raise RefusedError(_SETTINGS_CHANGED)
     try:
         settings.save_topic(home, environ, command.address)
     except OSError as error:
@@ -148,7 +148,9 @@ def _save_and_test_push(home: CommHome, environ: Mapping[str, str], command: App
         home, environ, settings.read_push_target(home, environ) or settings.PushTarget(command.address, "")
     )
     reason = sent.failure if sent.status or sent.cause else "the server did not answer"
-    summary = "Pushes are on, and a test was sent" if sent.delivered else f"Saved, but {reason}. Press P to try again"
+    summary = (
+        "Pushes are on, and a test was sent" if sent.delivered else f"Saved, but {reason}. Set it up again to retry"
+    )
     return CommandOutcome(
         sent.delivered and hooks_outcome.good, ". ".join(filter(None, (summary, hooks_outcome.sentence)))
     )

@@ -29,7 +29,7 @@ from sot_tui.fleet.user_marks import MarksFile
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
 
-    from sot_tui.base.config import Config
+    from sot_tui.base.config import SettingsFile
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.user_marks import UserMarks
     from sot_tui.fleet.values import Fleet
@@ -39,7 +39,7 @@ PAUSE_SECS = 0.05
 
 
 async def run_state_change_commands(
-    core: EngineCore, settings: Config, rows: Collection[str], mark_healthy: Callable[[], None]
+    core: EngineCore, settings: SettingsFile, rows: Collection[str], mark_healthy: Callable[[], None]
 ) -> None:
     """Run the user's configured command whenever an agent's state changes, until cancelled.
 
@@ -54,7 +54,12 @@ async def run_state_change_commands(
 
     async def run(key: str, variables: dict[str, str], *, has_room: bool) -> None:
         work = partial(
-            _run_command, core, settings.get_str(key), variables, settings.get_seconds("command_secs"), stopping
+            _run_command,
+            core,
+            settings.config.get_str(key),
+            variables,
+            settings.config.get_seconds("command_secs"),
+            stopping,
         )
         error = await pool.run(work) if has_room else f"was skipped: {MAX_WAITING} commands are waiting"
         core.apply_event(LogEvent(EventTopic.DUTY, f"{key} for {variables['SOT_NAME']} {error or 'ran'}", not error))
@@ -65,7 +70,7 @@ async def run_state_change_commands(
             changed.clear()
             fleet = core.fleet
             for change in changes.detect_changes(fleet, clock.now()):
-                if settings.values.get(key := f"on_{change.state.value}"):
+                if settings.config.values.get(key := f"on_{change.state.value}"):
                     marks = await core.run_in_thread("desk", MarksFile(core.home, core.environ).read)
                     variables = _build_command_environment(change.fleet or fleet, marks, change, clock.now())
                     running.add(task := asyncio.create_task(run(key, variables, has_room=len(running) < MAX_WAITING)))

@@ -309,7 +309,7 @@ class PromptDispatcher:
             key, lambda current: StoredQueue(tuple(queued for queued in current.prompts if queued.id not in saved))
         )
         count = "queued prompt is now a draft" if len(saved) == 1 else f"{len(saved)} queued prompts are now drafts"
-        self._core.apply_event(LogEvent(EventTopic.NOTICE, f"{queue.name} is gone. Its {count}; u shows them"))
+        self._core.apply_event(LogEvent(EventTopic.NOTICE, f"{queue.name} is gone. Its {count}"))
 
 
 def validate_prompt_text(text: str) -> str:

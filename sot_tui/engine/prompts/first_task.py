@@ -85,8 +85,6 @@ class FirstTaskSender:
         return agent is not None and prompts.accepts_prompts(self._core.fleet, agent)
 
     def _report_failure(self, reason: str, draft_outcome: CommandOutcome) -> PromptOutcome:
-        message = (
-            f"{reason}. {'The task is kept as a draft; u shows it' if draft_outcome.good else draft_outcome.sentence}"
-        )
+        message = f"{reason}. {'The task is kept as a draft' if draft_outcome.good else draft_outcome.sentence}"
         self._core.apply_event(LogEvent(EventTopic.NOTICE, message, good=False))
         return PromptOutcome(good=False, sentence=message)

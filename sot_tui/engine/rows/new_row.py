@@ -81,7 +81,7 @@ def plan_new_row(
         entries, names.raw_host_name(environ, home.procs), ended_handles
     )
     if error := spawning.handle_reuse_error(entries, owners, handle):
-        return RowRefusal("handle_in_use", f"{error}. If it is an orphan: select it and press x")
+        return RowRefusal("handle_in_use", f"{error}. If it is an orphan: remove it in the dashboard")
     return spawning.SpawnPlan(project, host, label, handle, spawning.subfolder_or_empty(project, folder))
 
 

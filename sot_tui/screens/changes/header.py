@@ -8,6 +8,7 @@ from textual.content import Content
 
 from sot_tui.base.git.status import sum_changes
 from sot_tui.screens import show
+from sot_tui.screens.actions import KeyContext, key_for
 from sot_tui.work import summary
 from sot_tui.work.review.values import DiffRange
 
@@ -64,6 +65,8 @@ def list_notes(loaded: LoadedDiff, selected: DiffRange, seen_at: float, now: flo
         note = f"Nothing has changed since {base}" if base else "Everything is committed"
         if loaded.diff.is_since_seen:
             note = f"Nothing has changed since you last looked, {summary.format_age(seen_at, now)}"
-            note += ". Press tab to see all changes" * bool(status.totals and status.totals.files)
+            note += f". Press {key_for('next_view', KeyContext.CHANGES)} to see all changes" * bool(
+                status.totals and status.totals.files
+            )
     conflicts = " · ".join(map(summary.describe_conflict, status.conflicts))
     return list(filter(None, (conflicts and f"This work {conflicts}", note)))

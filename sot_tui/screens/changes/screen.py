@@ -18,7 +18,7 @@ from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.client import LoadReview
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.actions import KeyContext, key_for
 from sot_tui.screens.base_screen import MEDIUM_FROM, OPENING, WIDE_FROM, BaseScreen
 from sot_tui.screens.changes import editor_command, header
 from sot_tui.screens.changes.comment_editor import CommentEditor
@@ -98,7 +98,10 @@ class ChangesScreen(BaseScreen[None]):
         try:
             return await self._loader.load_diff(quick=True)
         except UnreadableError as error:
-            return placeholder_diff(f"The changes could not be read: {error.message}. Press R to try again")
+            return placeholder_diff(
+                f"The changes could not be read: {error.message}. Press "
+                f"{key_for('reload', KeyContext.CHANGES)} to try again"
+            )
 
     async def _load_review(self) -> None:
         """Load the stored comments and marks, keeping any that were made meanwhile."""
@@ -368,7 +371,8 @@ class ChangesScreen(BaseScreen[None]):
             return
         if count := sum(not comment.sent for comment in self.comments.by_id.values()) * (not self.comments.is_sending):
             self.window_state.show_success(
-                f"{show.pluralize(count, 'comment')} for {self._agent_name} not sent yet. Press f to go on"
+                f"{show.pluralize(count, 'comment')} for {self._agent_name} not sent yet. Press "
+                f"{key_for('changes')} to go on"
             )
         self.dismiss()
 
@@ -378,16 +382,19 @@ class ChangesScreen(BaseScreen[None]):
         line = self.window_state.find_entry(self._key)
         reasons = {
             "There are no changes here": name in _NEEDS_DIFF and not self.diff.files,
-            f"That file is on {self.window_state.machine}. To edit it there, press Esc and then ! for a shell": (
-                name == "open_editor" and self.window_state.machine
-            ),
+            (
+                f"That file is on {self.window_state.machine}. To edit it there, press "
+                f"{key_for('back', KeyContext.CHANGES)} and then {key_for('shell')} for a shell"
+            ): (name == "open_editor" and self.window_state.machine),
             "Select a comment first": name == "delete" and not self._selected_comment(),
-            "No comment is ready. Press c to write or finish one": name in {"send", "copy"}
+            f"No comment is ready. Press {key_for('comment', KeyContext.CHANGES)} to write or finish one": name
+            in {"send", "copy"}
             and not self.comments.ready_to_send,
             f"{self._agent_name} is no longer in the list": name in {"send", "merge"} and line is None,
-            f"{self._agent_name} cannot get messages until it runs sot-tui join. Press y to copy the comments": (
-                name == "send" and line and not recipient_for_agent(self.window_state.fleet, line)
-            ),
+            (
+                f"{self._agent_name} cannot get messages until it runs sot-tui join. Press "
+                f"{key_for('copy', KeyContext.CHANGES)} to copy the comments"
+            ): (name == "send" and line and not recipient_for_agent(self.window_state.fleet, line)),
             "Your comments are being sent": name == "send" and self.comments.is_sending,
         }
         return super().refusal_reason(name) or next((reason for reason, applies in reasons.items() if applies), "")
@@ -442,7 +449,9 @@ class ChangesScreen(BaseScreen[None]):
             new = new_comment(view.cursor_location()[0], view.selected_code_rows())
             comment = next((old for old in self.comments.by_id.values() if not old.sent and old[1:6] == new[1:6]), new)
         if comment.path not in view.rows:
-            self.window_state.show_error("That file is not in this view. Press tab for another")
+            self.window_state.show_error(
+                f"That file is not in this view. Press {key_for('next_view', KeyContext.CHANGES)} for another"
+            )
             return
         self._editor.open(comment)
 

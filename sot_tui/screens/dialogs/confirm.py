@@ -80,6 +80,10 @@ class ConfirmDialog(Dialog[int]):
     def _choose_other_action(self) -> None:
         self.dismiss(2)
 
+    def action_confirm(self) -> None:
+        """Take the main action, unless its button is disabled."""
+        self.get_cached_child("confirm-yes", Button).press()
+
     def action_press_button(self) -> None:
         if isinstance(self.focused, Button):
             self.focused.press()

@@ -51,7 +51,7 @@ _STATE_DESCRIPTIONS = {
     State.BLOCKED: "It is waiting for your answer.",
     State.ERROR: "Its turn failed, or it crashed.",
     State.LIMITED: "Your plan's limit has stopped it.",
-    State.INTERRUPTED: "A reboot or a kill cut its turn off. C continues it.",
+    State.INTERRUPTED: "A reboot or a kill cut its turn off. {key} continues it.",
     State.DONE: "It is done, and you have not looked yet.",
     State.WORKING: 'It is busy. "Working?" means that this is not certain.',
     State.WAITING: "It is waiting for something other than you.",
@@ -93,11 +93,13 @@ class HelpScreen(Dialog[None]):
     def on_mount(self) -> None:
         frame = self.query_one("#help", VerticalScroll)
         frame.border_title = Content("Help · click a key to use it")
-        frame.border_subtitle = Content("↑↓ scroll · ^ is Ctrl · esc closes")
+        frame.border_subtitle = Content(f"↑↓ scroll · ^ is Ctrl · {actions.key_for('back', self.WHERE)} closes")
         self.on_resize()
 
     def on_resize(self) -> None:
         self.set_text("help-text", self._build_help_text())
+
+    keys_changed = on_mount
 
     def on_click(self, event: Click) -> None:
         """Run the action of the clicked key. A click on or outside the border closes the dialog."""
@@ -145,13 +147,15 @@ class HelpScreen(Dialog[None]):
         for state, meaning in _STATE_DESCRIPTIONS.items() if self._states else ():
             lines.append(
                 self._format_entry(
-                    f"{show.STATE_SYMBOLS[state]} {STATE_LABELS[state]}", meaning, f"$state-{show.STATE_STYLES[state]}"
+                    f"{show.STATE_SYMBOLS[state]} {STATE_LABELS[state]}",
+                    meaning.format(key=actions.key_for("continue_agents")),
+                    f"$state-{show.STATE_STYLES[state]}",
                 )
             )
         return Content("\n").join(lines)
 
     def _format_action_entry(self, action: actions.UserAction) -> Content:
-        entry = self._format_entry(actions.format_keys(action), action.help, "b $accent")
+        entry = self._format_entry(actions.format_keys(action) or "no key", action.help, "b $accent")
         if not action.takes_key and action.where is not KeyContext.LISTS:
             self._click_actions[entry.plain.partition("\n")[0]] = actions.qualified_action_string(action)
         return entry

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 _NOT_NOW = "Not now: "
 _DESCRIPTION_MATCH_SCORE = 0.01
 """Score of a match in the description; lower than that of any match in a name."""
-_NAMES = {"compose": "new message", "broadcast": "to all"}
+_NAMES = {"compose": "new message", "broadcast": "to all", "open_settings": "Open settings"}
 """Display names for actions that have no key hint label and whose internal name is unsuitable."""
 MAX_INITIAL_AGENTS = 60
 """Maximum number of agents listed before anything is typed; about as many as one user runs."""
@@ -89,7 +89,7 @@ class ActionAndAgentProvider(Provider):
             if action.takes_key:
                 continue  # it has several keys, and the palette cannot know which one is meant
             yield (
-                f"{_action_display_name(action)}  ({actions.format_keys(action)})",
+                f"{_action_display_name(action)}  ({actions.format_keys(action) or 'no key'})",
                 self._make_action_callback(action),
                 _describe_action(screen, action),
             )

@@ -18,6 +18,7 @@ from sot_tui.engine.client import ApplyHookSetup, ApplyPushSetup, CommandOutcome
 from sot_tui.fleet.user_marks import SCREEN
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import show
+from sot_tui.screens.actions import key_for
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.setup import missing_steps, other_terminals
@@ -30,9 +31,9 @@ if TYPE_CHECKING:
     from sot_tui.screens.window_state import WindowState
 
 SERVER = "https://ntfy.sh"
-_OFFERS = {"hooks": "H for other terminals", "pushes": "P for phone pushes"}
+_OFFERS = {"hooks": ("set_up_terminals", "for other terminals"), "pushes": ("set_up_phone", "for phone pushes")}
 """Keep these short: together they must fit on one 50-column line."""
-_UPDATE_OFFER = "H to update the Claude Code plugin"
+_UPDATE_OFFER = ("set_up_terminals", "to update the Claude Code plugin")
 
 
 async def offer_missing_setup(window_state: WindowState, home: CommHome) -> None:
@@ -81,7 +82,10 @@ async def confirm_hook_setup(app: App[object], window_state: WindowState) -> Non
     if not preview.summary:
         is_done = preview.has_agents and not preview.fault
         done = ". ".join(("Your other terminals are already set up", *preview.notes))
-        problem = preview.fault or "No agent has settings on this machine yet. Run one once, then press H"
+        problem = (
+            preview.fault
+            or f"No agent has settings on this machine yet. Run one once, then press {key_for('set_up_terminals')}"
+        )
         _report_outcome(window_state, CommandOutcome(is_done, done if is_done else problem))
         return
 

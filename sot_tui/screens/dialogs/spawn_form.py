@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from sot_tui.agents import arguments, catalog
 from sot_tui.base.user_input import RemoteEnvironment, parse_path, split_command as command_words
 from sot_tui.engine.client import CreateRow
+from sot_tui.screens.actions import KeyContext, key_for
 from sot_tui.wire.machines.status import format_failure
 
 if TYPE_CHECKING:
@@ -179,7 +180,9 @@ def explain_start_failure(
         ("folder" if result.code in FOLDER_IN_USE_CODES else "", format_failure("started", result.sentence)),
     )
     if result.worktree:
-        return FormError(field, f"{message}. The worktree was created; ^s tries again there")
+        return FormError(
+            field, f"{message}. The worktree was created; {key_for('start', KeyContext.NEW_AGENT)} tries again there"
+        )
     if result.code in FOLDER_IN_USE_CODES and occupant:
         field, other = ("where", "a new worktree") if in_git else ("folder", "another folder")
         message = f"This folder is in use by {occupant}. Start in {other}, or remove {occupant} from the list first (x)"

@@ -18,7 +18,7 @@ from sot_tui.agents.transcripts import text_search
 from sot_tui.agents.transcripts.reading.entries import NOTE, TranscriptEntry
 from sot_tui.base import paths
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.actions import KeyContext, key_for
 from sot_tui.screens.base_screen import OPENING, BaseScreen
 from sot_tui.screens.conversation.values import Transcript
 from sot_tui.screens.conversation.view import ConversationView
@@ -114,7 +114,9 @@ class HistoryBrowser(BaseScreen[None]):
     def show_failure(self, reason: str) -> None:
         """Say that the results are missing or incomplete, so that they are not taken for all there is."""
         self.show_title("incomplete" if self.hits else "not available")
-        self.window_state.show_error(f"Could not read the conversations: {reason}. Press R to try again")
+        self.window_state.show_error(
+            f"Could not read the conversations: {reason}. Press {key_for('reload', KeyContext.HISTORY)} to try again"
+        )
         if not self.hits:
             self.show_note(f"Could not read the conversations: {reason}.")
 
@@ -213,7 +215,7 @@ class HistoryBrowser(BaseScreen[None]):
     def action_finished_work(self) -> None:
         """Switch between the conversations screen and the finished work screen."""
         self.dismiss()
-        self.window_state.open.open_history(self.terminal, self.go_to, finished=self.NAME != "finished")
+        self.window_state.open.open_history(self.terminal, self.go_to, finished=self.NAME != "finished_work")
 
     action_history = action_finished_work
 
@@ -226,7 +228,7 @@ class HistoryBrowser(BaseScreen[None]):
         index = machines.index(self.window_state) + 1 if self.window_state in machines else 0
         self.dismiss()
         machines[index % len(machines)].open.open_history(
-            self.terminal, self.go_to, finished=self.NAME == "finished", query=query
+            self.terminal, self.go_to, finished=self.NAME == "finished_work", query=query
         )
 
     def action_headless(self) -> None:

@@ -11,6 +11,7 @@ from sot_tui.agents.transcripts.reading.entries import NOTE, TranscriptEntry
 from sot_tui.engine.client import CONVERSATIONS_LIMIT, SearchConversations
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import show
+from sot_tui.screens.actions import KeyContext, key_for
 from sot_tui.screens.conversation.values import Transcript, get_remote_client
 from sot_tui.screens.history.browser import HistoryBrowser
 from sot_tui.screens.widgets.lines import LineSpan, NumberedKeys
@@ -19,7 +20,7 @@ from sot_tui.screens.widgets.lines import LineSpan, NumberedKeys
 class ConversationsScreen(HistoryBrowser):
     """Lists matching conversations, one per line."""
 
-    NAME, HEADING, HINT = "conversations", "Conversations", 'Search for words, or "a phrase"'
+    NAME, HEADING, HINT = "history", "Conversations", 'Search for words, or "a phrase"'
     AUTO_FOCUS = "#search-words"
 
     _search_id = ""
@@ -47,7 +48,10 @@ class ConversationsScreen(HistoryBrowser):
         if hits:
             return
         if hidden:
-            self.show_note("Only headless runs match. Press enter, then . to show them.")
+            self.show_note(
+                f"Only headless runs match. Press {key_for('accept', KeyContext.MESSAGE_SEARCH)}, then "
+                f"{key_for('headless', KeyContext.HISTORY)} to show them."
+            )
         elif terms:
             self.show_note("No message has all of these words. Try fewer.")
         else:

@@ -24,7 +24,7 @@ _FILES_CHARS = 20_000
 class FinishedWorkScreen(HistoryBrowser):
     """Lists finished turns. A heading's key is its index, and a turn's key is `heading/turn`."""
 
-    NAME, HEADING, HINT = "finished", "Finished work", 'Press / to filter: project, file, "not merged"'
+    NAME, HEADING, HINT = "finished_work", "Finished work", 'Filter by project, file, "not merged"'
     AUTO_FOCUS = "#index"
 
     _work: FinishedWork | None = None

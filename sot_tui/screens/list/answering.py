@@ -15,6 +15,7 @@ from sot_tui.agents.doors.request_form import PERMISSION
 from sot_tui.engine.client import ReadDialog, ReadWholeDialog
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import EngineRole, State
+from sot_tui.screens.actions import key_for
 from sot_tui.screens.list import wording
 from sot_tui.screens.requests import guards, questions, rows, sending
 from sot_tui.screens.requests.questions import FREE_TEXT, NO_KEY, SUBMIT_KEY, TERMINAL_KEY, TICK
@@ -99,9 +100,12 @@ class QuestionAnswerer:
         fleet, now, asked = machine.fleet, machine.now(), self._pane.shown_question
         if line.state is State.YOU:
             is_asked = rules.mailed_questions(fleet, line.agent)
-            return "Press m, then reply to the question" if is_asked else "Select an agent first"
+            return f"Press {key_for('messages')}, then reply to the question" if is_asked else "Select an agent first"
         if line.state is State.STALE and rules.mailed_questions(fleet, line.agent):
-            return f"{line.name} is offline and cannot get an answer. Press z to snooze it, or x to remove it"
+            return (
+                f"{line.name} is offline and cannot get an answer. Press {key_for('snooze')} to snooze "
+                f"it, or {key_for('end')} to remove it"
+            )
         if line.state is not State.BLOCKED:
             return f"{line.name} is not asking anything"
         by_mail = rules.get_state_with_source(fleet, line.agent, now).fact == "question" and asked.question is None

@@ -10,6 +10,7 @@ from sot_tui.fleet import state as rules
 from sot_tui.fleet.prompts import get_prompt_queue
 from sot_tui.fleet.state import NeedReason
 from sot_tui.fleet.values import State
+from sot_tui.screens.actions import key_for
 from sot_tui.screens.changes import status_text
 from sot_tui.screens.conversation.values import transcript_for_agent
 from sot_tui.screens.list import jumping, replying, wording
@@ -72,12 +73,12 @@ class ActionAvailability:
         if name == "next_waiting" and not selection.next_need(shown_only=True):
             hidden = selection.next_need(shown_only=False)
             return (
-                "The filter hides those who need you; esc shows all"
+                f"The filter hides those who need you; {key_for('back')} shows all"
                 if hidden
                 else format_nobody_needs_you(window_state)
             )
         if name == "tool_calls" and not self._pane.shows_conversation:
-            return "No conversation is shown. Press t to see it"
+            return f"No conversation is shown. Press {key_for('switch_view')} to see it"
         if name == "undo" and not self._seen.can_undo:
             return "There is nothing to undo"
         if name == "reply" and (selection.marked or self._answerer.free_text_label):
@@ -87,7 +88,10 @@ class ActionAvailability:
                 if not recipient_for_agent(window_state.for_entry(marked).fleet, marked)
             ]
             return (
-                f"{window_state.local.format_names(unreachable)} cannot get messages yet. Press + to unmark"
+                (
+                    f"{window_state.local.format_names(unreachable)} cannot get messages yet. Press "
+                    f"{key_for('mark')} to unmark"
+                )
                 if unreachable
                 else ""
             )
@@ -127,9 +131,9 @@ class ActionAvailability:
         if name == "mark_seen" and not self._seen.has_unseen_work(line):
             return f"{line.name} has no finished work to mark as seen"
         if name == "snooze" and rules.get_state_with_source(fleet, agent, now).has_reset(now):
-            return "Its limit has reset. Press C to continue"
+            return f"Its limit has reset. Press {key_for('continue_agents')} to continue"
         if name == "snooze" and not rules.get_need_ignoring_snooze(fleet, agent, now):
-            return "Press d to mark it as seen" if line.why else "There is nothing to snooze"
+            return f"Press {key_for('mark_seen')} to mark it as seen" if line.why else "There is nothing to snooze"
         if name in {"shell", "changes"} and not (
             rules.is_local(fleet, agent) and (agent.root or rules.find_row(fleet, agent))
         ):
@@ -154,7 +158,7 @@ class ActionAvailability:
         if name == "run_again" and not rules.describe_how_row_ended(row):
             return f"{line.name} is still running"
         return (
-            f"{line.name} has ended. Press a to run it again"
+            f"{line.name} has ended. Press {key_for('run_again')} to run it again"
             if name == "type" and rules.describe_how_row_ended(row)
             else ""
         )

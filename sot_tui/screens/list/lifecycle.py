@@ -8,6 +8,7 @@ from sot_tui.engine.client import EndRow, GetResumeCommand, OpenShell, RemoveSta
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.state import work_folder
 from sot_tui.fleet.values import State
+from sot_tui.screens.actions import key_for
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.dialogs.spawn import StartAgentDialog
 from sot_tui.screens.list import wording
@@ -64,7 +65,8 @@ async def end_agent(screen: BaseScreen[None], line: AgentListEntry) -> None:
             EndRow(row.id, remove) if row else RemoveStaleHandle(line.agent.handle)
         )
         window_state.report_outcome(
-            outcome, f"Removed {line.name}" if remove else f"Ended {line.name}. Press a to run it again"
+            outcome,
+            f"Removed {line.name}" if remove else f"Ended {line.name}. Press {key_for('run_again')} to run it again",
         )
 
 

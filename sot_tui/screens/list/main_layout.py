@@ -86,7 +86,10 @@ class MainLayout:
             )
             placeholder += f"\n\n{window_state.setup_hint_text}." if window_state.setup_hints else ""
         elif line is None:
-            placeholder, shape = wording.NO_MATCHES, layout.WindowSplit("below", 1) if shape.kind == "alone" else shape
+            placeholder, shape = (
+                wording.format_no_matches(),
+                layout.WindowSplit("below", 1) if shape.kind == "alone" else shape,
+            )
         classes = {kind: kind == shape.kind for kind in _KINDS} | {"panel": shape.panel}
         self._screen.get_cached_child("cockpit", show.BlankContainer).update_classes(classes)
         pane.set_class(shape.kind == "beside", "beside")

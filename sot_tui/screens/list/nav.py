@@ -20,7 +20,7 @@ from sot_tui.fleet.prompts import queue_key
 from sot_tui.fleet.state import work_folder
 from sot_tui.fleet.values import EngineRole, State
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext, find_action
+from sot_tui.screens.actions import KeyContext, find_action, key_for
 from sot_tui.screens.base_screen import OPENING, BaseScreen
 from sot_tui.screens.list import jumping, replying, wording
 from sot_tui.screens.list.agent_list import AgentList
@@ -310,7 +310,9 @@ class NavScreen(BaseScreen[None]):
     @work(group="jump", exit_on_error=False)
     async def _jump_to_tmux_pane(self, line: AgentListEntry, session: Session) -> None:
         if line.state is State.ENDED:
-            self.window_state.show_error(f"{line.name} has ended. Press h to resume its conversation")
+            self.window_state.show_error(
+                f"{line.name} has ended. Press {key_for('history')} to resume its conversation"
+            )
         elif not jumping.can_jump_to_tmux_pane(self.app, session):
             if not self.pane.display and self.pane.shows_conversation:
                 self.terminal.enter_terminal()

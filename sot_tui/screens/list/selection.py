@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from sot_tui.fleet import filters, overview, state as rules
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import show
+from sot_tui.screens.actions import key_for
 from sot_tui.screens.list import layout
 from sot_tui.screens.list.agent_list import AgentList
 from sot_tui.screens.widgets.filter import FilterLine
@@ -89,7 +90,8 @@ class AgentSelection:
         self.lines.repaint()
         count = len(self._window_state.marked)
         self._window_state.show_success(
-            f"{count} marked: r writes to them, w shows them, M merges them, esc unmarks"
+            f"{count} marked: {key_for('reply')} writes to them, {key_for('wall')} shows them, "
+            f"{key_for('merge')} merges them, {key_for('back')} unmarks"
             if count
             else "Nothing is marked"
         )
@@ -147,7 +149,7 @@ class AgentSelection:
         text = f"{len(shown)} of {total}" + (f" · {show.pluralize(hidden, 'need')} hidden" if hidden else "")
         error = filters.unknown_field_warning(self.filter.text)
         if self.lines.screen.size.width >= layout.BELOW_FROM:
-            text = error or f"{text} · esc shows all"
+            text = error or f"{text} · {key_for('back')} shows all"
         self.filter.show_count(
             show.safe_content(text, "$error" if error else "$state-blocked" if hidden else "$second")
         )

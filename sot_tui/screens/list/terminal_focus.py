@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet.values import State
+from sot_tui.screens.actions import key_for
 from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.machines.outage import format_nobody_needs_you
 
@@ -149,7 +150,7 @@ class TerminalFocus:
                 self._window_state.show_success(
                     outage.explain(self._window_state.clock())
                     if outage
-                    else "That terminal does not answer. Press enter to try again"
+                    else f"That terminal does not answer. Press {key_for('open')} to try again"
                     if is_silent
                     else "That terminal has closed"
                 )

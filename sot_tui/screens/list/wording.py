@@ -31,6 +31,7 @@ from sot_tui.fleet.state import (
 )
 from sot_tui.fleet.values import EngineRole, RegistryReadStatus, State
 from sot_tui.screens import show
+from sot_tui.screens.actions import key_for
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -51,9 +52,14 @@ _STATE_FOR_NEED = {
 """The state symbol to use for needs that an entry's own state does not show."""
 _CODE = re.compile(r"exited with (\d+)|(signal \d+)")
 
-NO_MATCHES = Content.from_markup(
-    "[b]Nothing matches the filter.[/]\n\nTry any text, is:needs, state:idle, host:name or !not. Press esc to show all."
-)
+
+def format_no_matches() -> Content:
+    """Return the text shown when the filter hides every agent."""
+    return show.fill_markup_template(
+        "[b]Nothing matches the filter.[/]\n\n"
+        "Try any text, is:needs, state:idle, host:name or !not. Press $key to show all.",
+        key=key_for("back"),
+    )
 
 
 def state_symbol(line: AgentListEntry) -> tuple[str, str]:
@@ -179,9 +185,9 @@ def describe_location(fleet: Fleet, line: AgentListEntry) -> str:
 def answer_instructions(fleet: Fleet, line: AgentListEntry, now: float) -> str:
     """Return instructions for answering a question that the number keys cannot answer."""
     if rules.get_state_with_source(fleet, line.agent, now).fact == "question":
-        return "Press r to write your answer"
+        return f"Press {key_for('reply')} to write your answer"
     return (
-        "Press enter to answer in its terminal"
+        f"Press {key_for('open')} to answer in its terminal"
         if rules.find_row(fleet, line.agent)
         else f"Answer in its own terminal. {describe_location(fleet, line)}"
     )
@@ -198,13 +204,19 @@ def format_terminal_note(fleet: Fleet, line: AgentListEntry, now: float) -> Cont
             ]
         )
     if line.state is State.LIMITED:
-        advice = "After the reset, C continues all" if now < verdict.until else "Press C to continue all"
+        advice = (
+            f"After the reset, {key_for('continue_agents')} continues all"
+            if now < verdict.until
+            else f"Press {key_for('continue_agents')} to continue all"
+        )
         return show.safe_content(format_summary(fleet, line, now)) + show.safe_content(f" · {advice}", "$second")
     if line.state not in {State.ENDED, State.ERROR, State.INTERRUPTED}:
         return Content("")
     ago = f", {format_age(now - verdict.since)} ago" if verdict.since else ""
-    keys = ["C continues it"] * is_interrupted(fleet, line, now)
-    keys += ["a runs it again", "x removes it"] * (line.state is State.ENDED) + ["z snoozes it"] * bool(line.why)
+    keys = [f"{key_for('continue_agents')} continues it"] * is_interrupted(fleet, line, now)
+    keys += [f"{key_for('run_again')} runs it again", f"{key_for('end')} removes it"] * (line.state is State.ENDED) + [
+        f"{key_for('snooze')} snoozes it"
+    ] * bool(line.why)
     return show.safe_content(format_status(fleet, line, now) + ago, "$error" if line.why else "") + show.safe_content(
         "".join(f" · {key}" for key in keys), "$second"
     )
@@ -213,17 +225,20 @@ def format_terminal_note(fleet: Fleet, line: AgentListEntry, now: float) -> Cont
 def format_terminal_placeholder(fleet: Fleet, line: AgentListEntry, now: float, reason: str) -> Content:
     """Return the text shown instead of an agent's terminal. `reason` explains why it is unavailable."""
     if line.state is State.YOU:
-        advice = "Press enter to open your messages"
+        advice = f"Press {key_for('open')} to open your messages"
     elif line.state is State.STALE:
-        advice = f"{_capitalize_first(rules.display_status(fleet, line.agent, now).summary)}. Press x to remove it"
+        advice = (
+            f"{_capitalize_first(rules.display_status(fleet, line.agent, now).summary)}. Press "
+            f"{key_for('end')} to remove it"
+        )
     elif is_interrupted(fleet, line, now):
-        advice = "Press C to continue it"
+        advice = f"Press {key_for('continue_agents')} to continue it"
     elif rules.find_row(fleet, line.agent):
         advice = reason and f"No terminal to show: {reason}"
     elif line.state is State.BLOCKED:
         advice = answer_instructions(fleet, line, now)
     else:
-        advice = describe_location(fleet, line) + ". Press enter to see its screen" * rules.is_remote_row(
+        advice = describe_location(fleet, line) + f". Press {key_for('open')} to see its screen" * rules.is_remote_row(
             fleet, line.agent
         )
     headline = show.safe_content(
@@ -285,7 +300,9 @@ def format_role_banner(fleet: Fleet) -> Content:
     if fleet.stance is not EngineRole.HOST:
         return show.safe_content(fleet.stance_why)
     return (
-        show.fill_markup_template("You are [b]away[/]. Press [b]A[/] when you are back") if fleet.away else Content("")
+        show.fill_markup_template("You are [b]away[/]. Press [b]$key[/] when you are back", key=key_for("away"))
+        if fleet.away
+        else Content("")
     )
 
 
@@ -322,6 +339,6 @@ def format_empty_list_text(fleet: Fleet, unseen_machines: Sequence[str] = ()) ->
     return show.fill_markup_template(
         "[b]No agents yet.[/] $start\n\n[$second]Claude Code and Codex sessions in other terminals appear here by "
         "themselves. To let one send and receive messages, have it run [b]$command join[/].[/]",
-        start="Press n to start one." if fleet.stance is EngineRole.HOST else "",
+        start=f"Press {key_for('new_agent')} to start one." if fleet.stance is EngineRole.HOST else "",
         command=executable_command(os.environ),
     )

@@ -12,7 +12,7 @@ from textual.widgets import Input
 
 from sot_tui.base.errors import SotError, describe_error
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.actions import KeyContext, key_for
 from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.messages import editor
@@ -80,8 +80,14 @@ class MachinesDialog(Dialog[str]):
         if client := connections.clients.get(name):
             return client.status.reason or f"ssh {client.machine.target}  {client.status.version}"
         if name:
-            return f"{name} exchanges messages with this machine. Press a to list its agents too"
-        return "Press a to add a machine that you can reach with ssh. Its agents then appear in the list"
+            return (
+                f"{name} exchanges messages with this machine. Press "
+                f"{key_for('add', KeyContext.MACHINES)} to list its agents too"
+            )
+        return (
+            f"Press {key_for('add', KeyContext.MACHINES)} to add a machine that you can reach with "
+            "ssh. Its agents then appear in the list"
+        )
 
     def _paint_entry(self, name: str, width: int, selected: bool) -> tuple[LineSpan, ...]:
         state = self.window_state.machines.get(name)
@@ -105,7 +111,7 @@ class MachinesDialog(Dialog[str]):
             return self._busy_with
         state = self.window_state.machines.get(self._selected_name) if self._selected_name else None
         if state is None:
-            return "Press a to add a machine first"
+            return f"Press {key_for('add', KeyContext.MACHINES)} to add a machine first"
         if name == "new_agent" and state.outage:
             return state.outage.explain(state.clock())
         return f"{state.machine} is connected" if name == "reconnect" and not state.outage else ""

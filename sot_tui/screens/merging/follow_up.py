@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 from sot_tui.engine.client import CommandOutcome, DismissMerge, MarkTurnSeen, PlanMergeUndo, UndoMerge
 from sot_tui.fleet import overview, state as rules
 from sot_tui.fleet.merges import find_unresolved_merge
+from sot_tui.screens.actions import key_for
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.prompts.recipients import recipient_for_agent
 from sot_tui.screens.prompts.sending import AGENT_REMOVED_MESSAGE, describe_successful_send, send_text
@@ -38,7 +39,9 @@ async def send_fix_prompt(
     failure = find_unresolved_merge(machine.fleet.merges, overview.identity(machine.fleet, line.agent))
     if failure and not failure.is_pending:
         await machine.client.run_command(DismissMerge(failure.id, handed_back=True))
-    message = f"{describe_successful_send(sent, subject, line.name)}. Press M again when it has finished"
+    message = (
+        f"{describe_successful_send(sent, subject, line.name)}. Press {key_for('merge')} again when it has finished"
+    )
     return CommandOutcome(good=True, sentence=message)
 
 

@@ -10,6 +10,7 @@ from sot_tui.fleet import overview, state as rules
 from sot_tui.fleet.merges import MergeState, find_unresolved_merge
 from sot_tui.fleet.state import NeedReason
 from sot_tui.fleet.values import State
+from sot_tui.screens.actions import key_for
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -69,10 +70,14 @@ def format_queue_status(fleet: Fleet, now: float) -> CommandOutcome | None:
     failed = sum(merge.state is MergeState.FAILED for merge in current)
     if pending := [merge for merge in current if merge.is_pending]:
         position = f" ({len(current) - len(pending) + 1} of {len(current)})" if current[1:] else ""
-        parts = (f"Merging {pending[0].name}{position}", f"{failed} not merged" * bool(failed), "L shows the queue")
+        parts = (
+            f"Merging {pending[0].name}{position}",
+            f"{failed} not merged" * bool(failed),
+            f"{key_for('merge_queue')} shows the queue",
+        )
         return CommandOutcome(good=True, sentence=" · ".join(filter(None, parts)))
     if failed:
-        return CommandOutcome(good=False, sentence=f"{format_counts(current)} · L shows why")
+        return CommandOutcome(good=False, sentence=f"{format_counts(current)} · {key_for('merge_queue')} shows why")
     if not any(merge.state is MergeState.MERGED for merge in current):
         return None
     return CommandOutcome(good=True, sentence=format_counts(current) if current[1:] else current[0].text)

@@ -10,7 +10,7 @@ from textual.containers import Vertical
 from sot_tui.engine.client import CancelMerges, DismissMerge, MergeOutput, ReadMergeOutput
 from sot_tui.fleet.merges import MergeState
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.actions import KeyContext, key_for
 from sot_tui.screens.base_screen import OPENING, Dialog
 from sot_tui.screens.merging import follow_up, progress_text
 from sot_tui.screens.merging.plan_dialog import OUTPUT_POLL_SECS, MergeDialog
@@ -57,7 +57,7 @@ def _describe_result(item: _ListedMerge, output: MergeOutput) -> str:
     """Return a finished merge's result, with the end of its output first: that is where the error usually is."""
     parts = ["\n".join((item.status, *output.lines[-_LAST_LINES:]))]
     if output.fix_prompt and item.merge.state is MergeState.FAILED:
-        parts += ["r sends this prompt:", output.fix_prompt]
+        parts += [f"{key_for('reply', KeyContext.MERGE_QUEUE)} sends this prompt:", output.fix_prompt]
     if len(output.lines) > _LAST_LINES:
         parts += ["More of the output:", "\n".join(output.lines)]
     return "\n\n".join(parts)
@@ -169,7 +169,10 @@ class MergeQueueDialog(Dialog[None]):
             return
         item = self._selected
         if item is None:
-            heading, text = "", "Mark agents with + and press M to merge them one after the other."
+            heading, text = (
+                "",
+                f"Mark agents with {key_for('mark')} and press {key_for('merge')} to merge them one after the other.",
+            )
         else:
             output = self._output if self._output_of and self._output_of.id == item.merge.id else MergeOutput()
             heading = show.sanitize(f"{item.merge.branch} into {item.merge.target}")
@@ -203,7 +206,7 @@ class MergeQueueDialog(Dialog[None]):
             "cancel_all": (any(other.merge.is_pending for other in self._merges.values()), "No merge is pending"),
             "merge": (merge.state in _UNSUCCESSFUL and is_listed, "Select a listed agent that was not merged"),
             "undo": (merge.state is MergeState.MERGED, "Select a merge that has landed"),
-            "delete": (not merge.is_pending, "Press x to cancel it first"),
+            "delete": (not merge.is_pending, f"Press {key_for('end', KeyContext.MERGE_QUEUE)} to cancel it first"),
         }[name]
         return "" if is_possible else reason
 

@@ -19,7 +19,7 @@ from sot_tui.base.text import sanitize_lines
 from sot_tui.comm.names import is_handle
 from sot_tui.fleet import state as rules
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.actions import KeyContext, key_for
 from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.list import wording
@@ -219,7 +219,10 @@ class ComposeScreen(Dialog[None]):
     def _format_recipient_status(self) -> Content:
         fleet, now = self.window_state.fleet, self.window_state.now()
         if outage := self.window_state.outage:
-            return show.safe_content(f"{outage.headline(self.window_state.clock())}; esc keeps the draft", "$warning")
+            return show.safe_content(
+                f"{outage.headline(self.window_state.clock())}; {key_for('back', KeyContext.COMPOSE)} keeps the draft",
+                "$warning",
+            )
         if self._draft.to_several:
             return show.safe_content(", ".join(map(format_address, self._draft.recipients)), "$second")
         if self._draft.to_all:
@@ -228,7 +231,9 @@ class ComposeScreen(Dialog[None]):
             )
         to = _parse_handle(self.get_cached_child("compose-to", Input).value)
         if self._suggestions.is_open:
-            return show.safe_content("Press tab to accept the selected address", "$faint")
+            return show.safe_content(
+                f"Press {key_for('complete', KeyContext.COMPOSE)} to accept the selected address", "$faint"
+            )
         if not to:
             return Content(" ")
         agent = fleet.agents.get(to)

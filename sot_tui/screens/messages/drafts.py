@@ -32,6 +32,7 @@ from sot_tui.engine.client import (
 )
 from sot_tui.fleet.machine_keys import qualify_key, split_key
 from sot_tui.screens import show
+from sot_tui.screens.actions import key_for
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -313,7 +314,8 @@ class DraftStore:
         is_partial = draft.to_all and not succeeded and draft.reached > 0
         self._report(
             CommandOutcome(
-                succeeded or is_partial, f"{summary} Press u for those it did not reach." if is_partial else summary
+                succeeded or is_partial,
+                f"{summary} Press {key_for('drafts')} for those it did not reach." if is_partial else summary,
             )
         )
         return succeeded

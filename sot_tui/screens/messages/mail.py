@@ -16,6 +16,7 @@ from textual import work
 from sot_tui.engine.client import AdvanceCursor, MessageKind, MessagePage, ReadInbox
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import show
+from sot_tui.screens.actions import KeyContext, key_for
 from sot_tui.screens.base_screen import MEDIUM_FROM
 from sot_tui.screens.messages.message_list import MessageListScreen
 from sot_tui.screens.widgets.lines import LineList, NumberedKeys
@@ -247,7 +248,11 @@ class InboxScreen(MessageListScreen):
         )
         offscreen = self._describe_offscreen_unread()
         if offscreen:
-            badge = show.fill_markup_template(" [b $accent]● $away[/]  [$faint]space[/]", away=offscreen)
+            badge = show.fill_markup_template(
+                " [b $accent]● $away[/]  [$faint]$key[/]",
+                away=offscreen,
+                key=key_for("next_unread", KeyContext.MESSAGES),
+            )
             title = badge if title.cell_length + badge.cell_length > self.size.width else title.append(badge)
         self.set_text("mail-title", title)
 
@@ -255,7 +260,10 @@ class InboxScreen(MessageListScreen):
         if self._page.total and self.get_cached_child("index", LineList).selected is not None:
             return "Loading …"
         if self._page.fault:
-            return f"{self._page.fault} · Press R to try again, or run sot-tui doctor"
+            return (
+                f"{self._page.fault} · Press {key_for('reload', KeyContext.MESSAGES)} to try again, or "
+                "run sot-tui doctor"
+            )
         return "No messages" if self._has_loaded else ""
 
     def update_opened_message(self, message: InboxMessage) -> None:

@@ -30,7 +30,7 @@ from sot_tui.engine.client import (
 )
 from sot_tui.fleet import explanation
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.actions import KeyContext, key_for
 from sot_tui.screens.base_screen import MEDIUM_FROM, BaseScreen
 from sot_tui.screens.messages import compose, editor
 from sot_tui.screens.widgets.lines import LineList, LineSpan
@@ -228,7 +228,12 @@ class MessageListScreen(BaseScreen[None]):
         text = body.text or message.text
         omitted = body.chars - len(body.text)
         note = body.fault or (
-            f"… and {omitted:,} more characters. Press o to open it all in your editor" if omitted else ""
+            (
+                f"… and {omitted:,} more characters. Press {key_for('open_editor', KeyContext.MESSAGES)} "
+                "to open it all in your editor"
+            )
+            if omitted
+            else ""
         )
         self.get_cached_child("letter-text", TextViewer).show_text(text, note=note, words=self.search_terms)
 

@@ -14,7 +14,7 @@ from sot_tui.base.clock import parse_timestamp
 from sot_tui.fleet.machine_keys import qualify_key
 from sot_tui.fleet.prompts import accepts_prompts
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.actions import KeyContext, key_for
 from sot_tui.screens.base_screen import OPENING, BaseScreen
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.messages import compose, message_list
@@ -119,7 +119,9 @@ class DraftsScreen(BaseScreen[None]):
         if draft.about and not draft.is_prompt:
             lines.append(show.safe_content(f"In reply to: {draft.about}", "$faint"))
         elif self._is_orphaned_prompt(draft):
-            lines.append(show.safe_content("Press r to choose an agent for it", "$faint"))
+            lines.append(
+                show.safe_content(f"Press {key_for('reply', KeyContext.DRAFTS)} to choose an agent for it", "$faint")
+            )
         head.set_content(Content("\n").join(lines))
         text.show_text(draft.text)
 
@@ -176,11 +178,14 @@ class DraftsScreen(BaseScreen[None]):
                 accepts_prompts(self.window_state.for_entry(line).fleet, line.agent)
                 for line in self.window_state.all_agents.entries.values()
             ):
-                return "No agent in the list takes prompts. Start one, or press y to copy the text"
+                return (
+                    "No agent in the list takes prompts. Start one, or press "
+                    f"{key_for('copy', KeyContext.DRAFTS)} to copy the text"
+                )
         elif name == "send" and self._is_orphaned_prompt(draft):
-            return "Its agent is gone. Press r to choose another"
+            return f"Its agent is gone. Press {key_for('reply', KeyContext.DRAFTS)} to choose another"
         elif name == "send" and not draft.send_error:
-            return "Open this draft with enter, and send it from there"
+            return f"Open this draft with {key_for('open_draft', KeyContext.DRAFTS)}, and send it from there"
         return "It is being sent" if draft.sending else ""
 
     def action_open_draft(self) -> None:

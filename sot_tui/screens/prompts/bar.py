@@ -16,7 +16,7 @@ from textual.content import Content
 from sot_tui.fleet.prompts import NO_QUEUE, get_prompt_queue
 from sot_tui.fleet.values import State
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.actions import KeyContext, key_for
 from sot_tui.screens.prompts import wording
 from sot_tui.screens.prompts.recipients import find_recipient_entry, format_recipient_names, is_mail_recipient
 
@@ -87,7 +87,7 @@ class PromptBar(Vertical):
             parts = (
                 show.safe_content(f"{len(queue.prompts)} queued", "b"),
                 show.safe_content(wording.describe_queue_delay(queue), "b" if queue.paused else ""),
-                show.safe_content("" if self.draft else "Q opens it", "$second"),
+                show.safe_content("" if self.draft else f"{key_for('queue')} opens it", "$second"),
             )
             self._queue_line.set_content(Content(" · ").join(filter(None, parts)))
         if self._box and self.draft:
@@ -103,7 +103,7 @@ class PromptBar(Vertical):
             return title, mailed and f"as a message to {mailed}"
         line = self.recipient_entry
         if line is None:
-            return draft.about, "it has left the list; esc keeps the draft"
+            return draft.about, f"it has left the list; {key_for('back', KeyContext.PROMPT)} keeps the draft"
         if is_mail_recipient(draft.recipients[0]):
             return f"Message to {line.name}", "it takes no prompts"
         if line.state is State.ENDED:

@@ -16,7 +16,7 @@ from textual.widgets import Button, Input
 
 from sot_tui.engine.client import CancelPullRequestJob, CommandOutcome, PlanPullRequest, RunPullRequestStep
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.actions import KeyContext, key_for
 from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.merging import follow_up
 from sot_tui.screens.messages.compose import SanitizedTextArea
@@ -145,7 +145,7 @@ class PullRequestDialog(Dialog[None]):
             can_send = self._fix_prompt and follow_up.can_receive_prompt(self.window_state, self._key)
             return "" if can_send else "There is no task that the agent could be sent"
         if self._plan is None or self._output:
-            return f"{self._error}. Press R to look again"
+            return f"{self._error}. Press {key_for('reload', KeyContext.PULL_REQUEST)} to look again"
         return self._plan.blocker
 
     def typing_context(self) -> KeyContext | None:

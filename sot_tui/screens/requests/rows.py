@@ -14,6 +14,7 @@ from textual.content import Content
 
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.screens import show
+from sot_tui.screens.actions import key_for_answer
 from sot_tui.screens.requests.questions import NO_KEY, SUBMIT_KEY, TERMINAL_KEY, TICK
 
 if TYPE_CHECKING:
@@ -128,7 +129,7 @@ def _render_option(answer: AnswerOption, room: int, ticks: Collection[str], *, i
 
 
 def _prefix_with_key(key: str, label: Content) -> Content:
-    return Content.assemble(" ", (key, _KEY_STYLE), "  ", label)
+    return Content.assemble(" ", (key_for_answer(key), _KEY_STYLE), "  ", label)
 
 
 def render_footer(question: AgentQuestion, width: int) -> list[QuestionRow]:
@@ -136,7 +137,9 @@ def render_footer(question: AgentQuestion, width: int) -> list[QuestionRow]:
     if question.dialog and question.dialog.labels:
         return render_answers(question, width)
     rows = render_answers(question._replace(answers=question.answers[-1:]), width)
-    warnings = ", ".join(f"{answer.key} {answer.warning}" for answer in question.answers if answer.warning)
+    warnings = ", ".join(
+        f"{key_for_answer(answer.key)} {answer.warning}" for answer in question.answers if answer.warning
+    )
     if not warnings:
         return rows
     note = Content.styled(f"({warnings}: needs confirming)", "i $warning")
@@ -173,6 +176,8 @@ def key_hints(
     groups += [((SUBMIT_KEY,), "submit")] * can_submit
     hints: list[tuple[Content, str]] = []
     for keys, text in [*groups, ((NO_KEY,), "no")]:
-        hints += [(Content.styled(f"{key} ", _KEY_STYLE), f"screen.act('answer', '{key}')") for key in keys]
+        hints += [
+            (Content.styled(f"{key_for_answer(key)} ", _KEY_STYLE), f"screen.act('answer', '{key}')") for key in keys
+        ]
         hints.append((Content.styled(f"{text}  ", "$state-blocked"), ""))
     return hints

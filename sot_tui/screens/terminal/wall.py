@@ -19,7 +19,7 @@ from sot_tui.fleet.overview import ListSection
 from sot_tui.fleet.state import NeedReason
 from sot_tui.fleet.values import State
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.actions import KeyContext, key_for
 from sot_tui.screens.base_screen import BaseScreen
 from sot_tui.screens.conversation.values import transcript_for_agent
 from sot_tui.screens.conversation.view import ConversationView
@@ -120,7 +120,13 @@ class WallScreen(BaseScreen[tuple[str, list[str]]]):
 
     def compose(self) -> ComposeResult:
         yield LockBanner(self.window_state)
-        yield show.SafeText(Content("No terminals are running here. Press esc, then n to start an agent."), id="none")
+        yield show.SafeText(
+            Content(
+                f"No terminals are running here. Press {key_for('back', KeyContext.WALL)}, then "
+                f"{key_for('new_agent')} to start an agent."
+            ),
+            id="none",
+        )
         yield show.BlankContainer(*self._tiles, id="tiles")
         yield MessageLine(self.window_state)
         yield KeyLine(KeyContext.WALL)

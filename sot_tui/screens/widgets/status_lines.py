@@ -81,7 +81,9 @@ class LockBanner(show.SafeText):
         fleet = self._window_state.fleet
         lock, host = fleet.lock, show.sanitize(fleet.lock.holder.partition(" pid ")[0])
         key = show.fill_markup_template(
-            "[b]^r[/] $does", does="clears it" if lock.dead and fleet.stance is EngineRole.HOST else "details"
+            "[b]$key[/] $does",
+            key=actions.key_for("clear_lock"),
+            does="clears it" if lock.dead and fleet.stance is EngineRole.HOST else "details",
         )
         lock_description = "a dead process's lock" if lock.dead else f"a lock held on {host}" if host else "a lock"
         short = "Lock delays updates" if lock.dead or not host else f"Locked on {host}"
@@ -135,6 +137,8 @@ class KeyLine(show.Buttons):
         included: set[int] = set()
         for index in sorted(range(len(self._shown)), key=lambda index: _hint_priority(self._shown[index])):
             action = self._shown[index]
+            if not actions.format_primary_key(action):
+                continue
             needed = show.cell_width(f"{actions.format_primary_key(action)} {action.label}") + _GAP
             if needed > remaining:
                 break  # never show a lower-priority hint in place of a higher-priority one

@@ -9,6 +9,7 @@ from textual.content import Content
 from sot_tui.fleet import overview, usage
 from sot_tui.fleet.values import EngineRole, RegistryReadStatus
 from sot_tui.screens import show
+from sot_tui.screens.actions import key_for
 from sot_tui.screens.machines import outage
 from sot_tui.screens.terminal import reserved_keys
 
@@ -54,7 +55,7 @@ class TopBar(show.Buttons):
                 (
                     f"{reserved_keys.format_key(window_state.keys.next_need_keys[0])} next",
                     "$state-blocked",
-                    "app.next_need",
+                    "app.next_waiting",
                 )
             )
         if mail:
@@ -64,7 +65,7 @@ class TopBar(show.Buttons):
             text = f"{len(unsent)} not sent" if failed else show.pluralize(len(unsent), "draft")
             parts.append((text, "b $error" if failed else "$second", "app.show('unsent')"))
         if connections and connections.not_shown:
-            text = f"agents on {', '.join(connections.not_shown)} not shown (@)"
+            text = f"agents on {', '.join(connections.not_shown)} not shown ({key_for('machines')})"
             parts.append((show.sanitize(text), "$second", "app.show('machines')"))
         if fleet.stance is not EngineRole.HOST and not window_state.outage:
             parts.append(("Read-only", "$second", ""))

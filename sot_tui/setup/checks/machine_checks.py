@@ -14,6 +14,7 @@ from sot_tui.comm import names, registry
 from sot_tui.comm.mounts import NETWORK_TYPES, Mount
 from sot_tui.comm.registry import LIVE_SECS, Registry
 from sot_tui.fleet import former_names, from_registry, snoozes
+from sot_tui.keys.settings import load_keymap
 from sot_tui.setup import libraries, probes, scripts
 from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel, PathInfo, quote_for_shell, report_broken_symlink
 from sot_tui.setup.scripts import SCRIPTS, ScriptsState, ScriptsStatus
@@ -83,7 +84,8 @@ def check_settings(subject: CheckContext) -> list[DoctorFinding]:
     """Check the settings file and the environment variables."""
     home, settings = subject.home, subject.settings
     there = probes.stat_path(home, settings.path).mode is not None
-    findings = list(assess_settings_file(settings.path, settings.warnings, there=there))
+    warnings = (*settings.warnings, *load_keymap(settings)[1])
+    findings = list(assess_settings_file(settings.path, warnings, there=there))
     for variable in probes.DURATION_VARIABLES:
         error = probes.find_variable_error(variable)
         if error:

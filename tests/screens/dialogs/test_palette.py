@@ -204,6 +204,8 @@ def test_key_when_it_means_something_then_it_means_the_same_everywhere() -> None
             keys.discard("enter")
         if (action.where, action.name) == (KeyContext.CLEAR_LOCK, "confirm"):
             keys.discard("ctrl+r")  # what opens it confirms it
+        if action.name in {"confirm", "back"}:
+            keys -= {"y", "n"}  # yes and no in a confirmation
         for key in keys:
             meanings.setdefault(key, set()).add(_meaning(action))
     assert {key: names for key, names in meanings.items() if len(names) > 1} == {}

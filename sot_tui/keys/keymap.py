@@ -1,0 +1,63 @@
+"""The keys in effect: the defaults, with the user's changes.
+
+Screens and widgets know only the default keys. `Keymap.translate` turns each pressed key into the default key of the
+action that it is bound to, so rebinding also reaches the keys that text fields handle themselves.
+"""
+
+from __future__ import annotations
+
+from functools import cache
+from typing import TYPE_CHECKING
+
+from sot_tui.keys import names, table
+from sot_tui.keys.table import KeyContext
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from sot_tui.keys.table import UserAction
+
+
+@cache
+def get_default_keys(action: UserAction) -> tuple[str, ...]:
+    """Return the standard names of an action's default keys."""
+    return tuple(map(names.parse_key, action.keys))
+
+
+@cache
+def list_active_actions(context: KeyContext) -> tuple[UserAction, ...]:
+    """Return all actions whose keys work in a context. Of two with the same key, the earlier one gets it."""
+    own = table.actions_for_context(context)
+    lists = table.actions_for_context(KeyContext.LISTS)
+    if context in table.DIALOGS | table.TYPING:
+        palette = table.find_action(KeyContext.EVERYWHERE, "command_palette")
+        return (*own, *(lists if context in table.DIALOGS_WITH_LIST else ()), palette)
+    beside = table.actions_for_context(KeyContext.AGENTS) if context is KeyContext.TERMINAL else ()
+    return tuple(dict.fromkeys((*own, *beside, *lists, *table.actions_for_context(KeyContext.EVERYWHERE))))
+
+
+class Keymap:
+    """Maps actions to their keys, and pressed keys to the default keys that the screens handle."""
+
+    def __init__(self, changes: Mapping[tuple[KeyContext, str], tuple[str, ...]] | None = None) -> None:
+        """`changes` has the new keys for each rebound action, by its context and name."""
+        self.changes = dict(changes or {})
+
+    def get_keys(self, action: UserAction) -> tuple[str, ...]:
+        """Return the standard names of an action's keys; none if the user has unbound it."""
+        return self.changes.get((action.where, action.name), get_default_keys(action))
+
+    def translate(self, key: str, context: KeyContext, *, in_text_field: bool = False) -> str | None:
+        """Return the key that the screen should get for a pressed key, or None if its action has moved to another."""
+        if in_text_field and names.edits_text(key):
+            return key
+        taken: set[str] = set()
+        for action in list_active_actions(context):
+            keys, defaults = self.get_keys(action), get_default_keys(action)
+            if key in keys:
+                if action.takes_key:
+                    return defaults[keys.index(key)]
+                usable = [default for default in defaults if default not in taken]
+                return key if key in usable else next(iter(usable), None)
+            taken.update(defaults)
+        return None if key in taken else key

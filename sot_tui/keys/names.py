@@ -1,0 +1,64 @@
+"""Parses key names as people write them, and formats them for display.
+
+A key's standard name is its character or a word such as `enter`, after any of `alt+`, `ctrl+` and `shift+` in that
+order. Shift with a letter is the capital letter.
+"""
+
+from __future__ import annotations
+
+import re
+
+_ALIASES = {
+    "esc": "escape", "return": "enter", "ret": "enter", "cr": "enter", "del": "delete", "ins": "insert",
+    "bs": "backspace", "pgup": "pageup", "pgdn": "pagedown", "pgdown": "pagedown", "spacebar": "space",
+    "↑": "up", "↓": "down", "←": "left", "→": "right", " ": "space",
+    "questionmark": "?", "at": "@", "slash": "/", "plus": "+", "minus": "-", "fullstop": ".", "comma": ",",
+    "leftsquarebracket": "[", "rightsquarebracket": "]", "exclamationmark": "!", "backslash": "\\",
+}  # fmt: skip
+_EDITING_KEYS = frozenset({"space", "backspace", "delete", "left", "right", "home", "end"})
+_NAMED_KEYS = _EDITING_KEYS | {"enter", "escape", "tab", "up", "down", "pageup", "pagedown", "insert"}
+_NAMED_KEYS |= {f"f{number}" for number in range(1, 21)}
+_MODIFIER = re.compile(r"(?:(ctrl|control|alt|option|meta|shift) *[-+] *|([cmas])-|(\^))(?=.)", re.IGNORECASE)
+_MODIFIERS = {"c": "ctrl", "^": "ctrl", "a": "alt", "o": "alt", "m": "alt", "s": "shift"}
+"""Each modifier by the first character of its spellings."""
+_SENT_AS = {"ctrl+i": "tab", "ctrl+m": "enter", "ctrl+h": "backspace", "ctrl+[": "escape"}
+_LABELS = {
+    "escape": "esc", "up": "↑", "down": "↓", "left": "←", "right": "→", "pageup": "pgup", "pagedown": "pgdn",
+    "delete": "del",
+}  # fmt: skip
+
+
+class UnknownKeyError(ValueError):
+    """The text names no key that a terminal can send. The message continues a sentence that starts with that text."""
+
+
+def parse_key(text: str) -> str:
+    """Return the standard name for a spelling such as `Ctrl+S`, `^s`, `C-s` or `<c-s>`. Raises UnknownKeyError."""
+    rest, held = re.sub(r"^<(.+)>$", r"\1", text.strip() or text), set()
+    while match := _MODIFIER.match(rest):
+        held.add(_MODIFIERS[match[0][0].lower()])
+        rest = rest[match.end() :]
+    name = rest if len(rest) == 1 else re.sub(r"[ _-](?=\w\w)", "", rest.lower())
+    name = _ALIASES.get(name, name)
+    if len(name) == 1 and name.isprintable():
+        if "shift" in held and not name.isalpha():
+            raise UnknownKeyError("depends on the keyboard layout; write the character that it types")
+        name = name.upper() if "shift" in held else name.lower() if held else name
+        held.discard("shift")
+    elif name not in _NAMED_KEYS:
+        raise UnknownKeyError('is not a key; write one like "x", "X", "ctrl+x" or "f2", or a list like ["x", "f2"]')
+    key = "+".join([*sorted(held), name])
+    if key in _SENT_AS:
+        raise UnknownKeyError(f"cannot be told from {_SENT_AS[key]} in a terminal")
+    return key
+
+
+def format_key(key: str) -> str:
+    """Return the display name of a key, such as `^p` for `ctrl+p`."""
+    key = parse_key(key)
+    return _LABELS.get(key) or re.sub(r"f(?=\d)", "F", key).replace("ctrl+", "^")
+
+
+def edits_text(key: str) -> bool:
+    """Return whether a text field needs this key to type or to move its cursor."""
+    return len(key) == 1 or key in _EDITING_KEYS

@@ -1,0 +1,176 @@
+"""Builds the keymap from the `[keys]` table of the settings, and describes the entries that cannot be used.
+
+An entry directly in `[keys]` applies wherever an action has that name. One in a table such as `[keys.in_changes]`
+applies only there, and takes precedence. An entry with a problem is left out whole, so its action keeps its keys.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from itertools import combinations
+from typing import TYPE_CHECKING
+
+from sot_tui.base import config
+from sot_tui.base.light_typing import NamedTuple
+from sot_tui.keys import names, table
+from sot_tui.keys.keymap import Keymap, get_default_keys, list_active_actions
+from sot_tui.keys.table import KeyContext
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping
+
+    from sot_tui.keys.table import UserAction
+
+_RESERVED_KEY_SETTINGS = ("leave_key", "second_leave_key", "next_need_key")
+_ALWAYS_BOUND = frozenset({"back", "command_palette"})
+"""Without a key for these, the user could neither leave a screen nor reach an unbound action."""
+_MAX_PROBLEMS = 10
+
+
+class _UnusableEntryError(ValueError):
+    """An entry of `[keys]` cannot be used. The message says why."""
+
+
+class _KeyEntry(NamedTuple):
+    """A valid entry: its TOML path below `[keys]`, and the keys that it gives to each action."""
+
+    path: tuple[str, ...]
+    keys: Mapping[UserAction, tuple[str, ...]]
+
+
+def get_section_name(context: KeyContext) -> str:
+    """Return the name of a context's table below `[keys]`. The prefix keeps it apart from the action names."""
+    return "everywhere" if context is KeyContext.EVERYWHERE else f"in_{context.name.lower()}"
+
+
+def load_keymap(settings: config.Config) -> tuple[Keymap, list[str]]:
+    """Return the keys in effect, and one warning with its line for each entry that is not used."""
+    if not settings.key_bindings:
+        return Keymap(), []
+    entries: list[_KeyEntry] = []
+    problems: dict[tuple[str, ...], str] = {}
+    reserved = _read_reserved_keys(settings)
+    for path, value in _list_entries(settings.key_bindings):
+        try:
+            entries.append(_parse_entry(path, value, reserved))
+        except _UnusableEntryError as error:
+            problems[path] = str(error)
+    # Leaving an entry out restores default keys, which can conflict with another entry.
+    while conflict := _find_conflict(entries):
+        entry, problems[entry.path] = conflict
+        entries.remove(entry)
+    warnings = [
+        f"{settings.path}: {problem}{_format_location(settings.path, path)}"
+        for path, problem in list(problems.items())[:_MAX_PROBLEMS]
+    ]
+    if len(problems) > _MAX_PROBLEMS:
+        warnings.append(f"{settings.path}: {len(problems) - _MAX_PROBLEMS} more entries of [keys] are not used")
+    return _build_keymap(entries), warnings
+
+
+def _read_reserved_keys(settings: config.Config) -> dict[str, str]:
+    """Return the name of the setting that reserves each key."""
+    reserved = {}
+    for name in _RESERVED_KEY_SETTINGS:
+        with suppress(names.UnknownKeyError):
+            reserved[names.parse_key(settings.get_str(name))] = name
+    return reserved
+
+
+def _list_entries(bindings: Mapping[str, object]) -> Iterator[tuple[tuple[str, ...], object]]:
+    """Yield the path and value of each entry, the general ones first. An unknown table counts as one entry."""
+    sections = set(map(get_section_name, KeyContext))
+    for name, value in sorted(bindings.items(), key=lambda item: isinstance(item[1], dict)):
+        if isinstance(value, dict) and _normalize_name(name) in sections:
+            yield from (((name, action), keys) for action, keys in value.items())
+        else:
+            yield (name,), value
+
+
+def _normalize_name(name: str) -> str:
+    return name.strip().lower().replace("-", "_").replace(" ", "_")
+
+
+def _parse_entry(path: tuple[str, ...], value: object, reserved: Mapping[str, str]) -> _KeyEntry:
+    *section, name = map(_normalize_name, path)
+    quoted = config.quote_and_truncate(path[-1])
+    if isinstance(value, dict) and not section:
+        similar = config.suggest_similar_name(f"in_{name}", list(map(get_section_name, KeyContext)))
+        raise _UnusableEntryError(f"[keys] has no table {quoted}{similar}")
+    candidates = [action for action in table.TABLE if not section or [get_section_name(action.where)] == section]
+    actions = [action for action in candidates if action.name == name]
+    if not actions and any(setting.name == name for setting in config.KEYS):
+        raise _UnusableEntryError(f"{quoted} is not an action but a setting; move it above [keys]")
+    if not actions:
+        similar = config.suggest_similar_name(name, [action.name for action in candidates])
+        raise _UnusableEntryError(
+            f"there is no action {quoted}{f' in [keys.{section[0]}]' if section else ''}{similar}"
+        )
+    keys = _parse_keys(name, value)
+    if not keys and name in _ALWAYS_BOUND:
+        raise _UnusableEntryError(f"{name} needs a key")
+    if actions[0].takes_key and len(keys) != len(actions[0].keys):
+        raise _UnusableEntryError(f"{name} needs ten different keys: for No, and then for answers 1 to 9")
+    for key in keys:
+        if key in reserved and not any(key in get_default_keys(action) for action in actions):
+            raise _UnusableEntryError(f"{name} cannot have {names.format_key(key)}, which is your {reserved[key]}")
+    return _KeyEntry(path, _assign_keys(actions, keys))
+
+
+def _parse_keys(name: str, value: object) -> tuple[str, ...]:
+    keys = []
+    for item in value if isinstance(value, list) else [] if value == "" or value is False else [value]:
+        if isinstance(item, bool) or not isinstance(item, str | int):
+            raise _UnusableEntryError(f'{name} needs a key in quotes, like "x", or a list of them')
+        try:
+            keys.append(names.parse_key(str(item)))
+        except names.UnknownKeyError as error:
+            raise _UnusableEntryError(f"{name}: {config.quote_and_truncate(str(item))} {error}") from error
+    return tuple(dict.fromkeys(keys))
+
+
+def _assign_keys(actions: list[UserAction], keys: tuple[str, ...]) -> dict[UserAction, tuple[str, ...]]:
+    """Give the keys to each action. One in a text field gets only keys that type nothing, or else keeps its own."""
+    assigned = {}
+    for action in actions:
+        usable = tuple(key for key in keys if not (action.where in table.WITH_TEXT_FIELD and names.edits_text(key)))
+        if usable or not keys:
+            assigned[action] = usable
+    if not assigned:
+        raise _UnusableEntryError(
+            f"{actions[0].name} cannot have {names.format_key(keys[0])}, which is needed for typing there"
+        )
+    return assigned
+
+
+def _build_keymap(entries: list[_KeyEntry]) -> Keymap:
+    return Keymap({(action.where, action.name): keys for entry in entries for action, keys in entry.keys.items()})
+
+
+def _find_conflict(entries: list[_KeyEntry]) -> tuple[_KeyEntry, str] | None:
+    """Return an entry that gives an action a key of another action on the same screen, and a description."""
+    keymap = _build_keymap(entries)
+    sources = {action: index for index, entry in enumerate(entries) for action in entry.keys}
+    for context in KeyContext:
+        users: dict[str, list[UserAction]] = {}
+        for action in list_active_actions(context):
+            if not (context is KeyContext.TERMINAL and action.where is KeyContext.AGENTS):  # the terminal's keys win
+                for key in keymap.get_keys(action):
+                    users.setdefault(key, []).append(action)
+        for key, actions in users.items():
+            for pair in combinations(actions, 2):
+                newcomers = [action for action in pair if key not in get_default_keys(action)]
+                if newcomers and pair[0].name != pair[1].name:
+                    loser = max(newcomers, key=sources.__getitem__)
+                    owner = pair[pair[0] is loser]
+                    return entries[sources[loser]], (
+                        f"{loser.name} cannot have {names.format_key(key)}, "
+                        f"which is the key for {owner.name} {owner.where.value}"
+                    )
+    return None
+
+
+def _format_location(file: str, path: tuple[str, ...]) -> str:
+    """Return ` (line N)` for an entry or, in an inline table, for the nearest table around it."""
+    locations = (config.format_key_location(file, None, "keys", *path[:length]) for length in range(len(path), -1, -1))
+    return next(filter(None, locations), "")

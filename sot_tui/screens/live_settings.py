@@ -1,0 +1,96 @@
+"""Applies the user's settings to the running dashboard, and opens them in the editor."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from sot_tui.keys.settings import load_keymap
+from sot_tui.screens import actions
+from sot_tui.screens.terminal import reserved_keys
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from textual.app import App
+
+    from sot_tui.base.config import Config, SettingsFile
+    from sot_tui.screens.window_state import WindowState
+
+POLL_SECS = 2.0
+_NEED_RESTART = ("operator", "agent_folders", "ascii", "mouse")
+_TEMPLATE = """\
+# Settings for sot-tui. Changes apply when you save. `sot-tui info` lists every setting.
+
+# theme = "sot-light"
+# bell = true
+
+# To change a key, name its action below [keys]. docs/reference/keys.md lists the names.
+# [keys]
+# snooze = "s"
+# run_again = ["R", "f5"]
+"""
+
+
+class LiveSettings:
+    """Keeps the window's keys, editor and viewer in step with the settings file."""
+
+    def __init__(
+        self, file: SettingsFile, window_state: WindowState, on_change: Callable[[Config], None], *, readonly: bool
+    ) -> None:
+        """Apply the settings now. `on_change` is called after each later change, for those that the app holds."""
+        self._file, self._window_state, self._on_change, self._readonly = file, window_state, on_change, readonly
+        self._at_start = file.config
+        self._apply(file.config)
+
+    def _apply(self, config: Config) -> None:
+        state = self._window_state
+        state.editor, state.viewer = config.get_str("editor"), config.get_str("viewer")
+        state.keys, error = reserved_keys.read_reserved_keys(config)
+        keymap, warnings = load_keymap(config)
+        actions.use_keymap(keymap)
+        state.key_warnings = (error, *warnings) if error else tuple(warnings)
+
+    async def follow_file(self) -> None:
+        """Apply each change to the file, until cancelled."""
+        while True:
+            await asyncio.sleep(POLL_SECS)
+            await self.apply_changes()
+
+    async def apply_changes(self) -> None:
+        """Apply the file if it has changed, and say so unless there is a warning to show instead."""
+        if not await asyncio.to_thread(self._file.reload_if_changed):
+            return
+        config, state = self._file.config, self._window_state
+        self._apply(config)
+        state.last_outcome = None
+        if not config.warnings and not state.key_warnings:
+            waiting = [name for name in _NEED_RESTART if config.values[name] != self._at_start.values[name]]
+            state.show_success("Settings applied" + f", except {', '.join(waiting)}: restart for that" * bool(waiting))
+        self._on_change(config)
+
+    async def open_in_editor(self, app: App[None]) -> None:
+        """Let the user edit the file. A missing one is first created with commented examples."""
+        from sot_tui.screens.messages.editor import edit_file  # noqa: PLC0415  (not in the first frame)
+
+        path = self._file.config.path
+        if self._readonly:
+            self._window_state.show_error(f"This window is read-only. The settings are in {path}")
+            return
+        try:
+            await asyncio.to_thread(_create_if_missing, path)
+        except OSError as failure:
+            self._window_state.show_error(f"{path} could not be created: {failure.strerror}")
+            return
+        error = await edit_file(app, self._window_state.editor, path)
+        await self.apply_changes()
+        if error:
+            self._window_state.show_error(f"{error}. The settings are in {path}")
+
+
+def _create_if_missing(path: str) -> None:
+    os.makedirs(os.path.dirname(path), exist_ok=True)
+    with suppress(FileExistsError), open(path, "x", encoding="utf-8") as file:
+        file.write(_TEMPLATE)

@@ -1,0 +1,86 @@
+"""The `[keys]` table of the settings: its spellings, its problems, and the keys that result."""
+
+import pytest
+
+from sot_tui.base.config import load_config
+from sot_tui.keys.keymap import get_default_keys
+from sot_tui.keys.names import parse_key
+from sot_tui.keys.settings import get_section_name, load_keymap
+from sot_tui.keys.table import TABLE, KeyContext
+
+
+@pytest.fixture
+def load(tmp_path):
+    def load(text):
+        (tmp_path / "sot").mkdir(exist_ok=True)
+        (tmp_path / "sot" / "tui.toml").write_text(text)
+        settings = load_config({"XDG_CONFIG_HOME": str(tmp_path)})
+        assert not settings.warnings
+        return load_keymap(settings)
+
+    return load
+
+
+@pytest.mark.parametrize(
+    ("key", "spellings"),
+    [
+        ("ctrl+s", ["Ctrl+S", "^s", "C-s", "<c-s>", "control + s"]),
+        ("X", ["X", "shift+x"]),
+        ("pagedown", ["PgDn", "Page Down", "page_down"]),
+        ("alt+ctrl+-", ["ctrl+alt+-", "M-C-minus"]),
+        ("^", ["^"]),
+    ],
+)
+def test_key_when_spelled_as_in_another_program_then_is_understood(key, spellings):
+    assert set(map(parse_key, spellings)) == {key}
+
+
+@pytest.mark.parametrize(
+    ("entry", "problem"),
+    [
+        ('snooze = "x"', "snooze cannot have x, which is the key for end in the list of agents"),
+        ('snooze = "q"', "the key for quit everywhere"),
+        ('snooze = "j"', "the key for down in a list"),
+        ('snooze = "f9"', "which is your next_need_key"),
+        ('snoze = "s"', "there is no action 'snoze'; perhaps 'snooze' is meant"),
+        ('snooze = "hyper+s"', "is not a key"),
+        ('snooze = "ctrl+m"', "cannot be told from enter"),
+        ("snooze = 1.5", "needs a key in quotes"),
+        ("back = []", "back needs a key"),
+        ('answer = "s"', "needs ten different keys"),
+        ('new_line = "s"', "needed for typing"),
+        ("bell = true", "move it above [keys]"),
+        ('changes.copy = "s"', "perhaps 'in_changes' is meant"),
+        ('in_wall.snooze = "s"', "no action 'snooze' in [keys.in_wall]"),
+    ],
+)
+def test_entry_when_unusable_then_is_reported_with_its_line_and_the_others_apply(load, entry, problem):
+    keymap, (warning,) = load(f'[keys]\npin = "f2"\n{entry}\n')
+    assert problem in warning
+    assert warning.endswith("(line 3)")
+    assert keymap.changes == {(KeyContext.AGENTS, "pin"): ("f2",)}
+
+
+def test_keys_when_swapped_then_there_is_no_conflict(load):
+    keymap, warnings = load('[keys.in_agents]\nsnooze = "p"\npin = "z"\n')
+    assert (warnings, [keymap.translate(key, KeyContext.AGENTS) for key in "pzx"]) == ([], ["z", "p", "x"])
+
+
+def test_entry_when_it_needs_a_key_that_a_refused_entry_would_free_then_is_refused_too(load):
+    keymap, warnings = load('[keys]\npin = "z"\nsnooze = "x"\n')
+    assert (len(warnings), keymap.changes) == (2, {})
+
+
+def test_letter_when_bound_for_all_screens_then_text_fields_keep_their_own_key(load):
+    keymap, _ = load('[keys]\nopen_editor = "i"\n')
+    assert keymap.translate("i", KeyContext.CHANGES) == "o"
+    assert [keymap.translate(key, KeyContext.PROMPT, in_text_field=True) for key in ("i", "ctrl+o")] == ["i", "ctrl+o"]
+
+
+def test_every_action_when_rebound_then_the_new_key_stands_for_its_default(load):
+    for action in TABLE:
+        keys = [f"alt+{digit}" for digit in range(len(action.keys) if action.takes_key else 1)]
+        keymap, warnings = load(f"[keys.{get_section_name(action.where)}]\n{action.name} = {keys}\n")
+        defaults = get_default_keys(action)
+        assert (warnings, keymap.translate(keys[0], action.where)) == ([], defaults[0]), action
+        assert keymap.translate(defaults[0], action.where) is None, action
