@@ -1,4 +1,4 @@
-"""The `sot-tui` plugin for Claude Code, which delivers the user's prompts, and checks that it can be loaded."""
+"""The `sot-tui` plugin for Claude Code, which delivers prompts and runs tool hooks, and checks that it can load."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 MANIFEST = ".claude-plugin/plugin.json"
 HOOKS_FILE = "hooks/hooks.json"
-FILES = ("hooks/bridge.ts", HOOKS_FILE, MANIFEST)
+FILES = ("hooks/tool_hooks.ts", "hooks/bridge.ts", HOOKS_FILE, MANIFEST)
 """In the order they are written. The manifest is last, because it makes the folder a plugin."""
 INSTALL_FOLDER = f"skills/{program.NAME}"
 """The folder, relative to an account's, from which all of that account's sessions load the plugin."""

@@ -37,6 +37,7 @@ Examples:
 
 Usage: sot-tui hook EVENT [--agent claude|codex|gemini|copilot] < INPUT
        sot-tui hook stop --notify < INPUT
+       sot-tui hook serve
 
 Events:
   session-start, prompt      a session or a turn starts
@@ -54,6 +55,7 @@ Events:
   interrupt, failure         you stopped the turn, or an error ended it
 
 --notify also sends a push when the turn ends (see sot-tui notify). SOT_COMM_HOOKS=off disables the hooks.
+serve is for Claude Code's plugin: it handles the events around tool calls in one process, until stdin closes.
 """
 
 _AGENT_EVENT_NAMES = {
@@ -95,6 +97,8 @@ class _HookInvocation(NamedTuple):
 
 def main(argv: list[str]) -> int:
     """Handle an event. Bad arguments exit with 1, because 2 would block the agent."""
+    if argv == ["serve"]:
+        return _serve_tool_hooks()
     if _are_hooks_disabled() and _NOTIFY not in argv:
         return ExitCode.OK
     args = options.parse_args(argv, USAGE)
@@ -106,6 +110,20 @@ def main(argv: list[str]) -> int:
         return report_failure("sot-tui hook: only Claude Code's stop is notified of; sot-tui hook --help says more")
     continues = _run_catching_errors(operands[0], lambda: _run_hook(operands[0], agent, notify=args.has(_NOTIFY)))
     return _WAKE_EXIT_CODE if continues and operands[0] == "bell" else ExitCode.OK
+
+
+def _serve_tool_hooks() -> int:
+    import gc  # noqa: PLC0415  (each event imports only what it needs)
+
+    from sot_tui.hooks import hook_server  # noqa: PLC0415  (as above)
+
+    def run_hook(event: str, data: bytes) -> None:
+        if not _are_hooks_disabled():
+            _run_catching_errors(event, lambda: _handle_hook_input(current_home(), event, catalog.DEFAULT.key, data))
+
+    gc.enable()  # subcommands start with it disabled, as most exit at once
+    hook_server.serve_requests(run_hook)
+    return ExitCode.OK
 
 
 def _are_hooks_disabled() -> bool:

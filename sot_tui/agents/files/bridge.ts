@@ -4,6 +4,8 @@
 // the engine, because Claude Code drops a waiting prompt when the user presses Esc. A prompt is therefore accepted
 // only while the session is idle, and reported as delivered only when its turn has begun.
 
+import { registerToolHooks } from "./tool_hooks.ts";
+
 const [program] = PATHS;
 const START_TIMEOUT_MS = 10_000;
 const REMEMBERED_RESULTS = 64;
@@ -93,8 +95,9 @@ async function handle($, { type, id, text }) {
   }
 }
 
-async function listen($) {
-  ({ token } = await $.process.open({ argv: [program, "prompt-channel"] }));
+async function listen($, sessionStart) {
+  // The channel starts while the session does, because a first task may be waiting.
+  [{ token }] = await Promise.all([$.process.open({ argv: [program, "prompt-channel"] }), sessionStart]);
   report($);
   let buffer = "";
   for (let piece = await $.process.read({ token }); !piece.exit; piece = await $.process.read({ token })) {
@@ -106,9 +109,11 @@ async function listen($) {
 }
 
 export function register(on) {
-  on("session.start", async ($, event, next) => {
-    const started = await next(event);
-    if (event.isInteractive) void listen($).catch(() => {}).finally(() => (token = undefined));
+  registerToolHooks(on);
+
+  on("session.start", ($, event, next) => {
+    const started = next(event);
+    if (event.isInteractive) void listen($, started).catch(() => {}).finally(() => (token = undefined));
     return started;
   });
 

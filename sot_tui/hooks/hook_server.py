@@ -1,0 +1,44 @@
+"""Runs the hooks around a session's tool calls in one long-lived process, for Claude Code's plugin (decision 0077).
+
+A request is two lines on stdin: `{"event": NAME, "env": {...}}`, then the hook's input. The answer is whatever the hook
+prints, then an empty line. The process is a child of the agent, as a hook is, so the same identity checks apply.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import select
+import sys
+
+from sot_tui.base.light_typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+IDLE_SECS = 600.0
+"""How long to wait for a request before exiting to free the memory. The plugin starts a new process when needed."""
+
+
+def serve_requests(run_hook: Callable[[str, bytes], object]) -> None:
+    """Call `run_hook(event, input)` for each request, until stdin closes or stays idle, or sot-tui is upgraded.
+
+    Hooks import modules as they need them, so serving on after an upgrade would mix two versions.
+    """
+    requests, installed_at = sys.stdin.buffer, _read_install_time()
+    # The plugin waits for each answer, so no request can be hidden in the buffer while `select` waits.
+    while select.select([requests], [], [], IDLE_SECS)[0] and (header := requests.readline()):
+        request, hook_input = json.loads(header), requests.readline()
+        if _read_install_time() != installed_at:
+            return
+        os.environ.update(request["env"])  # the session id changes with /clear
+        run_hook(request["event"], hook_input)
+        os.write(sys.stdout.fileno(), b"\n")
+
+
+def _read_install_time() -> int | None:
+    """Return when this file was last replaced; None if it has been removed."""
+    try:
+        return os.stat(__file__).st_ctime_ns
+    except OSError:
+        return None
