@@ -68,6 +68,7 @@ check: $(STAMP) ## check lint, format, types, portability, import layers and cyc
 
 bench: $(STAMP) ## run the benchmarks and write docs/internals/benchmarks.md (eight minutes)
 	-@$(BIN)/python -m pip install --quiet --disable-pip-version-check --group peers
+	-@$(BIN)/python tools/live.py --pinned --install-only
 	@$(BIN)/python -m bench --write
 
 mutants: $(STAMP) ## run mutation tests on the critical packages and list the survivors (an hour)

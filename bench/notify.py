@@ -20,7 +20,7 @@ from contextlib import contextmanager
 from functools import partial
 from typing import TYPE_CHECKING
 
-from bench.hooks import _run, _write
+from bench.hooks import run_with_input, write_transcript
 from bench.shared.measure import BARE_PYTHON, Figure
 from bench.verbs import COMMAND
 from bench.wire import _echo
@@ -97,7 +97,7 @@ def _command(folder: Path, environ: dict[str, str]) -> Figure:
     names = itertools.count()
 
     def another() -> None:
-        _write(transcript)
+        write_transcript(transcript)
         said = {"uuid": f"u{next(names)}", "message": {"role": "assistant", "content": [{"type": "text", "text": "x"}]}}
         with transcript.open("a") as file:
             file.write(json.dumps(said) + "\n")
@@ -110,8 +110,10 @@ def _command(folder: Path, environ: dict[str, str]) -> Figure:
         "last_assistant_message": "x",
     }
     here = folder / "project"
-    ours = partial(_run, [COMMAND, "notify", "--harness", "claude-code"], environ, here, json.dumps(fields).encode())
-    bare = partial(_run, [sys.executable, "-I", "-c", "pass"], environ, here, b"")
+    ours = partial(
+        run_with_input, [COMMAND, "notify", "--harness", "claude-code"], environ, here, json.dumps(fields).encode()
+    )
+    bare = partial(run_with_input, [sys.executable, "-I", "-c", "pass"], environ, here, b"")
     return Figure("notify to a daemon, start to exit", ours, bare, 1, "<= 3.5", another, rounds=15, peer=BARE_PYTHON)
 
 

@@ -1,8 +1,8 @@
 """Install the agents below .venv, say which versions they are, and run the live tests with them.
 
 `python tools/live.py` takes the newest of each agent; `--pinned` takes the known versions of the two whose hooks we
-install, and runs the quick half. Other words go to pytest. Without npm, the agents on the search path are used.
-The ntfy server comes from conda-forge, where micromamba is installed.
+install, and runs the quick half. `--install-only` runs no tests. Other words go to pytest. Without npm, the agents on
+the search path are used. The ntfy server comes from conda-forge, where micromamba is installed.
 """
 
 from __future__ import annotations
@@ -49,6 +49,8 @@ def main(words: list[str]) -> int:
         )
     else:
         print("npm is not here, so no agent was installed")
+    if "--install-only" in words:
+        return 0
     _install_ntfy()
     os.environ["PATH"] = f"{folder}/node_modules/.bin:{os.environ['PATH']}"
     for table in tables:

@@ -66,6 +66,7 @@ def claude(machine, url, trusted):
     machine.write(".claude/settings.json", {"permissions": {"ask": ["Bash(touch:*)"], "allow": allowed}})
     (machine.project / "wait").write_text(WAIT)
     quiet = {"DISABLE_AUTOUPDATER": "1", "CLAUDE_CODE_DISABLE_NONESSENTIAL_TRAFFIC": "1"}
+    quiet["CLAUDE_CODE_DISABLE_OFFICIAL_MARKETPLACE_AUTOINSTALL"] = "1"
     return {"ANTHROPIC_BASE_URL": url, "ANTHROPIC_API_KEY": KEY, **quiet}
 
 
