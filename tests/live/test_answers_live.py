@@ -8,6 +8,7 @@ import re
 import signal
 import time
 from contextlib import suppress
+from itertools import pairwise
 
 import pytest
 
@@ -35,6 +36,11 @@ def command(agent, line):
 
 def running(machine, words):
     return [pid for pid in machine.pids() if words in " ".join(processes.read_cmdline(pid))]
+
+
+def waiting_hooks(machine):
+    """Return the permission hooks that run. An agent started here also has their command in its `--settings`."""
+    return [pid for pid in machine.pids() if ("hook", "ask") in pairwise(processes.read_cmdline(pid))]
 
 
 def is_quiet(one):
@@ -158,7 +164,7 @@ def test_engine_when_killed_or_absent_then_no_hook_complains_or_stays(machine, s
         machine.stop()
         one.say("make one, alone")
         one.shows("1. Yes")
-        until(lambda: not running(machine, "hook ask"))
+        until(lambda: not waiting_hooks(machine))
         time.sleep(0.6)
         one.type("1")
         machine.start()
@@ -169,7 +175,7 @@ def test_engine_when_killed_or_absent_then_no_hook_complains_or_stays(machine, s
     for pid in running(machine, "--remote" if (agent, place) == ("codex", "row") else agent):
         with suppress(ProcessLookupError):
             os.kill(pid, signal.SIGKILL)
-    until(lambda: not (running(machine, "hook ask") or running(machine, "app-server") or machine.asked()))
+    until(lambda: not (waiting_hooks(machine) or running(machine, "app-server") or machine.asked()))
 
 
 @quick
