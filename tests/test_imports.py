@@ -55,11 +55,14 @@ CAPSULE = Weight(
 """The process that every row has: what it loads, each of sixty pays for."""
 NOT_IN_A_CAPSULE = frozenset({"sot_tui.engine.service", "sot_tui.engine.client", "sot_tui.engine.rows.capsule_client"})
 """The engine's own parts, which have no place in a row's process."""
+ON_DEMAND = ("sot_tui.base.process_backends.psutil_backend", "sot_tui.setup.self_test.")
+"""Heavy modules in light packages. They load only on macOS or for `--self-test`, never with another module."""
 
 
 def _modules(room: str) -> list[str]:
     paths = (path.relative_to(PACKAGE.parent).with_suffix("") for path in sorted((PACKAGE / room).rglob("*.py")))
-    return [".".join(path.parts).removesuffix(".__init__") for path in paths]
+    names = (".".join(path.parts).removesuffix(".__init__") for path in paths)
+    return [name for name in names if not name.startswith(ON_DEMAND)]
 
 
 def _verbs() -> list[str]:

@@ -375,9 +375,11 @@ _ACTIONS = (
     UserAction(KeyContext.RENAME, "back", ("escape",), "cancel", "Close without saving."),
     UserAction(KeyContext.THEME, "accept", ("enter",), "keep", "Use this theme from now on."),
     UserAction(KeyContext.THEME, "back", ("escape",), "cancel", "Go back to the theme you had."),
-    UserAction(KeyContext.MACHINES, "add", ("a",), "add", "Add a machine that you can reach with ssh.", writes=True),
-    UserAction(KeyContext.MACHINES, "new_agent", ("n", "enter"), "new agent", "Start an agent on it.", writes=True),
-    UserAction(KeyContext.MACHINES, "reconnect", ("r",), "reconnect", "Try to connect now."),
+    UserAction(
+        KeyContext.MACHINES, "add", ("n",), "add machine", "Add a machine that you can reach with ssh.", writes=True
+    ),
+    UserAction(KeyContext.MACHINES, "new_agent", ("enter",), "start an agent", "Start an agent on it.", writes=True),
+    UserAction(KeyContext.MACHINES, "reconnect", ("R",), "reconnect", "Try to connect now."),
     UserAction(KeyContext.MACHINES, "remove", ("x",), "remove", "Take it off the list. Asks first.", writes=True),
     UserAction(KeyContext.MACHINES, "back", ("escape",), "back", "Go back to the list."),
     UserAction(KeyContext.ADD_MACHINE, "accept", ("enter",), "add", "Connect to it, and add it."),

@@ -110,8 +110,8 @@ async def test_machine_is_added_and_removed_in_the_dashboard(comm_home, other_ma
     await ask_on(other_machines.add("atlas", listed=False), "which branch?")
     async with dashboard(comm_home) as opened:
         await opened.pilot.press("at")
-        await opened.until(lambda: "Press a to add" in opened.screen_text(), "the dialog")
-        await opened.pilot.press("a")
+        await opened.until(lambda: "Press n to add" in opened.screen_text(), "the dialog")
+        await opened.pilot.press("n")
         await opened.until(lambda: "Add a machine" in opened.screen_text(), "the field")
         await opened.pilot.press(*"atlas", "enter")
         await opened.until(lambda: "connected · 1 agent" in opened.screen_text(), "it is added")

@@ -107,8 +107,7 @@ def mapping(of: st.SearchStrategy[Any]) -> st.SearchStrategy[Mapping[str, Any]]:
     return st.dictionaries(TEXT, of, max_size=4).map(MappingProxyType)
 
 
-FLEET = st.builds(
-    Fleet,
+FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
     home=TEXT,
     user_home=TEXT,
     host=TEXT,
@@ -139,6 +138,10 @@ FLEET = st.builds(
     queues=mapping(st.builds(PromptQueue, st.tuples(st.builds(QueuedPrompt, TEXT, TEXT, NUMBER)), TEXT, TEXT, TEXT)),
     lock_cleared=st.none() | st.builds(LockCleared, TEXT, TEXT, NUMBER),
 )
+FLEET = st.lists(st.sampled_from(sorted(FIELDS)), max_size=10).flatmap(
+    lambda names: st.builds(Fleet, **{name: FIELDS[name] for name in ("agents", *names)})
+)
+"""Some fields at a time: two fleets with every field drawn are more data than Hypothesis allows for one example."""
 
 
 def crossed(was: Fleet, newer: Fleet) -> Fleet:
@@ -150,14 +153,10 @@ def orders(fleet: Fleet) -> list[list[str]]:
 
 
 def test_fleet_when_a_field_is_new_then_it_is_drawn_here_too() -> None:
-    drawn = {"home", "host", "operator", "revision", "agents", "mail", "registry", "lock", "faults", "live_secs"}
-    drawn |= {"doubt_secs", "aside", "stance", "stance_why", "events", "rows", "unwoken", "sessions", "links"}
-    drawn |= {"requests", "away", "lock_cleared", "queues"}
-    drawn |= {"git", "pull_requests", "merges", "user_home"}
-    assert set(Fleet._fields) == drawn
+    assert set(Fleet._fields) == set(FIELDS)
 
 
-@drawn(FLEET, FLEET, few=20, many=300)
+@drawn(FLEET, FLEET, few=40, many=300)
 def test_fleet_when_it_crosses_then_is_the_very_same_in_the_same_order(first: Fleet, second: Fleet) -> None:
     whole = crossed(Fleet(), first)
     assert whole == first

@@ -200,7 +200,8 @@ def test_key_when_it_means_something_then_it_means_the_same_everywhere() -> None
             KeyContext.PROMPT,
             KeyContext.EDIT_PROMPT,
         }
-        if sends or (action.where, action.name) == (KeyContext.LOCKS, "clear_lock"):
+        goes_in = {(KeyContext.LOCKS, "clear_lock"), (KeyContext.MACHINES, "new_agent")}
+        if sends or (action.where, action.name) in goes_in:
             keys.discard("enter")
         if (action.where, action.name) == (KeyContext.CLEAR_LOCK, "confirm"):
             keys.discard("ctrl+r")  # what opens it confirms it
@@ -226,7 +227,8 @@ def _meaning(action: actions.UserAction) -> str:
         "to_terminal": "beside", "to_list": "beside", "left": "beside", "right": "beside", "copy_text": "copy",
         "comment": "compose", "fold": "go in", "to_files": "beside", "to_diff": "beside",
         "resume": "go in", "edit": "go in", "pause": "snooze", "threads": "conversation",
-        "switch_view": "conversation", "undo": "undo",
+        "switch_view": "conversation", "undo": "undo", "add": "new_agent", "reconnect": "again", "remove": "end",
+        "next_machine": "machines",
     }  # fmt: skip
     return about.get(action.name, action.name)
 
