@@ -69,7 +69,7 @@ class CliOptions(NamedTuple):
 class AgentDefinition(NamedTuple):
     """Describes how to start one kind of agent, read its state and install its hooks.
 
-    In arguments, `{id}` is replaced by a conversation id and `{path}` by the row's PATH. Patterns are regexes.
+    In arguments, `{id}` is replaced by a conversation id and `{path}` by the terminal's PATH. Patterns are regexes.
     """
 
     key: str

@@ -38,7 +38,7 @@ class _ConversationCandidate(NamedTuple):
 def find_last_conversation(
     table: AgentDefinition, environ: Mapping[str, str], folder: str, span: tuple[float, float], screen: Sequence[str]
 ) -> str | None:
-    """Return the id of a run's last conversation, "" if that conversation is empty, or None if none is found.
+    """Return the id of an agent run's last conversation, "" if that conversation is empty, or None if none is found.
 
     `span` is the run's start and end time, and `screen` is its final screen.
     """

@@ -182,7 +182,7 @@ class LivenessVerdict(NamedTuple):
 def current_process_record(procs: ProcessInfo, *, fresh_reads: bool) -> ProcessRecord:
     """Return the record that identifies this process as a lock holder.
 
-    Machine, boot, namespace and start time are `-` if reads from the comm home may be stale (LCK-05).
+    Machine, boot, namespace and start time are `-` if reads from the message folder may be stale (LCK-05).
     """
     name, pid = procs.host_name(), procs.pid()
     if not fresh_reads:
@@ -209,8 +209,8 @@ def parse_record(data: bytes) -> ProcessRecord | None:
     """Parse the contents of a lock or marker file; None if they are not a valid record.
 
     The newline is required, because a truncated record would seem to have a different start time. Slashes are rejected,
-    because in a marker's name they could lead outside the comm home. Pid 0 is rejected, because the kernel takes it to
-    mean the caller's process group.
+    because in a marker's name they could lead outside the message folder. Pid 0 is rejected, because the kernel takes
+    it to mean the caller's process group.
     """
     match = re.fullmatch(_RECORD, data.decode("utf-8", "replace"))
     return ProcessRecord(*match.groups()) if match and "\ufffd" not in match[0] else None

@@ -2,8 +2,8 @@
 
 Each line is one object, `{"from","to","repo","msg","ts"}`, written as `jq -c` writes it (FRM-01). It counts as unread
 mail only if `to` is the inbox's handle and `from` is not. A poll also shows the other lines without counting them:
-broadcast copies, where `to` is "" (FRM-11), the handle's own messages, and lines whose `to` is absent, not a string, or
-another handle (FRM-12). Parsing never raises.
+broadcast copies, where `to` is "" (FRM-11), the address's own messages, and lines whose `to` is absent, not a string,
+or another handle (FRM-12). Parsing never raises.
 """
 
 from __future__ import annotations

@@ -102,12 +102,12 @@ def home_path(environ: dict[str, str] | os._Environ[str]) -> str:
 
 
 def current_home() -> CommHome:
-    """Return the comm home that this process's environment selects, using the real disk, clock and processes."""
+    """Return the message folder that this process's environment selects, using the real disk, clock and processes."""
     return CommHome(home_path(os.environ))
 
 
 def ensure_comm_home(home: CommHome) -> None:
-    """Create any missing parts of the comm home, and tighten permissions that an older version left open.
+    """Create any missing parts of the message folder, and tighten permissions that an older version left open.
 
     If the top folder is already 0700, no mode beneath it is changed. An existing registry is never touched, whatever it
     contains. Raises OSError from the first step that fails.
@@ -147,7 +147,7 @@ def _make_private_folder(home: CommHome, path: str) -> None:
 
 
 def _make_entries_private(home: CommHome) -> None:
-    """Remove group and world permissions that an older version left on the comm home's entries.
+    """Remove group and world permissions that an older version left on the message folder's entries.
 
     Only the protocol's own entries change (LAY-20); the private top folder protects the rest. Symlinks are not
     followed.
@@ -162,7 +162,7 @@ def _make_entries_private(home: CommHome) -> None:
 
 
 def find_non_private_paths(home: CommHome) -> list[str]:
-    """Return the relative paths in the comm home that should be private but are accessible to others (LAY-18).
+    """Return the relative paths in the message folder that should be private but are accessible to others (LAY-18).
 
     Each protocol folder is checked along with its direct children. Raises OSError if a path cannot be inspected.
     """

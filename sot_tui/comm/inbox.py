@@ -482,7 +482,7 @@ def _replace_cursor_file(home: CommHome, handle: str, data: bytes) -> None:
 
 
 def _make_missing_folder(home: CommHome, path: str) -> bool:
-    """Create a missing subfolder of an existing comm home. Return whether this call created it."""
+    """Create a missing subfolder of an existing message folder. Return whether this call created it."""
     try:
         home.disk.mkdir(path)
     except OSError:

@@ -60,7 +60,7 @@ class ReclaimMarker(NamedTuple):
 
 
 class ReclaimMarkers(NamedTuple):
-    """The reclaim markers of a comm home."""
+    """The reclaim markers of a message folder."""
 
     chain: tuple[ReclaimMarker, ...] = ()
     """The current lock's markers: the one for its holder, the one for that marker's creator, and so on."""

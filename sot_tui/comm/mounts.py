@@ -138,7 +138,7 @@ _mount_cache: dict[str, tuple[bytes, int, int, Mount | None]] = {}
 
 
 def home_reads_are_never_stale(home: CommHome) -> bool:
-    """Return whether reads from the comm home are never stale, which is required to prove a lock holder dead."""
+    """Return whether reads from the message folder are never stale, which is required to prove a lock holder dead."""
     if sys.platform != "linux":
         try:
             return home.disk.is_on_local_mount(home.path)
@@ -214,9 +214,9 @@ class LockManagerCheck(NamedTuple):
 def record_lock_manager(home: CommHome, *, named_hub: bool) -> LockManagerCheck:
     """Write this machine's lock manager to `inbox-lock-manager` if it is the hub. Called when the engine starts.
 
-    `named_hub` is true if there is no topology, or it names this machine as the hub. Having the comm home on a local
-    disk also makes a daemon the hub (RT1-12). All others are guests and write nothing (RT1-13). The inbox folder must
-    exist.
+    `named_hub` is true if there is no topology, or it names this machine as the hub. Having the message folder on a
+    local disk also makes a daemon the hub (RT1-12). All others are guests and write nothing (RT1-13). The inbox folder
+    must exist.
     """
     own_manager = identify_lock_manager(home)
     if not (named_hub or is_on_local_disk(home)):
@@ -232,7 +232,7 @@ def record_lock_manager(home: CommHome, *, named_hub: bool) -> LockManagerCheck:
 
 
 def is_on_local_disk(home: CommHome) -> bool:
-    """Return whether the comm home is on a local disk. False if that cannot be determined."""
+    """Return whether the message folder is on a local disk. False if that cannot be determined."""
     if identify_lock_manager(home).startswith("local "):
         return True
     try:

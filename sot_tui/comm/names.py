@@ -73,7 +73,7 @@ def raw_host_name(environ: Mapping[str, str], procs: ProcessInfo) -> str:
 
 
 def sanitize_name(name: str, limit: int) -> str:
-    """Restrict `name` to the characters allowed in a handle, and truncate it to `limit`.
+    """Restrict `name` to the characters allowed in an address (handle), and truncate it to `limit`.
 
     Each run of other characters becomes one dash, except at the ends. An empty result becomes `x`.
     """

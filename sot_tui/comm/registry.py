@@ -223,7 +223,7 @@ def _belongs_to_row(entry: dict[str, Any], name: str, row: str, handle: str) -> 
 
 
 def _find_local_done_entry(registry: Registry, handle: str, own_host: str) -> dict[str, Any] | None:
-    """Return the handle's entry if it belongs to this host and has the `done` flag."""
+    """Return the address's entry if it belongs to this host and has the `done` flag."""
     entry = registry.entry(handle)
     if entry is None or "done" not in entry:
         return None

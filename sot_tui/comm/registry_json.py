@@ -52,7 +52,7 @@ else:
 
 
 class RegistryEntries(_Entries):
-    """The registry's entries by handle, each parsed on first access.
+    """The registry's entries by address (handle), each parsed on first access.
 
     An entry that was accessed may be modified in place and is serialized again. The others are written back verbatim.
     """
@@ -94,12 +94,12 @@ class RegistryEntries(_Entries):
         return f"Agents({dict(self)!r})"
 
     def unparsed_entries(self) -> dict[str, str]:
-        """Return the source text (`"handle": {...}`) of each entry that has not been accessed, by handle."""
+        """Return the source text (`"handle": {...}`) of each entry that has not been accessed, by address (handle)."""
         opened = self._opened
         return {name: text for name, text in self._members.items() if text is not None and name not in opened}
 
     def serialize_entries(self) -> dict[str, str]:
-        """Return the JSON text (`"handle": {...}`) to write for each entry, by handle."""
+        """Return the JSON text (`"handle": {...}`) to write for each entry, by address (handle)."""
         members: dict[str, Any] = self._members.copy()  # entries without source text get theirs below
         for handle, entry in self._opened.items():
             members[handle] = _serialize_entry(handle, entry)
@@ -114,7 +114,7 @@ class Registry(NamedTuple):
 
     @property
     def agents(self) -> MutableMapping[str, Any]:
-        """The entries by handle, in file order. An entry written by another program may not be an object."""
+        """The entries by address (handle), in file order. An entry written by another program may not be an object."""
         agents: MutableMapping[str, Any] = self.document["agents"]
         return agents
 
@@ -129,7 +129,7 @@ class Registry(NamedTuple):
         return agents.unparsed_entries() if isinstance(agents, RegistryEntries) else {}
 
     def entry(self, handle: str) -> dict[str, Any] | None:
-        """Return a handle's entry, or None if it is missing or not a JSON object."""
+        """Return an address's entry, or None if it is missing or not a JSON object."""
         value = self.agents.get(handle)
         return value if isinstance(value, dict) else None
 

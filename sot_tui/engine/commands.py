@@ -60,7 +60,7 @@ def handles(
 ) -> Callable[[Callable[[CommandContext, C], Awaitable[T]]], Callable[[CommandContext, C], Awaitable[T]]]:
     """Register a command's handler. It returns the result, or raises RefusedError, which becomes `command.failed(...)`.
 
-    `log` is the topic under which results go to the event log. With `rescan`, the engine reads the comm home again
+    `log` is the topic under which results go to the event log. With `rescan`, the engine reads the message folder again
     right after the command; turn it off for frequent commands that change nothing there.
     """
 

@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
 @frozen
 class FleetFieldsUpdated:
-    """New values for fields of the fleet, by name."""
+    """New values for fields of the state of all agents (the fleet), by name."""
 
     fields: Mapping[str, Any]
 
@@ -84,7 +84,7 @@ class ServiceRecovered:
 
 @frozen
 class LogEvent:
-    """A line for the event log; the fleet does not change."""
+    """A line for the event log; the state of all agents (the fleet) does not change."""
 
     topic: EventTopic
     text: str
@@ -115,7 +115,7 @@ FleetEvent: TypeAlias = (
 
 
 def reduce_fleet(fleet: Fleet, event: FleetEvent) -> Fleet:
-    """Return the fleet after an event, with the next revision if the change is visible."""
+    """Return the state of all agents (the fleet) after an event, with the next revision if the change is visible."""
     match event:
         case FleetFieldsUpdated(fields):
             after = fleet._replace(**{name: _freeze_mapping(value) for name, value in fields.items()})

@@ -2,7 +2,7 @@
 
 It registers (joins) through the same code and follows the same rules as any agent session. Its identity file (self
 file) is private, and its name avoids the form `<host>__<id>.txt`, which would claim an agent terminal (ROW-09). The
-operator's project is the comm home itself, and its registry entry has no status fields, because a user has no work
+operator's project is the message folder itself, and its registry entry has no status fields, because a user has no work
 state.
 """
 

@@ -410,7 +410,7 @@ class PushService:
             raise
 
     def _save_push_record(self, record: PushLedger) -> None:
-        """Save the queued and sent pushes for this comm home, and use the new record once it is written."""
+        """Save the queued and sent pushes for this message folder, and use the new record once it is written."""
         path, by_home = self._get_push_record_path(), self._read_push_record_file()
         by_home[self._get_comm_home_key()] = engine_pushes.encode_push_ledger(record)
         JsonFile(self._home.disk, path).save(by_home)

@@ -114,7 +114,7 @@ WAKE_THREADS = 4
 
 
 class Engine:
-    """Runs the background services in this process, for one comm home. Use it as an async context manager."""
+    """Runs the background services in this process, for one message folder. Use it as an async context manager."""
 
     def __init__(  # noqa: PLR0913  (dependencies, and overrides for tests)
         self,

@@ -151,7 +151,10 @@ class EngineSocketClient:
                 await self._writer.wait_closed()
 
     async def handshake(self, host: str) -> str | None:
-        """Do the handshake, register as a window, and fetch the fleet. Return the reason if the engine refuses."""
+        """Do the handshake, register as a window, and fetch the state of all agents (the fleet).
+
+        Return the reason if the engine refuses.
+        """
         hello = {
             "client_id": "sot-tui",
             "instance": str(self._home.procs.pid()),

@@ -1,9 +1,9 @@
 """Stores the user's window state: which messages were opened, drafts, and temporary editor files.
 
-Everything is private to sot-tui and is stored under the state root, in `tui/`, with one folder per comm home. Nothing
-is written to a comm home. Folders are 0700, files 0600. Each draft is one file, replaced atomically, so that two
-dashboards do not overwrite each other's drafts. An opened mark identifies a message by line number and hash, so a new
-or truncated inbox never shows a different message as opened. A lost mark only makes a message look new again.
+Everything is private to sot-tui and is stored under the state root, in `tui/`, with one folder per message folder.
+Nothing is written to a message folder. Folders are 0700, files 0600. Each draft is one file, replaced atomically, so
+that two dashboards do not overwrite each other's drafts. An opened mark identifies a message by line number and hash,
+so a new or truncated inbox never shows a different message as opened. A lost mark only makes a message look new again.
 """
 
 from __future__ import annotations
@@ -60,7 +60,7 @@ class WindowStateStore:
         """If set, nothing is written, not even for cleanup."""
 
     def migrate_from_old_paths(self) -> None:
-        """Move drafts and opened-message marks here from where they were stored before the comm home moved.
+        """Move drafts and opened-message marks here from where they were stored before the message folder moved.
 
         Raises OSError, in which case the remaining files stay where they are.
         """
@@ -349,7 +349,7 @@ class WindowStateStore:
 
 
 def _hash_home_path(home: CommHome) -> str:
-    """Return a state folder's name: a hash of the comm home's real path, so that symlinks to it share the folder."""
+    """Return a state folder's name: a hash of the message folder's real path, so that symlinks to it share the folder."""
     return _short_hash(home.disk.real_path(home.path))
 
 

@@ -25,7 +25,10 @@ _VERSION_LIMIT = 1 << 53
 
 
 def serialize_fleet(fleet: Fleet, now: float, marks: UserMarks | None = None) -> dict[str, Any]:
-    """Serialize the whole fleet. Agents are in list order, with those that need the user first."""
+    """Serialize the whole state of all agents (the fleet).
+
+    Agents are in list order, with those that need the user first.
+    """
     counts = rules.compute_fleet_counts(fleet, now)
     agents = [agent for key in rules.sorted_agent_keys(fleet, now) if (agent := rules.find_agent(fleet, key))]
     version = fleet.registry.version

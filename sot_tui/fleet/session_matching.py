@@ -96,8 +96,8 @@ def _match_container_sessions(
 def _could_run_in_row(fleet: Fleet, row: RowSnapshot, session: Session, conversation: str, now: float) -> bool:
     """Return whether a session in a container could be the one running in the terminal `row`.
 
-    A wrong match would hide a session, so a session that waits for an answer while the row does not is never matched by
-    folder.
+    A wrong match would hide a session, so a session that waits for an answer while the terminal does not is never
+    matched by folder.
     """
     report = session.report
     if rules.describe_how_row_ended(row):

@@ -120,7 +120,7 @@ def format_agent_name(agent: Agent) -> str:
 def find_row(fleet: Fleet, agent: Agent) -> RowSnapshot | None:
     """Return the local terminal (row) in which an agent runs, or None.
 
-    The row is found by the entry's `workspace_id` or, if that is empty, by its handle.
+    The row is found by the entry's `workspace_id` or, if that is empty, by its address (handle).
     """
     if not is_local(fleet, agent):
         return None

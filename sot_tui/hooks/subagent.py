@@ -1,8 +1,8 @@
 """Stops a subagent from using its parent session's mail.
 
 A subagent that shares its parent's process has no access to mail (SUB-01). The hook therefore blocks its Bash commands
-that mention a comm-*.sh script (SUB-02) or one of our verbs, which are those scripts under another name. A session's
-own input has no `agent_id`, so a session is never refused.
+that mention a comm-*.sh script (SUB-02) or one of our subcommands, which are those scripts under another name. A
+session's own input has no `agent_id`, so a session is never refused.
 """
 
 from __future__ import annotations

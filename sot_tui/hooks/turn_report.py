@@ -1,9 +1,9 @@
 """Finds a turn's report marker: the `SITREP` line with which a session says how the turn ended.
 
-The last marker in the whole turn decides the row's status, even if it came before we held the turn (WAK-15). `SITREP:`
-means done, `SITREP-QUESTION:` that the user has to answer, and `SITREP-WAITING:` that the agent is waiting for
-something else. The transcript is read backwards in bounded steps. Earlier turns never count, and unparsable lines are
-skipped.
+The last marker in the whole turn decides the terminal's status, even if it came before we held the turn (WAK-15).
+`SITREP:` means done, `SITREP-QUESTION:` that the user has to answer, and `SITREP-WAITING:` that the agent is waiting
+for something else. The transcript is read backwards in bounded steps. Earlier turns never count, and unparsable lines
+are skipped.
 """
 
 from __future__ import annotations

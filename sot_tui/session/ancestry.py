@@ -162,7 +162,7 @@ def _is_native_child(child: AncestorProcess, agent: str, agent_args: tuple[str, 
 def _is_capsule_of_row(args: Sequence[str], row: str) -> bool:
     """Return whether a `sot-capsule` process hosts the agent terminal `row`.
 
-    It does if an argument before `--` is the row's folder or one of its runs.
+    It does if an argument before `--` is the terminal's folder or one of its runs.
     """
     for argument in args[1:]:
         if argument == "--":
@@ -197,7 +197,7 @@ def non_user_reason(home: CommHome, pid: int) -> str:
     """Return why the process `pid` may not act as the user; empty if it may.
 
     Agents are recognized by name (SUB-06), and an incomplete walk means refusal (SUB-07). A process under an agent or
-    inside a row's capsule acts for that session, not for the user.
+    inside a terminal's capsule acts for that session, not for the user.
     """
     walk = read_process_and_ancestors(home, pid)
     analysis = analyze_ancestry(walk, "")

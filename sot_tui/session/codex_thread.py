@@ -1,7 +1,7 @@
 """Adjusts the environment of commands and hooks that Codex runs, and limits what they may start.
 
 On Codex's shared server they inherit the environment of the process that started the server, which may be another
-session's row. A session there is identified only by its thread id, and gets its own self file when it joins.
+session's row. A session there is identified only by its thread id, and gets its own identity file when it joins.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Updates a session's own registry entry under the lock, with status facts and the marks that hooks store.
 
 All updates go through one writer (WRI-01), which only merges (WRK-05). A process may update only its own entry.
-Ownership is checked again under the lock, so an entry that was removed or taken by another row is not written.
+Ownership is checked again under the lock, so an entry that was removed or taken by another terminal is not written.
 """
 
 from __future__ import annotations
@@ -59,8 +59,8 @@ def apply_status_updates(
 ) -> EntryUpdated | UpdateDiscarded | RegistryWriteFailed:
     """Apply status updates to the registry entry of `handle` in a single write.
 
-    `row` is the row that this process is verified to run in, or empty outside any. The daemon passes None, which skips
-    the ownership check.
+    `row` is the terminal that this process is verified to run in, or empty outside any. The daemon passes None, which
+    skips the ownership check.
     """
 
     def edit(entry: dict[str, Any], now: Timestamp) -> dict[str, Any]:

@@ -1,8 +1,8 @@
 """Builds the sot-comm instructions that a session receives when it starts.
 
-A row keeps its handle across a compaction or a clear, with no further setup (CAS-02). A session in a row joins when it
-starts. Outside a row, only a session that has already joined is greeted, so that an ordinary session never gets a
-handle that it did not ask for.
+A terminal keeps its handle across a compaction or a clear, with no further setup (CAS-02). A session in a terminal
+joins when it starts. Outside a terminal, only a session that has already joined is greeted, so that an ordinary session
+never gets an address (handle) that it did not ask for.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
-"""Determines which project owns a handle (decision 0040).
+"""Determines which project owns an address (handle) (decision 0040).
 
-A registry entry is authoritative. Without one, a handle is still reserved by a row that was created with it, a self
-file that names it, or the project whose mail is in its inbox. Join and spawn both use this to choose among the three
-derived handles (NAM-06). Nothing here takes a handle.
+A registry entry is authoritative. Without one, a handle is still reserved by a terminal that was created with it, an
+identity file that names it, or the project whose mail is in its inbox. Join and spawn both use this to choose among the
+three derived handles (NAM-06). Nothing here takes a handle.
 """
 
 from __future__ import annotations
@@ -98,7 +98,7 @@ class HandleOwners:
 
 
 def has_mail(home: CommHome, handle: str) -> bool:
-    """Return whether a handle's inbox is non-empty, or cannot be checked."""
+    """Return whether an address's inbox is non-empty, or cannot be checked."""
     try:
         return home.disk.stat(home.inbox(handle)).st_size > 0
     except OSError as error:

@@ -124,13 +124,13 @@ class SessionIdentity(NamedTuple):
 def resolve_identity(
     home: CommHome, environ: Mapping[str, str], cwd: str, pin: PinnedIdentity | None = None, *, rebind: bool = False
 ) -> SessionIdentity:
-    """Resolve this process's identity, creating the comm home if it is missing.
+    """Resolve this process's identity, creating the message folder if it is missing.
 
-    A refused process creates and reads nothing. With `rebind`, a process in a row gets its handle even if another row
-    holds it, because its join will take the handle back.
+    A refused process creates and reads nothing. With `rebind`, a process in a terminal gets its address (handle) even
+    if another terminal holds it, because its join will take the handle back.
 
-    Raises UnreadableError if the comm home cannot be created or the self file cannot be read, UsageError for an invalid
-    environment variable, and RefusedError if the machine has no name.
+    Raises UnreadableError if the message folder cannot be created or the identity file cannot be read, UsageError for
+    an invalid environment variable, and RefusedError if the machine has no name.
     """
     host = names.declared_host(environ, home.procs)
     raw_host = names.raw_host_name(environ, home.procs)
@@ -158,7 +158,7 @@ def resolve_identity(
 def row_binding(snapshot: Registry | RegistryReadFailed, handle: str, row: str) -> tuple[RowBinding, str]:
     """Return whether the registry assigns an address to the agent terminal `row` or another, and that terminal's id.
 
-    An empty `row` means outside any row.
+    An empty `row` means outside any terminal.
     """
     if isinstance(snapshot, RegistryReadFailed):
         return RowBinding.UNREADABLE, ""
@@ -414,7 +414,7 @@ def _resolve_handle(
 
 
 def _project_mismatch_reason(slot: SelfFile, project: Project, snapshot: Registry | RegistryReadFailed) -> str | None:
-    """Return why a self file's handle does not belong to this project, or None if it does.
+    """Return why an identity file's handle does not belong to this project, or None if it does.
 
     The file's `root=` decides. Legacy files have none, so the registry's root decides. If that is missing too, a
     matching `repo=` is accepted for a session's own file but not for the shared one. The one-line format is rejected.

@@ -31,7 +31,9 @@ _MAX_SESSIONS = 100
 def join_environment(
     home: CommHome, environ: Mapping[str, str], cwd: str, name: str = ""
 ) -> Iterator[Mapping[str, str]]:
-    """Yield the environment to join with, which may set a self file and a handle. `name` is the requested handle.
+    """Yield the environment to join with, which may set an identity file and an address (handle).
+
+    `name` is the requested handle.
 
     If the state folder is unusable, the join follows the plain protocol and warns about any takeover.
     """
@@ -132,7 +134,7 @@ def _isolate_identity(
 
 
 def _is_handle_in_use(home: CommHome, environ: Mapping[str, str], context: SessionIdentity, handle: str) -> bool:
-    """Return whether a handle belongs to another running agent, or to another terminal that is still open."""
+    """Return whether an address (handle) belongs to another running agent, or to another terminal that is still open."""
     if not names.is_file_safe_handle(handle) or handle_links.is_used_by_this_session(home, environ, handle):
         return False
     if handle_links.is_used_by_other_agent(home, environ, handle) or handle_links.is_used_by_other_thread(

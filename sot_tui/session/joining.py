@@ -1,8 +1,8 @@
-"""Joining and leaving sot-comm: choosing a handle, and writing its registry entry, self file and inbox.
+"""Joining and leaving sot-comm: choosing an address (handle), and writing its registry entry, identity file and inbox.
 
-A join derives a handle unless it is given one (VRB-02), and can take a row's handle only from inside that row (HLD-01).
-The handle is chosen under the registry lock, so concurrent joins never give one name to two projects. Nothing is
-written before that, and a failed join leaves no self file or inbox.
+A join derives a handle unless it is given one (VRB-02), and can take a terminal's handle only from inside that terminal
+(HLD-01). The handle is chosen under the registry lock, so concurrent joins never give one name to two projects. Nothing
+is written before that, and a failed join leaves no identity file or inbox.
 """
 
 from __future__ import annotations
@@ -364,7 +364,7 @@ def _format_live_handle_warning(live: str, taken: str) -> str:
 
 
 def _belongs_to_other_project(snapshot: Registry, handle: str, context: SessionIdentity) -> bool:
-    """Return whether a handle's registry entry names another project."""
+    """Return whether an address's registry entry names another project."""
     return identity.registered_project_root(snapshot, handle) not in {"", context.project.root}
 
 
@@ -373,7 +373,7 @@ def _find_row_holding_handle(
 ) -> str:
     """Return the id of the agent terminal (row) that keeps this process from taking `handle`; empty if none.
 
-    A join from inside a row may take a handle back from any row.
+    A join from inside a row may take an address (handle) back from any row.
     """
     return "" if context.row else row_claims.find_holding_row(snapshot, handle, context, clearance)
 
@@ -451,7 +451,7 @@ class LeaveFailure(NamedTuple):
 
 
 def leave(home: CommHome, context: SessionIdentity) -> LeaveSuccess | LeaveFailure:
-    """Remove this session's registry entry and then its self file. The inbox and cursor are kept.
+    """Remove this session's registry entry and then its identity file. The inbox and cursor are kept.
 
     An entry that another project or row has since taken over is left alone.
     """

@@ -1,4 +1,4 @@
-"""Probe rows: plain shells for trying things out, each in its own folder in the comm home.
+"""Probe rows: plain shells for trying things out, each in its own folder in the message folder.
 
 A probe row runs in `probe/<handle>/` (LAY-17). Its handle is built from the probe's name and the host. It has no agent,
 so nothing joins automatically. An existing probe row is reused.

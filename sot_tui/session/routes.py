@@ -4,7 +4,7 @@ If our comm folder lists the receiver (DEL-11) and this machine uses the same lo
 append under the inbox lock (RT1-18). With another manager, the folder's daemon does it for us (RT1-20). Mail for an
 unlisted handle goes to the hub (RT2-01). Liveness is always checked first (LVC-01). A send ends in `filed -> @h` or
 `FAILED -> @h: <reason>`, with no queue and no fallback route (RES-11). `filed` is reported only after the line is
-flushed, and only for a handle that a live session holds.
+flushed, and only for an address (handle) that a live session holds.
 """
 
 from __future__ import annotations
@@ -68,7 +68,9 @@ def send(
     broadcast: bool = False,
     environ: Mapping[str, str] = os.environ,
 ) -> SendSuccess | SendFailure:
-    """Send `msg` from the verified handle `sender` to the handle `to`. `broadcast` marks it as a broadcast copy.
+    """Send `msg` from the verified handle `sender` to the address (handle) `to`.
+
+    `broadcast` marks it as a broadcast copy.
 
     Raises UsageError if an environment variable for the lock timeout or liveness is invalid.
     """

@@ -1,8 +1,8 @@
 """Parses and audits self files, which store a session's address (handle) and project. Records handle owners.
 
 The audit checks that a self file keyed by a workspace has a matching `repo=`, allowing for a suffix or path added to
-make the name unique (VRB-06). A self file that names another project sends its row's mail to the wrong reader. An inbox
-outlives its entry and self file, so the project that last joined as a handle is recorded under the state root.
+make the name unique (VRB-06). A self file that names another project sends its terminal's mail to the wrong reader. An
+inbox outlives its entry and self file, so the project that last joined as a handle is recorded under the state root.
 """
 
 from __future__ import annotations
@@ -69,7 +69,7 @@ def parse_self_file(data: bytes) -> SelfFileContents:
 def is_damaged(data: bytes) -> bool:
     """Return whether an identity (self) file lacks its project root, yet is not in a legacy format.
 
-    The legacy formats are a handle alone, or a handle with `repo=`.
+    The legacy formats are an address (handle) alone, or a handle with `repo=`.
     """
     claim = parse_self_file(data)
     lines = data.removesuffix(b"\n").count(b"\n") + 1

@@ -1,8 +1,8 @@
 """Starts (spawns) an agent terminal, called a row, for a project, and stops (despawns) one.
 
-A row is named after its repository, not its task (NAM-01). A root has at most one workspace (NAM-15), and a handle that
-is still in the registry is not reused (NAM-17). A process whose identity was refused cannot start or stop rows
-(SUB-12). If the registry is unreadable, both operations fail before the daemon is asked to change anything.
+A row is named after its repository, not its task (NAM-01). A root has at most one workspace (NAM-15), and an address
+(handle) that is still in the registry is not reused (NAM-17). A process whose identity was refused cannot start or stop
+rows (SUB-12). If the registry is unreadable, both operations fail before the daemon is asked to change anything.
 """
 
 from __future__ import annotations

@@ -1,8 +1,9 @@
 """Joins sot-comm when a session starts, and reports the result in one line.
 
-A row that lost its handle prints `@<h> moved to row <id>` and joins again (HLD-18). Outside a row, a held handle is
-skipped without a MISMATCH (HLD-12). A self file that names another project is overwritten only if a name is pinned.
-Every start ends with a `BOOTSTRAP-ARM` line. Despite that name nothing needs arming: the daemon wakes the row.
+A terminal that lost its address (handle) prints `@<h> moved to row <id>` and joins again (HLD-18). Outside a terminal,
+a held handle is skipped without a MISMATCH (HLD-12). An identity file that names another project is overwritten only if
+a name is pinned. Every start ends with a `BOOTSTRAP-ARM` line. Despite that name nothing needs arming: the daemon wakes
+the terminal.
 """
 
 from __future__ import annotations

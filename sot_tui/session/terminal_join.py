@@ -1,6 +1,6 @@
 """Automatically joins interactive Claude Code sessions in plain terminals, once `sot-tui setup` has run.
 
-Each gets its own handle. A session that already has an identity keeps it, and `claude -p` gets none.
+Each gets its own address (handle). A session that already has an identity keeps it, and `claude -p` gets none.
 """
 
 from __future__ import annotations

@@ -120,7 +120,7 @@ def _find_ancestor_file(home: CommHome, files: list[str], suffix: str) -> str:
 
 
 def _list_private_self_files(home: CommHome, environ: Mapping[str, str], host: str) -> list[str]:
-    """List the private self files. Raises UnreadableError, so that a session never uses another's identity."""
+    """List the private identity files. Raises UnreadableError, so that a session never uses another's identity."""
     try:
         return (
             list(home.disk.listdir(terminals_folder(environ, host)))
@@ -156,7 +156,7 @@ def _join_marker_suffix(home: CommHome, handle: str) -> str:
 
 
 def _checksum_with_home_path(home: CommHome, text: str) -> str:
-    """Hash `text` with the comm home's path, since several homes can share a state root.
+    """Hash `text` with the message folder's path, since several homes can share a state root.
 
     Uses CRC-32 because every hook runs this, and `hashlib` is slow to import.
     """

@@ -2,8 +2,8 @@
 
 The registry shows a running turn only if the entry existed when the prompt arrived. A session that joins during a turn
 learns from this file that the turn is running and who started it. The turn-end hook reads the start time here. The file
-includes the agent's session id, because the self file outside rows is shared: nothing is recorded without an id, and
-another session's record is ignored.
+includes the agent's session id, because the identity file outside rows is shared: nothing is recorded without an id,
+and another session's record is ignored.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """`sot-tui info`: print sot-tui's paths, settings and connections.
 
 It lists every path, whether or not it exists; every setting and duration variable, with the source of its value; and
-the comm home's file system and lock manager. Nothing is created, locked or written.
+the message folder's file system and lock manager. Nothing is created, locked or written.
 """
 
 from __future__ import annotations

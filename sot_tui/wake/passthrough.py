@@ -1,6 +1,6 @@
 """Sanitizes what a program may pass to the user's real terminal: links (OSC 8) and clipboard writes (OSC 52).
 
-Both are untrusted, so the capsule filters them on input and the dashboard filters them again on output.
+Both are untrusted, so the terminal host process filters them on input and the dashboard filters them again on output.
 """
 
 from __future__ import annotations

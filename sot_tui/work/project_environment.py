@@ -1,6 +1,6 @@
 """Removes environment variables that belong to another project: direnv, virtualenv, conda, npm and git.
 
-Users start agents for many projects from one terminal. Variables of the row's own project are kept.
+Users start agents for many projects from one terminal. Variables of the terminal's own project are kept.
 """
 
 from __future__ import annotations

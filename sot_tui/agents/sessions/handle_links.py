@@ -58,7 +58,7 @@ def link_handle_to_session(
     """Record that the agent that started this process uses a mail address (handle).
 
     If `asked` or `worktree` is None, the stored value is kept. Terminals that we do not manage share one file that
-    names their handle (the self file), so only a join may take a handle from an agent that is still running.
+    names their handle (the identity file), so only a join may take a handle from an agent that is still running.
     """
     if not joins and is_used_by_other_agent(home, environ, handle):
         return
@@ -88,7 +88,7 @@ def link_handle_to_session(
 def is_used_by_other_agent(home: CommHome, environ: Mapping[str, str], handle: str) -> bool:
     """Return whether an address (handle) belongs to a running agent other than the one that started this process.
 
-    Always False in one of our terminals (a row).
+    Always False in one of our terminals (a terminal).
     """
     stored = (
         {}

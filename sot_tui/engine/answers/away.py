@@ -17,12 +17,12 @@ BACK_MESSAGE = "you are back: every agent shows its dialogs in its terminal"
 
 
 async def load(core: EngineCore) -> None:
-    """Load the stored away mode into the fleet."""
+    """Load the stored away mode into the state of all agents (the fleet)."""
     core.update(away=await core.run_in_thread("desk", lambda: os.path.exists(paths.away_file(core.environ))))
 
 
 async def set_away(core: EngineCore, *, away: bool) -> CommandOutcome:
-    """Turn away mode on or off, on disk and in the fleet."""
+    """Turn away mode on or off, on disk and in the state of all agents (the fleet)."""
 
     def write() -> None:
         paths.make_tui_state_folder(core.home.disk, core.environ)

@@ -1,7 +1,7 @@
 """The handshake of the control socket: validates a connection's first frame, and admits or rejects it.
 
 The first frame must be a hello (docs/reference/socket.md). The checks run in this order: it parses, its protocol
-version matches, it names its host and account, and it uses the comm home that this daemon serves. The kernel has
+version matches, it names its host and account, and it uses the message folder that this daemon serves. The kernel has
 already verified the account, so the account named in the hello decides nothing (decision 0041). A rejected connection
 gets exactly one error and nothing else. This module does no I/O, and keeps no state between hellos.
 """
@@ -69,7 +69,7 @@ class HandshakeRejection:
 
 
 class HandshakeValidator:
-    """Checks a client's first message (hello) against this daemon's protocol version, host and comm home."""
+    """Checks a client's first message (hello) against this daemon's protocol version, host and message folder."""
 
     def __init__(self, version: str, host: str, comm_home: str) -> None:
         self._version, self._host = version, host

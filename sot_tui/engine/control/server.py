@@ -88,7 +88,7 @@ _WIRE_ACTIONS = frozenset({"created", "destroyed", "agent_joined", "run_ended"})
 
 @dataclass(frozen=True, slots=True)
 class ControlServerConfig:
-    """A daemon's comm home, host name, socket path and version."""
+    """A daemon's message folder, host name, socket path and version."""
 
     home: CommHome
     environ: Mapping[str, str]

@@ -2,10 +2,10 @@
 
 Checks follow the order in docs/reference/socket.md.
 
-The lock record is reread for each filing, and we append only if its first line names our lock manager, which bare
+The lock record is reread for each delivery, and we append only if its first line names our lock manager, which bare
 `none` never does (RT1-22). Otherwise a hub refuses and explains how to recover, while a guest forwards the message to
-the hub once and relays the reply (RT1-23). A message that the hub offered over the link is filed only for a handle on
-this machine, and is never forwarded.
+the hub once and relays the reply (RT1-23). A message that the hub offered over the link is filed only for an address
+(handle) on this machine, and is never forwarded.
 
 `ok` means that the line has been flushed to disk. Each blocking step runs in its own thread, so one held inbox lock
 delays no other request. Messages that arrive for an inbox during a write are batched into one lock, write and flush,

@@ -1,8 +1,8 @@
 """The hub's side of its connections (links) from other machines: relays mail for recipients it does not know.
 
-A message for a handle that is not in the hub's registry is sent to all links at once, marked as forwarded, and their
-responses are combined into one result (RT2-03). A response counts only once, from the link that was asked, and before
-the timeout. The hub stops waiting for a link that disconnects. Messages are never stored or offered twice.
+A message for an address (handle) that is not in the hub's registry is sent to all links at once, marked as forwarded,
+and their responses are combined into one result (RT2-03). A response counts only once, from the link that was asked,
+and before the timeout. The hub stops waiting for a link that disconnects. Messages are never stored or offered twice.
 """
 
 from __future__ import annotations

@@ -1,1 +1,1 @@
-"""The engine's maintenance services: comm home setup, heartbeats, notifications, folder moves and upgrades."""
+"""The engine's maintenance services: message folder setup, heartbeats, notifications, folder moves and upgrades."""

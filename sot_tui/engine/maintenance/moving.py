@@ -1,7 +1,7 @@
 """`sotd moved`: updates the stored paths after a folder has moved (decision 0046).
 
-Rows, registry entries, self files and handle ownership files all store a project's absolute path. Only this machine's
-are changed. Each file is replaced atomically, so an interrupted run can simply be repeated.
+Rows, registry entries, identity files and handle ownership files all store a project's absolute path. Only this
+machine's are changed. Each file is replaced atomically, so an interrupted run can simply be repeated.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Control socket ops for the daemon's status, its frontends and its accounts (docs/reference/socket.md)."""
+"""Control socket requests (ops) for the daemon's status, its frontends and its accounts (docs/reference/socket.md)."""
 
 from __future__ import annotations
 

@@ -81,7 +81,10 @@ def _values_differ(value: object, other: object) -> bool:
 
 
 def apply_delta(old: Fleet, delta: Any) -> Fleet:
-    """Return the fleet with a delta applied. Raises JsonDecodingError if the delta is malformed."""
+    """Return the state of all agents (the fleet) with a delta applied.
+
+    Raises JsonDecodingError if the delta is malformed.
+    """
     if not isinstance(delta, dict):
         raise JsonDecodingError("it is no change of a fleet")
     field_types = json_values.get_field_types(Fleet)

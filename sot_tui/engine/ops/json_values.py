@@ -1,4 +1,4 @@
-"""Converts commands, results and the fleet to and from JSON (docs/reference/socket.md).
+"""Converts commands, results and the state of all agents (the fleet) to and from JSON (docs/reference/socket.md).
 
 A record is encoded by its field names, and an enum member by its name in lower case. Class names are never sent.
 Decoding follows the field types strictly: an unknown key, a missing field or a wrong type is an error, so a command is

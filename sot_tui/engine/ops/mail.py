@@ -1,4 +1,4 @@
-"""Control socket ops that carry text: `comm.file` delivers mail, and `agent.send` broadcasts a notice.
+"""Control socket requests (ops) that carry text: `comm.file` delivers mail, and `agent.send` broadcasts a notice.
 
 Each message takes a single `comm.file` request and a single reply (RT2-01). `agent.send` goes to all connections; if it
 names a recipient, it is refused and reaches nobody (RES-10).

@@ -1,4 +1,4 @@
-"""The types that control socket ops work with: the request, the context and the reply.
+"""The types that handlers of control socket requests (ops) work with: the request, the context and the reply.
 
 A refusal is a payload with `error` and `code`; each op has its own keys for success (docs/reference/socket.md). An
 invalid payload raises `BadPayload`, which the server answers as a `handler_error`. Unknown keys are ignored. No op does
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 
 class BadPayload(Exception):
-    """A request's payload lacks a field that the op needs, or has one of the wrong type."""
+    """A request's payload lacks a field that its handler needs, or has one of the wrong type."""
 
 
 class OpReply(NamedTuple):

@@ -1,4 +1,7 @@
-"""Maps each control socket op name to its handler (docs/reference/socket.md). Any other op gets `unknown op: <op>`."""
+"""Maps the name of each control socket request (op) to its handler (docs/reference/socket.md).
+
+Any other op gets `unknown op: <op>`.
+"""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
 """Types a prompt into an agent's terminal: paste it, check the input box, press Enter, and confirm the submission.
 
 Text goes only into an input box that is known to be empty, and only as a bracketed paste. Every write refers to the
-snapshot that it was based on, and the capsule refuses it if the screen has changed or the user has pressed a key since.
-Nothing is ever deleted from an input box: text that could not be sent stays there for the user.
+snapshot that it was based on, and the terminal host process refuses it if the screen has changed or the user has
+pressed a key since. Nothing is ever deleted from an input box: text that could not be sent stays there for the user.
 """
 
 from __future__ import annotations

@@ -48,7 +48,7 @@ _REPORT_LIMIT = 1 << 16
 
 
 class CapsuleArgs(NamedTuple):
-    """The capsule's parsed command line."""
+    """The terminal host process's parsed command line."""
 
     row: str
     """The absolute path of the row's folder."""

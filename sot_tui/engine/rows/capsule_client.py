@@ -45,11 +45,11 @@ STILL_LIMIT_SECS = 3.0
 
 
 class CapsuleUnreachable(SotError):
-    """The capsule did not respond on this connection. Reconnect, or check whether its process is alive."""
+    """The terminal host process did not respond on this connection. Reconnect, or check whether its process is alive."""
 
 
 class CapsuleVersionMismatch(SotError):
-    """The capsule uses another protocol version, and must be left alone."""
+    """The terminal host process uses another protocol version, and must be left alone."""
 
     def __init__(self, message: str, version: int) -> None:
         super().__init__(message)
@@ -61,7 +61,7 @@ class CapsuleVersionMismatch(SotError):
 
 @dataclass(frozen=True, slots=True)
 class CapsuleStatus:
-    """A capsule's response to a status request. Strings that come from the agent are untrusted."""
+    """A terminal host process's response to a status request. Strings that come from the agent are untrusted."""
 
     pid: int
     """The capsule's pid."""
@@ -104,7 +104,7 @@ class _PendingCapsuleRequest:
 
 
 class CapsuleClient:
-    """A connection to one capsule. Create it with `open`. Once `closed` is set, all requests fail."""
+    """A connection to one terminal host process. Create it with `open`. Once `closed` is set, all requests fail."""
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, timeout_s: float) -> None:
         self._reader, self._writer = reader, writer
@@ -126,7 +126,7 @@ class CapsuleClient:
 
     @classmethod
     async def open(cls, path: str, timeout_s: float = RESPONSE_TIMEOUT_SECS) -> Self:
-        """Connect to a capsule's socket. Raises CapsuleUnreachable or CapsuleVersionMismatch."""
+        """Connect to a terminal host process's socket. Raises CapsuleUnreachable or CapsuleVersionMismatch."""
         try:
             async with asyncio.timeout(timeout_s):
                 reader, writer = await asyncio.open_unix_connection(path, limit=capsule_protocol.LINE_LIMIT + 1)
@@ -207,7 +207,10 @@ class CapsuleClient:
             self._write_request("watch")
 
     def on_copied(self, callback: Callable[[str], None]) -> None:
-        """Register a callback for text that the program copies to the clipboard. Older capsules report none."""
+        """Register a callback for text that the program copies to the clipboard.
+
+        Older terminal host processes report none.
+        """
         self._on_copied = callback
         with suppress(CapsuleUnreachable):
             self._write_request("copies")
@@ -215,13 +218,13 @@ class CapsuleClient:
     async def subscribe_to_status(self, callback: Callable[[terminal_status.TerminalStatus], None]) -> bool:
         """Call `callback` with the foreground program's status, now and on each change.
 
-        Returns False if the capsule process is too old to support this.
+        Returns False if the terminal host process is too old to support this.
         """
         self._on_signs = callback
         return not await self._send_command("follow")
 
     async def mark_viewed(self) -> None:
-        """Tell the capsule that the user has seen the agent's latest status report."""
+        """Tell the terminal host process that the user has seen the agent's latest status report."""
         await self._send_command("viewed")
 
     def on_closed(self, callback: Callable[[], None]) -> None:
@@ -276,7 +279,8 @@ class CapsuleClient:
     async def type_if_unchanged(self, data: bytes, snapshot: TerminalSnapshot) -> str:
         """Send bytes only if the screen and input are unchanged since a snapshot. Return an error message or "".
 
-        The capsule checks this immediately before writing, which avoids a race between reading the screen and typing.
+        The terminal host process checks this immediately before writing, which avoids a race between reading the screen
+        and typing.
         """
         encoded = base64.b64encode(data).decode()
         return await self._send_command(
@@ -295,7 +299,7 @@ class CapsuleClient:
         return await self._send_command("end", reason=reason)
 
     async def close(self) -> None:
-        """Close the connection. The capsule keeps running."""
+        """Close the connection. The terminal host process keeps running."""
         self._listening.cancel()
         with suppress(asyncio.CancelledError):
             await self._listening

@@ -1,4 +1,4 @@
-"""The capsule's main loop, which serves one run of an agent until its exit is recorded on disk.
+"""The terminal host process's main loop, which serves one run of an agent until its exit is recorded on disk.
 
 Reading the agent's output has priority. Each iteration reads output, serves clients and feeds a limited amount of
 output to the terminal emulator; none of these blocks the others. The run is over when the agent has exited *and*
@@ -96,7 +96,7 @@ class AgentRun:
 
     @property
     def phase(self) -> str:
-        """The run's lifecycle state, as reported to clients."""
+        """The agent run's lifecycle state, as reported to clients."""
         if self.child.exit_status is not None:
             return "ended"
         if self._stop_requested_at is not None:
@@ -254,7 +254,7 @@ class AgentRun:
 
 
 class CapsuleLoop:
-    """The capsule's event loop. One selector watches the terminal, the client sockets and signals."""
+    """The terminal host process's event loop. One selector watches the terminal, the client sockets and signals."""
 
     def __init__(self, run: AgentRun, listener: socket.socket, identity: CapsuleIdentity) -> None:
         self._run = run
@@ -273,7 +273,7 @@ class CapsuleLoop:
         signal.signal(signal.SIGTERM, self._on_sigterm)
 
     def serve_until_exit(self) -> None:
-        """Serve until the run is over, then send clients the `ended` event."""
+        """Serve until the agent run is over, then send clients the `ended` event."""
         run = self._run
         run.tick()  # the agent may have exited before the SIGCHLD handler was installed
         while not run.is_over:

@@ -1,9 +1,9 @@
 """Starts, monitors, restarts and stops the process (capsule) that owns each agent terminal (row).
 
 Capsules outlive the engine, which reconnects to them at startup. Each is polled over its socket every two seconds, and
-immediately when the socket closes. A run has ended when its record on disk says so. A capsule that disappears without
-that record has crashed, and is restarted with backoff up to a limit. A live capsule that does not respond is marked
-unreachable and never replaced. A run started by another implementation is marked foreign and left alone. See
+immediately when the socket closes. An agent run has ended when its record on disk says so. A capsule that disappears
+without that record has crashed, and is restarted with backoff up to a limit. A live capsule that does not respond is
+marked unreachable and never replaced. A run started by another implementation is marked foreign and left alone. See
 docs/reference/socket.md.
 """
 
@@ -65,7 +65,7 @@ class ManagedRow:
 
 
 class CapsuleManager:
-    """Base class of `RowManager` that manages capsule processes. It never adds, saves or removes a row."""
+    """Base class of `RowManager` that manages capsule processes. It never adds, saves or removes a terminal."""
 
     def __init__(
         self,
@@ -101,7 +101,7 @@ class CapsuleManager:
     async def _start_capsule(self, managed: ManagedRow, *, resumes: bool) -> RowRefusal | None:
         """Start the process that owns an agent's terminal, and return the error if that fails.
 
-        The caller holds the row's lock.
+        The caller holds the terminal's lock.
         """
         row = managed.row
         self._update_row(managed, phase=RowPhase.STARTING, activation_error="")
@@ -172,13 +172,13 @@ class CapsuleManager:
                 await self._start_capsule(managed, resumes=True)
 
     def _record_row_error(self, managed: ManagedRow, message: str) -> None:
-        """Store an error on the row and log it, unless it repeats the previous error."""
+        """Store an error on the terminal and log it, unless it repeats the previous error."""
         if managed.row.activation_error != message:
             self._update_row(managed, activation_error=message)
             self._log(f"agent '{managed.row.slug}': {message}", False)
 
     async def _check_capsule(self, managed: ManagedRow) -> float | None:
-        """Check a capsule once. If it has crashed, return the delay before its restart, otherwise None."""
+        """Check a terminal host process once. If it has crashed, return the delay before its restart, otherwise None."""
         async with managed.lock:
             if not managed.row.run or (managed.row.phase in FINAL_PHASES and managed.client is None):
                 return None
@@ -233,9 +233,9 @@ class CapsuleManager:
                 await self._start_capsule(managed, resumes=True)
 
     async def _ensure_connected(self, managed: ManagedRow) -> bool:
-        """Connect to the capsule process if needed, and return whether connected.
+        """Connect to the terminal host process if needed, and return whether connected.
 
-        If it uses another protocol version, its row is marked as foreign and left alone.
+        If it uses another protocol version, its terminal is marked as foreign and left alone.
         """
         if managed.client is not None and not managed.client.closed.is_set():
             return True
@@ -255,7 +255,10 @@ class CapsuleManager:
         return True
 
     async def _refresh_status(self, managed: ManagedRow) -> bool:
-        """Fetch the capsule's status and update the row's phase. Return whether the capsule responded."""
+        """Fetch the terminal host process's status and update the terminal's phase.
+
+        Return whether the capsule responded.
+        """
         if not await self._ensure_connected(managed) or managed.client is None:
             return False
         try:
@@ -270,7 +273,7 @@ class CapsuleManager:
     async def _apply_run_record(self, managed: ManagedRow) -> bool:
         """Update an agent terminal's state from its `run.json`, and return whether it must not be restarted.
 
-        That is so if the run has ended, another implementation started it, or the file is unreadable.
+        That is so if the agent run has ended, another implementation started it, or the file is unreadable.
         """
         row = managed.row
         folder = paths.row_folder(self._environ, row.id)
@@ -311,7 +314,7 @@ class CapsuleManager:
     async def _stop_agent_run(self, managed: ManagedRow, reason: str) -> str:
         """Stop a terminal's agent and verify that it has exited. Return an error message, or "" on success.
 
-        The caller holds the row's lock.
+        The caller holds the terminal's lock.
         """
         if not managed.row.run:  # not polled yet, or never started
             try:
@@ -376,7 +379,7 @@ class CapsuleManager:
         return paths.row_folder(self._environ, managed.row.id)
 
     def _update_row(self, managed: ManagedRow, **changes: object) -> None:
-        """Change fields of a row in memory, and notify the listeners if anything changed."""
+        """Change fields of a terminal in memory, and notify the listeners if anything changed."""
         updated = replace(managed.row, **changes)  # type: ignore[arg-type]  # the names are those of a row
         if updated != managed.row:
             managed.row = updated

@@ -1,4 +1,4 @@
-"""The message format between the engine and a capsule, version 1 (the `lane` field on the wire).
+"""The message format between the engine and a terminal host process, version 1 (the `lane` field on the wire).
 
 The protocol is private, and versioned because a capsule outlives the engine that started it. Each message is one line
 of compact, strictly parsed JSON of at most 1 MiB. A response repeats its request's id; events have no id.
@@ -180,7 +180,7 @@ def encode_line_wraps(rows: Iterable[tuple[int, int]]) -> dict[str, object]:
 def decode_line_wraps(message: Mapping[str, Any], numbers: Iterable[int], columns: int) -> tuple[int, ...]:
     """Return the cell count at which each given row wraps, or 0 if it does not. Raises MalformedCapsuleMessage.
 
-    Older capsules never send this field.
+    Older terminal host processes never send this field.
     """
     wrapped = message.get("wrapped", {})
     if not isinstance(wrapped, dict):

@@ -1,4 +1,4 @@
-"""The capsule's request handlers, one per operation of the capsule protocol.
+"""The terminal host process's request handlers, one per operation of the capsule protocol.
 
 The protocol is private and versioned (see `capsule_protocol`). A client of another version gets an error, but can still
 request `status`, which every version supports. Requests are validated here, and a client that sends a malformed line is
@@ -39,7 +39,7 @@ _REASON_LIMIT = 500
 
 
 class CapsuleIdentity(NamedTuple):
-    """Identifies a capsule process and its agent terminal (row) to clients."""
+    """Identifies a terminal host process and its agent terminal (row) to clients."""
 
     row: str
     """The row's folder."""
@@ -67,7 +67,7 @@ class _PasteInProgress(NamedTuple):
 
 
 class CapsuleRequestHandler:
-    """Handles the requests that clients send to one capsule."""
+    """Handles the requests that clients send to one terminal host process."""
 
     def __init__(self, run: AgentRun, identity: CapsuleIdentity) -> None:
         self._run = run

@@ -1,4 +1,4 @@
-"""The capsule's socket server: accepts clients of the same user and buffers their requests and responses.
+"""The terminal host process's socket server: accepts clients of the same user and buffers their requests and responses.
 
 As on the control socket (docs/reference/socket.md), a connection from another user is closed unread, and a client that
 stops reading is dropped after ten seconds. A client's next request is not read until its previous response has been
@@ -44,13 +44,15 @@ _UMASK = 0o177
 
 
 class CapsuleListenFailure(NamedTuple):
-    """The capsule's socket could not be created."""
+    """The terminal host process's socket could not be created."""
 
     reason: str
 
 
 def listen(disk: Disk, row: str) -> tuple[socket.socket, str] | CapsuleListenFailure:
-    """Create a capsule's listening socket, and return it with its path. The caller holds the row's lock.
+    """Create a terminal host process's listening socket, and return it with its path.
+
+    The caller holds the terminal's lock.
 
     An existing socket file is replaced: the lock was free, so the process that created the file is gone.
     """

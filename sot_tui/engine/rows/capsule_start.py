@@ -1,9 +1,9 @@
-"""The engine's side of spawning a capsule process and checking whether one is running.
+"""The engine's side of spawning a terminal host process and checking whether one is running.
 
 A capsule is always a newly executed program, never a plain fork, because the dashboard and the daemon have threads. It
 validates its arguments, detaches and reports success or failure in one line. Its argv[0] is `sot-capsule` in the
-interpreter's folder and the row's folder is a separate argument, which lets any session inside it find its row
-(ROW-04). Some Pythons overwrite argv[0], so we also recognize a capsule by its module name.
+interpreter's folder and the terminal's folder is a separate argument, which lets any session inside it find its
+terminal (ROW-04). Some Pythons overwrite argv[0], so we also recognize a capsule by its module name.
 """
 
 from __future__ import annotations
@@ -72,7 +72,7 @@ def initial_terminal_size(size: tuple[int, int] | None) -> tuple[int, int]:
 
 
 def start(disk: Disk, request: CapsuleStartRequest) -> CapsuleStarted | CapsuleStartFailure:
-    """Start a capsule and wait for its report, blocking for at most `START_SECS`."""
+    """Start a terminal host process and wait for its report, blocking for at most `START_SECS`."""
     program = f"{os.path.dirname(os.path.abspath(sys.executable))}/{processes.CAPSULE_PROGRAM}"
     flags = ["--run", request.run, "--cols", str(request.columns), "--lines", str(request.lines)]
     flags += ["--resume"] if request.resumes else []

@@ -1,4 +1,4 @@
-"""The capsule's terminal emulator, fed from a bounded queue of agent output.
+"""The terminal host process's terminal emulator, fed from a bounded queue of agent output.
 
 Output is fed in small batches, so that emulation never blocks reading or serving clients. No output is skipped: when
 the queue is full, reading pauses until the emulator catches up, as with any slow terminal. An exception in the emulator
@@ -170,7 +170,7 @@ class QueuedEmulator:
     def history(self, start: int, count: int) -> tuple[int, int, list[CellRow], list[int]]:
         """Return a page of scrollback as (oldest stored index, total row count, rows, wrap widths).
 
-        Rows are numbered from the start of the run, so indexes stay valid when old rows are discarded.
+        Rows are numbered from the start of the agent run, so indexes stay valid when old rows are discarded.
         """
         empty: tuple[int, int, list[CellRow], list[int]] = (0, 0, [], [])
         return self._reset_emulator_on_error(partial(self._read_scrollback, start, count), empty)

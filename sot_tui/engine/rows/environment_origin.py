@@ -51,7 +51,7 @@ def resolve_environment(home: CommHome, engine_env: Mapping[str, str], caller_pi
 
 
 def read_capsule_environment(engine_env: Mapping[str, str], pid: int) -> dict[str, str]:
-    """Return the environment of a capsule that an earlier engine started; empty if it cannot be read."""
+    """Return the environment of a terminal host process that an earlier engine started; empty if it cannot be read."""
     resolved = processes.read_environment(pid) or {}
     return resolved and _override_with_engine_variables(resolved, engine_env, set())
 

@@ -1,8 +1,8 @@
-"""Serializes a terminal screen, for the capsule protocol and for the file that stores a run's last screen.
+"""Serializes a terminal screen, for the capsule protocol and for the file that stores an agent run's last screen.
 
-Before it exits, the capsule writes `screen.json` to the run's folder in the protocol's format, so that an ended row can
-still be viewed. An oversized screen is not saved, and a killed capsule saves none. The file is validated like any
-message from a capsule.
+Before it exits, the terminal host process writes `screen.json` to the run's folder in the protocol's format, so that an
+ended row can still be viewed. An oversized screen is not saved, and a killed capsule saves none. The file is validated
+like any message from a capsule.
 """
 
 from __future__ import annotations
@@ -100,7 +100,7 @@ def decode_saved_screen(fields: Mapping[str, Any]) -> ScreenSnapshot:
 
 
 def read(disk: Disk, folder: str) -> ScreenSnapshot | None:
-    """Return the last screen of the run in `folder`, or None if none was saved. Raises UnreadableError."""
+    """Return the last screen of the agent run in `folder`, or None if none was saved. Raises UnreadableError."""
     path = f"{folder}/{FILE}"
     try:
         fields = capsule_protocol.decode_line(disk.read_up_to(path, LIMIT))

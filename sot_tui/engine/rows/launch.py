@@ -1,4 +1,4 @@
-"""Builds the command line and environment for a row's agent, and selects the conversation to resume.
+"""Builds the command line and environment for a terminal's agent, and selects the conversation to resume.
 
 An agent inherits the user's environment, minus the variables that identify another agent or terminal, a service's
 sockets and secrets, and sot-tui's per-process variables. A missing program is reported before the start, with the
@@ -322,7 +322,7 @@ def build_environment(
 
 
 def self_file_path(engine_info: EnginePaths, row_id: str) -> str:
-    """Return the path of the file that stores an agent's mail address (the self file)."""
+    """Return the path of the file that stores an agent's mail address (the identity file)."""
     return f"{engine_info.home}/self/{engine_info.host}__{row_id}.txt"
 
 

@@ -1,7 +1,7 @@
-"""Opens a row's terminal for viewing: live through its capsule, or as the saved screen of its last run.
+"""Opens a row's terminal for viewing: live through its terminal host process, or as the saved screen of its last run.
 
 Both engine clients use this directly. They run as the same user on the same machine as the capsule, so screens never
-pass through the engine. A failed connection is never taken to mean that the run has ended; only the row's folder
+pass through the engine. A failed connection is never taken to mean that the agent run has ended; only the row's folder
 decides that.
 """
 

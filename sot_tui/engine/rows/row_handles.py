@@ -1,6 +1,6 @@
 """Reads and removes the mail addresses (handles) of this machine's agent terminals (rows).
 
-They are stored in the registry and in one file per agent (its self file). Every function blocks on disk I/O, so
+They are stored in the registry and in one file per agent (its identity file). Every function blocks on disk I/O, so
 `RowManager` calls them in a thread.
 """
 
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 
 def read_identity_file_handles(home: CommHome, engine_info: launch.EnginePaths, ids: Iterable[str]) -> dict[str, str]:
-    """Return the mail address (handle) stored in each agent's identity file, keyed by row id."""
+    """Return the mail address (handle) stored in each agent's identity file, keyed by terminal id."""
     handles: dict[str, str] = {}
     for row_id in ids:
         with suppress(SotError):
@@ -35,7 +35,7 @@ def read_identity_file_handles(home: CommHome, engine_info: launch.EnginePaths, 
 
 
 def read_registered_row_ids(home: CommHome, host: str, rows: Iterable[Row]) -> dict[str, str]:
-    """Map each mail address (handle) that these terminals claim on this host to its row id in the registry."""
+    """Map each mail address (handle) that these terminals claim on this host to its terminal id in the registry."""
     current = registry.read(home)
     if not isinstance(current, Registry):
         return {}

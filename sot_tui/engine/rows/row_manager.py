@@ -130,7 +130,7 @@ class RowManager(CapsuleManager):
     def listen(self, callback: Callable[[str, Row], None]) -> Callable[[], None]:
         """Register a callback for changes to agent terminals, and return an unsubscribe function.
 
-        The callback gets the action and the row. See docs/reference/socket.md.
+        The callback gets the action and the terminal. See docs/reference/socket.md.
         """
         self._listeners.append(callback)
         return lambda: self._listeners.remove(callback)
@@ -376,7 +376,7 @@ class RowManager(CapsuleManager):
         return None
 
     async def mark_viewed(self, key: str) -> str:
-        """Clear the `done` state of an agent that the user is viewing. Return its row id, or "" if unknown.
+        """Clear the `done` state of an agent that the user is viewing. Return its terminal id, or "" if unknown.
 
         See docs/reference/socket.md.
         """
@@ -428,8 +428,8 @@ class RowManager(CapsuleManager):
     async def type_if_unchanged(self, key: str, data: bytes, snapshot: TerminalSnapshot) -> str | None:
         """Type bytes into an agent's terminal only if its screen still matches a snapshot.
 
-        Returns "" on success, an error message on refusal, or None if the capsule did not respond and the outcome is
-        unknown.
+        Returns "" on success, an error message on refusal, or None if the terminal host process did not respond and the
+        outcome is unknown.
         """
         managed = self._find_managed_row(key)
         if managed is None or managed.row.phase is not RowPhase.READY or managed.client is None:

@@ -1,11 +1,11 @@
 """The files of one run of a row: its record, its terminal recording and its last screen.
 
 `drawer.voyage` holds the id of the row's current run, and each run is stored in `voyages/<uuid>/`
-(docs/reference/socket.md). `run.json` is written durably, because a capsule exits only once its end is recorded there.
-The recording is best effort and never blocks the agent. It contains output and resizes, never input.
+(docs/reference/socket.md). `run.json` is written durably, because a terminal host process exits only once its end is
+recorded there. The recording is best effort and never blocks the agent. It contains output and resizes, never input.
 
-A run keeps at most the newest 16 MiB of its recording, and a row keeps five runs. Pruning removes only the files that
-this module creates.
+An agent run keeps at most the newest 16 MiB of its recording, and a row keeps five runs. Pruning removes only the files
+that this module creates.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ _LOCK_EX_NB = 2 | 4
 
 
 class RunRecord(NamedTuple):
-    """The contents of a run's `run.json`."""
+    """The contents of an agent run's `run.json`."""
 
     run: str
     argv: tuple[str, ...]
@@ -83,7 +83,7 @@ class RunRecord(NamedTuple):
 
     @property
     def exit_description(self) -> str:
-        """A description of how the run ended, for the user; empty while it runs."""
+        """A description of how the agent run ended, for the user; empty while it runs."""
         if self.ended is None:
             return ""
         how = f"it was ended by signal {self.signal}" if self.signal else f"it exited with {self.exit}"
@@ -97,7 +97,7 @@ def run_path(row: str, run: str) -> str:
 
 
 def recording_file_path(row: str, run: str) -> str:
-    """Return the path of the newest segment of a run's recording."""
+    """Return the path of the newest segment of an agent run's recording."""
     return f"{run_path(row, run)}/{_CAST}"
 
 
@@ -128,7 +128,7 @@ def read_current_run_id(disk: Disk, row: str) -> str:
 
 
 def read_record(disk: Disk, row: str, run: str) -> RunRecord | None:
-    """Return a run's parsed `run.json`, or None if it has none. Raises UnreadableError."""
+    """Return an agent run's parsed `run.json`, or None if it has none. Raises UnreadableError."""
     return JsonFile(disk, f"{run_path(row, run)}/{_RECORD}", _RECORD_LIMIT).load(_parse_run_record, None)
 
 
@@ -201,7 +201,7 @@ class RunWriter:
         return None
 
     def close(self) -> None:
-        """Release the lock. A capsule holds it until it exits."""
+        """Release the lock. A terminal host process holds it until it exits."""
         if self._lock >= 0:
             self.disk.close(self._lock)
             self._lock = -1
@@ -229,7 +229,7 @@ class RunWriter:
         self.disk.flush_folder(self.row)
 
     def discard(self) -> None:
-        """Remove the folder of a run whose agent never started."""
+        """Remove the folder of an agent run whose agent never started."""
         with suppress(OSError):
             self._remove_run_files(run_path(self.row, self._run))
 
@@ -240,7 +240,7 @@ class RunWriter:
         )
 
     def prune_old_runs(self) -> None:
-        """Remove all but the newest `RUNS_KEPT` runs. A run that cannot be removed is retried next time."""
+        """Remove all but the newest `RUNS_KEPT` runs. An agent run that cannot be removed is retried next time."""
         with suppress(OSError):
             runs = sorted(filter(RUN_ID.fullmatch, self.disk.listdir(f"{self.row}/voyages")), reverse=True)
             for run in [run for run in runs if run != self._run][RUNS_KEPT - 1 :]:
@@ -248,7 +248,7 @@ class RunWriter:
                     self._remove_run(run_path(self.row, run))
 
     def _remove_run(self, path: str) -> None:
-        """Remove a run's folder, unless it is locked or contains files that this module did not create."""
+        """Remove an agent run's folder, unless it is locked or contains files that this module did not create."""
         disk = self.disk
         info = disk.stat(path)
         names = set(disk.listdir(path)) if stat.S_ISDIR(info.st_mode) and info.st_uid == os.geteuid() else {""}

@@ -198,7 +198,7 @@ def _check_agent_can_start(
 
 
 def _new_row_id(home: CommHome, environ: Mapping[str, str], slug: str, taken: set[str], ending: str = "") -> str:
-    """Return an id of the form `ws-<slug>-<hex>` that no row on this machine has ever had.
+    """Return an id of the form `ws-<slug>-<hex>` that no terminal on this machine has ever had.
 
     See docs/reference/socket.md.
     """

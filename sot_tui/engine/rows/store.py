@@ -1,8 +1,8 @@
-"""Loads and saves row files: `<config folder>/workspaces-<declared host>/<slug>.toml` (docs/reference/socket.md).
+"""Loads and saves terminal files: `<config folder>/workspaces-<declared host>/<slug>.toml` (docs/reference/socket.md).
 
 Files are replaced atomically and durably. TOML tables written by other programs are preserved. An unreadable or invalid
-file is reported and never overwritten, and its row does not run. The files mirror the engine's state, and are read only
-once, at startup.
+file is reported and never overwritten, and its terminal does not run. The files mirror the engine's state, and are read
+only once, at startup.
 """
 
 from __future__ import annotations

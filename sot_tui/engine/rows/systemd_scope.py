@@ -1,7 +1,7 @@
 """Puts each agent terminal (row) in its own systemd scope, because systemd-oomd kills whole cgroups.
 
-The capsule moves itself before it starts the agent, so all of the row's processes are in the scope. If there is no user
-manager, or it refuses or does not respond, the row stays in the cgroup where it was started.
+The terminal host process moves itself before it starts the agent, so all of the row's processes are in the scope. If
+there is no user manager, or it refuses or does not respond, the row stays in the cgroup where it was started.
 """
 
 from __future__ import annotations

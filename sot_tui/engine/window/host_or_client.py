@@ -1,9 +1,9 @@
 """Chooses a dashboard's role: run the engine (host), connect to the process that does, or be read-only.
 
 A kernel lock decides who hosts, so no work is done twice. A client that loses its engine races for the lock at once,
-and the losers become clients of the winner. A window that is rejected (another comm home, an incompatible version, a
-stopped host) runs a read-only engine of its own, shows the reason, and retries. All of this runs on the engine thread,
-so a window whose terminal is blocked still takes over.
+and the losers become clients of the winner. A window that is rejected (another message folder, an incompatible version,
+a stopped host) runs a read-only engine of its own, shows the reason, and retries. All of this runs on the engine
+thread, so a window whose terminal is blocked still takes over.
 """
 
 from __future__ import annotations

@@ -127,7 +127,7 @@ def is_operator_alias(name: str) -> bool:
 class AgentWaiter:
     """Waits for an agent to answer a question or, without a question, to finish its turn.
 
-    `own_handle` is the handle of the waiting session.
+    `own_handle` is the address (handle) of the waiting session.
     """
 
     def __init__(self, home: CommHome, handle: str, question: questions.MailQuestion | None, own_handle: str) -> None:

@@ -1,4 +1,4 @@
-"""Resumes an agent that Ctrl+Z has suspended, and records its permission mode. Both run in the capsule process."""
+"""Resumes an agent that Ctrl+Z has suspended, and records its permission mode. Both run in the terminal host process."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ _CTRL_Z = re.compile(rb"\x1a|\x1b\[122(?::\d*)*;(?:5|69|133|197)(?::\d)?u|\x1b\[
 class SuspendGuard:
     """Resumes an agent that suspends itself on Ctrl+Z, since there is no shell in which to type `fg`.
 
-    A job started from a shell in the row is left alone, because `fg` works there.
+    A job started from a shell in the terminal is left alone, because `fg` works there.
     """
 
     def __init__(self, child: AgentProcess) -> None:
