@@ -22,7 +22,7 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import frames, inbox, mounts
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.engine.executors import GrowingThreadPool
-from sot_tui.engine.mail.filer import FilingRequest, FilingSuccess, MessageFiler
+from sot_tui.engine.mail.filer import DeliveryRequest, InboxDeliverer, InboxDeliverySuccess
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -77,11 +77,11 @@ def _through_one_daemon(home: CommHome) -> float:
 
 async def _handed_over(home: CommHome) -> float:
     pool = GrowingThreadPool("bench", _WRITERS)
-    filer = MessageFiler(home, os.environ, "here", pool.run, lambda _words, _good: None)
+    filer = InboxDeliverer(home, os.environ, "here", pool.run, lambda _words, _good: None)
 
     async def write(sender: str) -> None:
         for _ in range(_FILINGS):
-            assert await filer.file(FilingRequest(sender, "reader", "x" * 200)) == FilingSuccess()
+            assert await filer.deliver_message(DeliveryRequest(sender, "reader", "x" * 200)) == InboxDeliverySuccess()
 
     began = time.monotonic()
     await asyncio.gather(*(write(f"writer-{number}") for number in range(_WRITERS)))
@@ -101,7 +101,7 @@ def _file(home: CommHome, line: bytes, wait_s: float | None = None) -> None:
     for _ in range(_FILINGS):
         manager = mounts.lock_manager_for_append(home)
         filed = inbox.append_lines(home, "reader", line, manager, wait_s)
-        assert isinstance(filed, inbox.Filed), filed
+        assert isinstance(filed, inbox.MessagesAppended), filed
 
 
 def _append(lock: str, path: str, line: bytes, count: int = _FILINGS) -> None:

@@ -121,7 +121,7 @@ def _file(fleet: Fleet) -> None:
     handle = fleet.handles[-1]
     line = frames.encode_frame("writer", handle, "writer", "numbers please", format_timestamp(time.time()))
     filed = inbox.append_lines(fleet.home, handle, line)
-    assert isinstance(filed, inbox.Filed), filed
+    assert isinstance(filed, inbox.MessagesAppended), filed
 
 
 def _mail_round(fleet: Fleet, disk: _Timed, pane: Pane, counts: Iterator[int]) -> float:

@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING
 from bench.shared.fleets import Fleet
 from bench.shared.measure import Figure, apart
 from bench.shared.pane import Pane
-from sot_tui.engine.rows.row import Row, RowSpec
+from sot_tui.engine.rows.row import NewTerminalSpec, Row
 from sot_tui.engine.service import Engine
 
 if TYPE_CHECKING:
@@ -182,7 +182,7 @@ class _Rowed:
         async with Engine(self._fleet.home, self._fleet.environ) as engine:
             while engine.rows is None:  # noqa: ASYNC110  (as tests wait for it)
                 await asyncio.sleep(0.05)
-            row = await engine.rows.create(RowSpec("the-row", str(root), command=self._command))
+            row = await engine.rows.create(NewTerminalSpec("the-row", str(root), command=self._command))
             assert isinstance(row, Row), row
             while engine.fleet.rows[row.id].phase != "ready":  # noqa: ASYNC110  (as above)
                 await asyncio.sleep(0.05)

@@ -46,7 +46,7 @@ def figures(folder: Path) -> Iterator[Figure]:
     counts = iter(range(_LINES + 1, 2 * _LINES))
 
     def file_one() -> None:
-        assert isinstance(inbox.append_lines(home, "reader", line), inbox.Filed)
+        assert isinstance(inbox.append_lines(home, "reader", line), inbox.MessagesAppended)
 
     def count_again() -> None:
         found = inbox.count_unread(home, "reader")

@@ -92,7 +92,7 @@ def _woken(box: Box, home: CommHome, handles: Iterator[str]) -> float:
     before = _entered(log)
     line = frames.encode_frame("peer", handle, "r", "hello", format_timestamp(time.time()))
     filed = inbox.append_lines(home, handle, line, mounts.lock_manager_for_append(home))
-    assert isinstance(filed, inbox.Filed), filed
+    assert isinstance(filed, inbox.MessagesAppended), filed
     began = time.monotonic()
     while len(_entered(log)) == len(before):
         assert time.monotonic() - began < _LATEST_SECS, f"{handle} is not woken"

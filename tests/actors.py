@@ -16,7 +16,7 @@ import sys
 from pathlib import Path
 from typing import Any, Self
 
-from sot_tui.base.race_points import set_listener
+from sot_tui.base.race_points import set_race_point_listener
 from sot_tui.comm import registry_lock
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.comm.mounts import home_reads_are_never_stale
@@ -140,7 +140,7 @@ def _main() -> None:
                 _say(at=point)
                 _hear()
 
-        set_listener(at)
+        set_race_point_listener(at)
         match said["do"]:
             case "take":
                 outcome = acquire(home, RegistryTimeout[said["wait"]])
@@ -160,7 +160,7 @@ def _main() -> None:
             case "clear":
                 cleared = clear_stale_lock(home)
                 _say(cleared=type(cleared).__name__, said=cleared.message)
-        set_listener(None)
+        set_race_point_listener(None)
 
 
 if __name__ == "__main__":

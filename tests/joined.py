@@ -73,24 +73,24 @@ class JoinedSession(Session):
         path = Path(self.home.state_folder, name)
         return path.read_text() if path.exists() else None
 
-    def end(self, *, home: CommHome | None = None, **more: Any) -> turn_end.TurnHeld | turn_end.TurnEndAllowed:
+    def end(self, *, home: CommHome | None = None, **more: Any) -> turn_end.TurnExtended | turn_end.TurnEndAllowed:
         """Run the end-of-turn check, and record a hold as the hook command does."""
         turn = turn_end.TurnEndEvent(KEY, held_before=False, transcript=str(self.transcript), last_message="")
         outcome = self.check(turn._replace(**more), home)
-        if isinstance(outcome, turn_end.TurnHeld):
+        if isinstance(outcome, turn_end.TurnExtended):
             turn_end.commit_turn_extension(home or self.home, outcome)
         return outcome
 
     def check(
         self, turn: turn_end.TurnEndEvent, home: CommHome | None = None
-    ) -> turn_end.TurnHeld | turn_end.TurnEndAllowed:
+    ) -> turn_end.TurnExtended | turn_end.TurnEndAllowed:
         """Run the end-of-turn check without recording its result."""
         return turn_end.check_turn_end(home or self.home, self.who_am_i(), turn)
 
     def held(self, **more: Any) -> str:
         """Assert that the check holds the turn open, and return the reason."""
         outcome = self.end(**more)
-        assert isinstance(outcome, turn_end.TurnHeld), outcome
+        assert isinstance(outcome, turn_end.TurnExtended), outcome
         return outcome.reason
 
     def ended(self, **more: Any) -> tuple[str, ...]:

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from sot_tui.comm import names
-from sot_tui.engine.rows.row import FINAL_PHASES, Row, RowPhase, RowRefusal, RowSpec
+from sot_tui.engine.rows.row import FINAL_PHASES, NewTerminalSpec, Row, TerminalPhase, TerminalRequestRefused
 from sot_tui.engine.rows.terminal_values import TerminalSnapshot
 from sot_tui.wake.terminal import TerminalEmulator
 
@@ -33,12 +33,12 @@ class FakeRowSupervisor:
     has_started: bool = True
     hold: asyncio.Event | None = None
     """If present, `type` waits for this event between the text and Enter."""
-    refuses: RowRefusal | None = None
+    refuses: TerminalRequestRefused | None = None
     """If present, every change is refused with this value."""
     listeners: list[Callable[[str, Row], None]] = field(default_factory=list)
 
     def add(self, slug: str, **more: object) -> Row:
-        row = Row(f"ws-{slug}-1", slug, slug, f"/src/{slug}", 1, phase=RowPhase.READY)
+        row = Row(f"ws-{slug}-1", slug, slug, f"/src/{slug}", 1, phase=TerminalPhase.READY)
         row = replace(row, **more)  # type: ignore[arg-type]  # the names are those of a row
         self.rows[row.id] = row
         return row
@@ -56,11 +56,11 @@ class FakeRowSupervisor:
         held = (row.id for row in self.list_rows() if row.phase not in FINAL_PHASES and self.row_handle(row) == handle)
         return next(held, "")
 
-    async def create(self, wanted: RowSpec) -> Row | RowRefusal:
+    async def create(self, wanted: NewTerminalSpec) -> Row | TerminalRequestRefused:
         if self.refuses:
             return self.refuses
         if not os.path.isdir(wanted.root):
-            return RowRefusal("no_such_path", f"project_root does not exist: {wanted.root}")
+            return TerminalRequestRefused("no_such_path", f"project_root does not exist: {wanted.root}")
         slug = names.slugify(wanted.label)
         agent = wanted.agent or ("claude" if wanted.autostart_claude else "none")
         row = self.add(
@@ -69,20 +69,20 @@ class FakeRowSupervisor:
         self.say("created", row)
         return row
 
-    async def destroy(self, key: str) -> object | RowRefusal:
+    async def destroy(self, key: str) -> object | TerminalRequestRefused:
         if self.refuses:
             return self.refuses
         row = self.rows.pop(key)
         self.say("destroyed", row)
         return row
 
-    async def declare_handle(self, row_id: str, handle: str) -> RowRefusal | None:
+    async def declare_handle(self, row_id: str, handle: str) -> TerminalRequestRefused | None:
         if self.refuses:
             return self.refuses
         if not names.is_file_safe_handle(handle):
-            return RowRefusal("bad_handle", f'invalid handle: "{handle}"')
+            return TerminalRequestRefused("bad_handle", f'invalid handle: "{handle}"')
         if row_id not in self.rows:
-            return RowRefusal("unknown_workspace", f'unknown workspace: "{row_id}"')
+            return TerminalRequestRefused("unknown_workspace", f'unknown workspace: "{row_id}"')
         for other in self.list_rows():
             if other.agent_handle == handle:
                 self.rows[other.id] = replace(other, agent_handle="")
@@ -94,18 +94,20 @@ class FakeRowSupervisor:
         self.seen.append(key)
         return key
 
-    async def resume(self, key: str) -> Row | RowRefusal:
+    async def resume(self, key: str) -> Row | TerminalRequestRefused:
         if self.refuses:
             return self.refuses
-        self.rows[key] = replace(self.rows[key], phase=RowPhase.READY)
+        self.rows[key] = replace(self.rows[key], phase=TerminalPhase.READY)
         return self.rows[key]
 
-    async def type(self, key: str, data: bytes, *, enter: bool) -> Typed | RowRefusal:
+    async def type(self, key: str, data: bytes, *, enter: bool) -> Typed | TerminalRequestRefused:
         row = self.find(key)
         assert row is not None
-        if row.phase is not RowPhase.READY:
+        if row.phase is not TerminalPhase.READY:
             phase = row.phase.value
-            return RowRefusal("capsule_not_ready", f"capsule row not ready (phase: {phase})", (("phase", phase),))
+            return TerminalRequestRefused(
+                "capsule_not_ready", f"capsule row not ready (phase: {phase})", (("phase", phase),)
+            )
         self.typed.append((row.id, data, False))
         if self.hold is not None:
             await self.hold.wait()
@@ -113,10 +115,10 @@ class FakeRowSupervisor:
             self.typed.append((row.id, b"\r", True))
         return Typed(len(data), "sent" if enter else "not_sent")
 
-    async def screen(self, key: str) -> TerminalSnapshot | RowRefusal:
+    async def screen(self, key: str) -> TerminalSnapshot | TerminalRequestRefused:
         row = self.find(key)
         if row is None:
-            return RowRefusal("unknown_workspace", f"unknown workspace: {key}")
+            return TerminalRequestRefused("unknown_workspace", f"unknown workspace: {key}")
         terminal = TerminalEmulator(6, 2)
         terminal.feed("❯ hi\r\n日\x1b[2;3H".encode(), 0)
         return TerminalSnapshot(terminal.snapshot(0), "ready", 0, synchronizing=False)

@@ -38,7 +38,7 @@ from sot_tui.engine.client import MergeChoices, MergeRequest, MessageKind, Shown
 from sot_tui.engine.merges.store import MergeJob, MergeJobFile
 from sot_tui.engine.service import Engine
 from sot_tui.fleet.merges import MergeProgress, MergeState
-from sot_tui.fleet.state import row_key, session_key
+from sot_tui.fleet.state import session_key, terminal_list_key
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 from sot_tui.screens.messages.mail import InboxScreen
@@ -135,7 +135,7 @@ def _scene(folder: Path) -> Scene:
     rows, sessions = dict(scene.fleet.rows), {}
     for name, turn in DAY.items():
         session = _session(folder, name, turn)
-        sessions[session_key(session) if turn.place else row_key(name)] = session
+        sessions[session_key(session) if turn.place else terminal_list_key(name)] = session
         if row := rows.get(name):
             says = f"approve Bash: {turn.words}" if turn.sign == "?" else ""
             report = row.report._replace(state=session.report.state, says=says, since=NOW - 240)
@@ -220,7 +220,7 @@ class Stage:
         for message in READ:
             self._file(message)
         batch = inbox.read_unread_batch(self.home, ME)
-        if isinstance(batch, inbox.UnreadBatch):
+        if isinstance(batch, inbox.UnreadMessageBatch):
             inbox.write_cursor(self.home, ME, batch)
         for message in UNREAD:
             self._file(message)
@@ -389,7 +389,7 @@ def store_merges(stage: Stage) -> None:
     jobs = []
     for number, name in enumerate(("docs", "parser", "billing", "mobile")):
         failed, branch = name == "billing", f"wt/{name}"
-        shown = ShownMerge(row_key(name), name, f"/src/{name}", "/src/shop", branch, "1" * 40, "main")
+        shown = ShownMerge(terminal_list_key(name), name, f"/src/{name}", "/src/shop", branch, "1" * 40, "main")
         state, text = (
             (MergeState.FAILED, "The check failed (exit 2)")
             if failed

@@ -13,7 +13,7 @@ from glob import escape, glob
 from itertools import islice
 
 from sot_tui.agents import conversations, gemini, opencode, pi
-from sot_tui.agents.sessions.session import READ_BYTES, get_text, parse_json_object, parse_timestamp
+from sot_tui.agents.sessions.session import READ_BYTES, get_nested_text, parse_json_object, parse_timestamp
 from sot_tui.base import paths
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
@@ -74,18 +74,18 @@ def _list_gemini_conversations(
             for (head, *records), written in _read_first_log_records(
                 f"{escape(os.path.dirname(marker))}/chats/session-*.jsonl"
             ):
-                if get_text(head, "kind") in {"main", ""}:
+                if get_nested_text(head, "kind") in {"main", ""}:
                     is_empty = not any(map(_is_gemini_message, records))
                     yield _ConversationCandidate(
-                        get_text(head, "sessionId"), parse_timestamp(head.get("startTime")), written, is_empty
+                        get_nested_text(head, "sessionId"), parse_timestamp(head.get("startTime")), written, is_empty
                     )
 
 
 def _is_gemini_message(record: dict[str, Any]) -> bool:
     """Return whether a Gemini CLI record is a real prompt or answer, unlike the context that starts every log."""
     content = record.get("content")
-    message = get_text(content[0], "text") if isinstance(content, list) and content else get_text(content)
-    kind = get_text(record, "type")
+    message = get_nested_text(content[0], "text") if isinstance(content, list) and content else get_nested_text(content)
+    kind = get_nested_text(record, "type")
     return kind == "gemini" or (kind == "user" and not message.startswith(("<session_context>", "/")))
 
 
@@ -95,8 +95,8 @@ def _list_pi_conversations(
     name = re.sub(r"[/\\:]", "-", folder.removeprefix("/"))
     sessions = environ.get("PI_CODING_AGENT_SESSION_DIR") or f"{table.config_folder(environ)}/sessions/--{name}--"
     for (head, *_), written in _read_first_log_records(f"{escape(sessions)}/*.jsonl"):
-        if get_text(head, "cwd") == folder:
-            yield _ConversationCandidate(get_text(head, "id"), parse_timestamp(head.get("timestamp")), written)
+        if get_nested_text(head, "cwd") == folder:
+            yield _ConversationCandidate(get_nested_text(head, "id"), parse_timestamp(head.get("timestamp")), written)
 
 
 def _list_opencode_conversations(

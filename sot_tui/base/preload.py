@@ -18,11 +18,11 @@ _TYPES_ONLY = re.compile(r"\nif TYPE_CHECKING:\n(?:(?: .*)?\n)*")
 
 def import_reachable_modules(root: str) -> None:
     """Import every module of this package that `root` can reach, including by imports inside functions."""
-    for _ in import_incrementally(root):
+    for _ in import_modules_one_by_one(root):
         pass
 
 
-def import_incrementally(root: str) -> Iterator[str]:
+def import_modules_one_by_one(root: str) -> Iterator[str]:
     """Like `import_reachable_modules`, but yield after each import, so that the caller can stop early."""
     __import__(root)
     pending, seen = [root], {root}

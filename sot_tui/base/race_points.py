@@ -14,13 +14,13 @@ if TYPE_CHECKING:
 _listener: Callable[[str], None] | None = None
 
 
-def reach(point: str) -> None:
+def reach_race_point(point: str) -> None:
     """Call the test listener, if there is one, with the name of this point."""
     if _listener is not None:
         _listener(point)
 
 
-def set_listener(listener: Callable[[str], None] | None) -> None:
+def set_race_point_listener(listener: Callable[[str], None] | None) -> None:
     """Set the function that is called at every race point; None removes it. For tests only."""
     global _listener  # noqa: PLW0603  (the only place that sets it)
     _listener = listener

@@ -37,7 +37,7 @@ def read_position(cursor: bytes, inbox: bytes) -> ReadPosition:
         before = _count_lines_until_time(_strip_nuls_and_newlines(cursor).partition(b" ")[0], inbox)
         return ReadPosition(before if before <= total else 0, total)
     count = parse_cursor_line_count(cursor)
-    return position_from_count(cursor, total, _get_line(inbox, count, total) if 0 < count <= total else b"")
+    return position_after_line_count(cursor, total, _read_line_at(inbox, count, total) if 0 < count <= total else b"")
 
 
 def parse_cursor_line_count(cursor: bytes) -> int:
@@ -49,7 +49,7 @@ def parse_cursor_line_count(cursor: bytes) -> int:
     return int(digits) if len(digits) <= _MAX_COUNT_DIGITS else 10**_MAX_COUNT_DIGITS
 
 
-def position_from_count(cursor: bytes, total: int, line: bytes) -> ReadPosition:
+def position_after_line_count(cursor: bytes, total: int, line: bytes) -> ReadPosition:
     """Return where to resume reading an inbox of `total` lines, given a cursor that holds a line count.
 
     `line` is the last line shown, without its newline. It is ignored if the count is 0 or past the end.
@@ -99,7 +99,7 @@ def posix_cksum(data: bytes) -> int:
     return int(f"{crc:032b}"[::-1], 2)
 
 
-def line_start(inbox: bytes, lines: int, total: int) -> int:
+def find_line_start(inbox: bytes, lines: int, total: int) -> int:
     """Return the byte offset that follows the first `lines` lines of `inbox`, which has `total` lines.
 
     An offset near the end, the common case, is found by scanning backwards. Others are found by binary search, in which
@@ -124,9 +124,9 @@ def line_start(inbox: bytes, lines: int, total: int) -> int:
     return low
 
 
-def _get_line(inbox: bytes, number: int, total: int) -> bytes:
+def _read_line_at(inbox: bytes, number: int, total: int) -> bytes:
     """Return the bytes of line `number`, counted from 1, without its newline."""
-    start = line_start(inbox, number - 1, total)
+    start = find_line_start(inbox, number - 1, total)
     return inbox[start : inbox.index(b"\n", start)]
 
 

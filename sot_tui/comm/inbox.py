@@ -33,14 +33,14 @@ _MAX_CURSOR_BYTES = 4096
 # -- writing -----------------------------------------------------------------------------------------------------------
 
 
-class Filed(NamedTuple):
+class MessagesAppended(NamedTuple):
     """The message was appended to the inbox and flushed to disk."""
 
     cut_bytes: int
     """Length of a dead writer's partial line that was truncated first, or 0."""
 
 
-class NotFiled(NamedTuple):
+class AppendFailed(NamedTuple):
     """The message could not be appended to the inbox."""
 
     reason: str
@@ -51,7 +51,7 @@ class NotFiled(NamedTuple):
 
 def append_lines(
     home: CommHome, handle: str, lines: bytes, manager: str | None = None, wait_s: float | None = None
-) -> Filed | NotFiled:
+) -> MessagesAppended | AppendFailed:
     """Append one or more lines to the inbox of `handle`. Either all of them are stored or none is.
 
     Each line must end in its only newline. `manager` identifies this machine's lock manager, and is looked up from the
@@ -63,16 +63,16 @@ def append_lines(
         home, handle, mounts.identify_lock_manager(home) if manager is None else manager, timeout
     )
     if isinstance(held, inbox_lock.InboxLockTimeout):
-        return NotFiled(f"the inbox lock for @{handle} was held for {timeout:g}s — nothing was appended")
+        return AppendFailed(f"the inbox lock for @{handle} was held for {timeout:g}s — nothing was appended")
     if isinstance(held, inbox_lock.InboxLockFailed):
-        return NotFiled(f"the inbox lock for @{handle} failed ({held.why}) — nothing was appended")
+        return AppendFailed(f"the inbox lock for @{handle} failed ({held.why}) — nothing was appended")
     try:
         return _append_while_locked(home, home.inbox(handle), lines)
     finally:
         inbox_lock.release(home, held)
 
 
-def format_partial_line_note(handle: str, outcome: Filed | NotFiled) -> str:
+def format_partial_line_note(handle: str, outcome: MessagesAppended | AppendFailed) -> str:
     """Return a note that a partial line left by a crashed writer was removed from the inbox, or "" if none was."""
     if not outcome.cut_bytes:
         return ""
@@ -88,7 +88,7 @@ def _acquire_write_lock(
     return held
 
 
-def _append_while_locked(home: CommHome, path: str, lines: bytes) -> Filed | NotFiled:
+def _append_while_locked(home: CommHome, path: str, lines: bytes) -> MessagesAppended | AppendFailed:
     """Truncate any partial last line, then append and flush `lines`. A failed append is rolled back.
 
     The caller holds the inbox lock.
@@ -98,7 +98,7 @@ def _append_while_locked(home: CommHome, path: str, lines: bytes) -> Filed | Not
     try:
         descriptor = disk.open(path, os.O_RDWR | os.O_APPEND | os.O_CREAT)
     except OSError as error:
-        return NotFiled(_format_append_error(error))
+        return AppendFailed(_format_append_error(error))
     try:
         length = disk.size(descriptor)
         if length and disk.read_at(descriptor, 1, length - 1) != b"\n":
@@ -107,11 +107,11 @@ def _append_while_locked(home: CommHome, path: str, lines: bytes) -> Filed | Not
             cut_bytes, length = length - complete_length, complete_length
         failure = _write_and_flush(home, descriptor, lines, length)
     except OSError as error:
-        return NotFiled(_format_append_error(error), cut_bytes)
+        return AppendFailed(_format_append_error(error), cut_bytes)
     finally:
         with suppress(OSError):  # already flushed or rolled back, so a failed close changes nothing
             disk.close(descriptor)
-    return NotFiled(failure, cut_bytes) if failure else Filed(cut_bytes)
+    return AppendFailed(failure, cut_bytes) if failure else MessagesAppended(cut_bytes)
 
 
 def _write_and_flush(home: CommHome, descriptor: int, lines: bytes, length: int) -> str:
@@ -177,7 +177,7 @@ class InboxReadFailed(NamedTuple):
     """The error, worded to go in parentheses in a message."""
 
 
-class UnreadBatch(NamedTuple):
+class UnreadMessageBatch(NamedTuple):
     """The inbox lines after the read cursor, taken in one read under the lock."""
 
     lines: list[bytes]
@@ -211,46 +211,46 @@ class UnreadCount(NamedTuple):
 
 def read_unread_batch(
     home: CommHome, handle: str, manager: str | None = None, wait_s: float | None = None
-) -> UnreadBatch | InboxBusy | InboxReadFailed:
+) -> UnreadMessageBatch | InboxBusy | InboxReadFailed:
     """Read the inbox lines after the cursor, under the shared lock. Call `write_cursor` to mark them as read.
 
     `manager` and `wait_s` are as for `count_unread`.
     """
     scan = _scan_inbox(home, handle, manager, wait_s, batch=True)
     if scan is None:
-        return UnreadBatch([], missing=True)
+        return UnreadMessageBatch([], missing=True)
     if not isinstance(scan, _InboxScan):
         return scan
     position = scan.unread_range.position
     note = f"note: the last line read from @{handle}'s inbox was cut back; reading from the line before it"
-    return UnreadBatch(
+    return UnreadMessageBatch(
         scan.lines, position.lines, position.total, note=note if position.stepped_back else "", warning=scan.warning
     )
 
 
-class CursorSaved(NamedTuple):
+class ReadPositionSaved(NamedTuple):
     """The read cursor was saved, so the next poll starts after the batch."""
 
 
-class CursorNotSaved(NamedTuple):
+class ReadPositionNotSaved(NamedTuple):
     """The read cursor could not be saved, so the same messages will be shown again."""
 
     message: str
 
 
-def write_cursor(home: CommHome, handle: str, batch: UnreadBatch) -> CursorSaved | CursorNotSaved:
+def write_cursor(home: CommHome, handle: str, batch: UnreadMessageBatch) -> ReadPositionSaved | ReadPositionNotSaved:
     """Advance the read cursor past `batch`, using the batch's own bytes. An empty batch changes nothing."""
     if not batch.lines:
-        return CursorSaved()
+        return ReadPositionSaved()
     cursor_text = cursor.format_cursor(batch.start + len(batch.lines), batch.lines[-1])
     try:
         _replace_cursor_file(home, handle, cursor_text.encode("ascii"))
     except OSError as error:
-        return CursorNotSaved(
+        return ReadPositionNotSaved(
             f"WARNING: the read cursor for @{handle} could not be written ({error.strerror}) — "
             "these messages will show again"
         )
-    return CursorSaved()
+    return ReadPositionSaved()
 
 
 def count_unread(
@@ -285,7 +285,7 @@ def count_unread(
         _close_quietly(home, scan.descriptor)
     first = frames.parse_line(oldest) if counted and not scan.cached.unread else None
     since = first.ts if first else scan.cached.oldest
-    unread_cache.store(
+    unread_cache.store_cached_count(
         home,
         handle,
         unread_cache.CachedUnreadCount(
@@ -369,7 +369,7 @@ def _scan_inbox(
         descriptor = home.disk.open(path, os.O_RDONLY)  # under the lock, so that NFS shows the current contents
         try:
             cached = (
-                unread_cache.lookup(home, handle, descriptor, cursor_data)
+                unread_cache.load_cached_count(home, handle, descriptor, cursor_data)
                 if use_cache
                 else unread_cache.CachedUnreadCount()
             )
@@ -411,7 +411,7 @@ def _find_unread_range(home: CommHome, descriptor: int, cursor_data: bytes, star
         read_position = cursor.read_position(cursor_data, content)
         return _UnreadRange(
             read_position,
-            cursor.line_start(content, read_position.lines, read_position.total),
+            cursor.find_line_start(content, read_position.lines, read_position.total),
             content.rfind(b"\n") + 1,
         )
     count = cursor.parse_cursor_line_count(cursor_data)
@@ -420,13 +420,13 @@ def _find_unread_range(home: CommHome, descriptor: int, cursor_data: bytes, star
     for block in _read_blocks(home, descriptor, start, size):
         newlines = block.count(b"\n")
         if last_start < 0 and total + newlines >= count - 1:
-            last_start = position + cursor.line_start(block, count - 1 - total, newlines)
+            last_start = position + cursor.find_line_start(block, count - 1 - total, newlines)
         if newlines:
             end = position + block.rfind(b"\n") + 1
         total += newlines
         position += len(block)
     line = next(_read_lines(home, descriptor, last_start, end), b"") if 0 < count <= total else b""
-    read_position = cursor.position_from_count(cursor_data, total, line)
+    read_position = cursor.position_after_line_count(cursor_data, total, line)
     if not read_position.lines:
         return _UnreadRange(read_position, 0, end)
     return _UnreadRange(read_position, last_start + len(line) + 1 if read_position.lines == count else last_start, end)

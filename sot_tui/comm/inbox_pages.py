@@ -187,9 +187,9 @@ def _find_line_offsets(home: CommHome, descriptor: int, first: int, before: int)
         chunk = home.disk.read_at(descriptor, min(_COUNT_BLOCK_BYTES, size - offset), offset)
         newlines = chunk.count(b"\n")
         if start < 0 and counted + newlines >= first - 1:
-            start = offset + cursor.line_start(chunk, first - 1 - counted, newlines)
+            start = offset + cursor.find_line_start(chunk, first - 1 - counted, newlines)
         if end < 0 and counted + newlines >= before - 1:
-            end = offset + cursor.line_start(chunk, before - 1 - counted, newlines)
+            end = offset + cursor.find_line_start(chunk, before - 1 - counted, newlines)
         counted += newlines
     end = size if end < 0 else end
     return (end if start < 0 else start), end, counted

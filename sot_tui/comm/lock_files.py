@@ -13,7 +13,7 @@ from enum import Enum
 from sot_tui.base.disk import NotRegularFile, read_first_bytes
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.process_proof import ProcessRecord, current_process_record, parse_record
-from sot_tui.base.race_points import reach
+from sot_tui.base.race_points import reach_race_point
 from sot_tui.base.text import sanitize
 from sot_tui.comm.mounts import home_reads_are_never_stale
 
@@ -65,7 +65,7 @@ class LockFileContent(NamedTuple):
     """The unparsable text, or the reason why the file could not be read."""
 
 
-class LinkResult(NamedTuple):
+class HardLinkResult(NamedTuple):
     """The result of trying to create a lock file or a reclaim marker by hard link."""
 
     created: bool = False
@@ -77,7 +77,7 @@ class LinkResult(NamedTuple):
     """Whether a retry would fail with the same error."""
 
 
-def create_lock_by_hard_link(home: CommHome, identity: LockIdentity, target: str) -> LinkResult:
+def create_lock_by_hard_link(home: CommHome, identity: LockIdentity, target: str) -> HardLinkResult:
     """Try to create the lock or marker file `target`, containing this process's identity, by hard link.
 
     The link is made from a fresh temp file, which is then removed. A link that reports failure still succeeded if the
@@ -95,27 +95,27 @@ def create_lock_by_hard_link(home: CommHome, identity: LockIdentity, target: str
         if temp:
             unlink_quietly(home, temp)
         why = f"its record could not be written in {home.path}: {format_os_error(error)}"
-        return LinkResult(error=why, permanent=error.errno not in TRANSIENT_ERRORS)
-    reach("lock.recorded")
+        return HardLinkResult(error=why, permanent=error.errno not in TRANSIENT_ERRORS)
+    reach_race_point("lock.recorded")
     try:
         disk.link(temp, target)
-        return LinkResult(True, file_identity(home, temp), False, "", False)
+        return HardLinkResult(True, file_identity(home, temp), False, "", False)
     except OSError as error:
         return _interpret_link_error(home, temp, target, error)
     finally:
         unlink_quietly(home, temp)
 
 
-def _interpret_link_error(home: CommHome, temp: str, target: str, error: OSError) -> LinkResult:
+def _interpret_link_error(home: CommHome, temp: str, target: str, error: OSError) -> HardLinkResult:
     """Work out whether a `link` call that reported an error really failed, and whether a retry may help."""
     ours, theirs = file_identity(home, temp), file_identity(home, target)
     if ours is not None and theirs is not None and ours[:2] == theirs[:2]:
-        return LinkResult(created=True, identity=ours)
+        return HardLinkResult(created=True, identity=ours)
     if isinstance(error, FileExistsError):
-        return LinkResult(exists=True)
+        return HardLinkResult(exists=True)
     # If someone deleted the temp file, the next attempt writes a new one.
     transient = error.errno in TRANSIENT_ERRORS or isinstance(error, FileNotFoundError)
-    return LinkResult(error=f"cannot hard-link in {home.path}: {format_os_error(error)}", permanent=not transient)
+    return HardLinkResult(error=f"cannot hard-link in {home.path}: {format_os_error(error)}", permanent=not transient)
 
 
 def _create_temp_file(home: CommHome, identity: LockIdentity) -> tuple[str, int]:
@@ -170,7 +170,7 @@ def file_identity(home: CommHome, path: str) -> tuple[int, int, int] | None:
     return (status.st_dev, status.st_ino, status.st_mtime_ns)
 
 
-def marker_path(home: CommHome, record: ProcessRecord) -> str:
+def reclaim_marker_path(home: CommHome, record: ProcessRecord) -> str:
     """Return the path of the marker file that a process must create before it removes a dead holder's lock."""
     return f"{home.path}/{MARKER_PREFIX}{record.id}"
 

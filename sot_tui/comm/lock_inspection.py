@@ -10,9 +10,9 @@ from sot_tui.comm.lock_files import (
     MARKER_PREFIX,
     LockFileState,
     lock_age,
-    marker_path,
     own_lock_identity,
     read_lock_file,
+    reclaim_marker_path,
 )
 from sot_tui.comm.lock_messages import (
     LockFailure,
@@ -110,7 +110,7 @@ def inspect_reclaim_markers(home: CommHome, holder: ProcessRecord | None) -> Rec
     visited, chain = [], []
     while holder is not None and holder not in visited:
         visited.append(holder)
-        path = marker_path(home, holder)
+        path = reclaim_marker_path(home, holder)
         content = read_lock_file(home, path)
         if content.state is LockFileState.FREE:
             break

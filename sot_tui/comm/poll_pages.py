@@ -19,7 +19,7 @@ _CONTINUED = b"[sot-comm] The long message continues: "
 """Goes on the same line as the text, so that a split cannot make part of a message look like another's header."""
 
 
-class PollPage(NamedTuple):
+class MessageOutputPage(NamedTuple):
     """The page of messages that one run of `sot-tui poll` prints."""
 
     text: bytes
@@ -34,7 +34,7 @@ def fits_on_page(text: bytes, max_bytes: int = PAGE_BYTES) -> bool:
     return len(text) <= max_bytes and text.count(b"\n") <= PAGE_LINES
 
 
-def next_page(entries: Sequence[bytes], offset: int = 0, max_bytes: int = PAGE_BYTES) -> PollPage:
+def build_next_page(entries: Sequence[bytes], offset: int = 0, max_bytes: int = PAGE_BYTES) -> MessageOutputPage:
     """Return the next page of messages, starting `offset` bytes into the first entry.
 
     Each entry is a formatted message, or empty for an inbox line that is not a message.
@@ -42,7 +42,7 @@ def next_page(entries: Sequence[bytes], offset: int = 0, max_bytes: int = PAGE_B
     if offset:
         entries = [_CONTINUED + entries[0][offset:], *entries[1:]]
     if fits_on_page(combined := b"".join(entries), max_bytes):
-        return PollPage(combined, len(entries))
+        return MessageOutputPage(combined, len(entries))
     max_bytes -= _FOOTER_BYTES
     text, count = b"", 0
     while fits_on_page(text + entries[count], max_bytes):
@@ -51,13 +51,13 @@ def next_page(entries: Sequence[bytes], offset: int = 0, max_bytes: int = PAGE_B
     remaining = sum(map(bool, entries[count:]))
     if text:
         notice = "1 more message remains" if remaining == 1 else f"{remaining} more messages remain"
-        return PollPage(text + _format_footer(notice), count)
+        return MessageOutputPage(text + _format_footer(notice), count)
     message = entries[count]
     end = _find_split_point(message, max_bytes)
     notice = f"This message goes on for {len(message) - end:,} more bytes"
     notice += f", and {remaining - 1} more after it" if remaining > 1 else ""
     part = message[:end].removesuffix(b"\n") + b"\n"
-    return PollPage(part + _format_footer(notice), count, offset + end - len(_CONTINUED) if offset else end)
+    return MessageOutputPage(part + _format_footer(notice), count, offset + end - len(_CONTINUED) if offset else end)
 
 
 def _format_footer(notice: str) -> bytes:

@@ -14,7 +14,7 @@ from contextlib import suppress
 from sot_tui.base.clock import format_timestamp, is_live_timestamp, read_env_seconds
 from sot_tui.base.disk import create_temp_file
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.race_points import reach
+from sot_tui.base.race_points import reach_race_point
 from sot_tui.comm.lock_files import unlink_quietly
 from sot_tui.comm.registry_json import (
     Registry as Registry,
@@ -129,7 +129,7 @@ def update_while_locked(
     registry = read(home)
     if isinstance(registry, RegistryReadFailed):
         return RegistryWriteFailed(NOT_WRITTEN)
-    reach("registry.read")
+    reach_race_point("registry.read")
     if not change(registry):
         return RegistryWritten(registry)
     try:
@@ -271,7 +271,7 @@ def _write_atomically(home: CommHome, lock: HeldRegistryLock, data: bytes) -> st
             disk.flush(descriptor)
         finally:
             disk.close(descriptor)
-        reach("registry.flushed")
+        reach_race_point("registry.flushed")
         failure = "FAILED: the registry update could not be renamed into place ({}), so nothing was written"
         if not is_still_held(home, lock):
             unlink_quietly(home, temp)
@@ -282,7 +282,7 @@ def _write_atomically(home: CommHome, lock: HeldRegistryLock, data: bytes) -> st
             return ""
         unlink_quietly(home, temp)
         return failure.format(_describe_error(error))
-    reach("registry.renamed")
+    reach_race_point("registry.renamed")
     return ""
 
 

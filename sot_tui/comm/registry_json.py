@@ -134,7 +134,7 @@ class Registry(NamedTuple):
         return value if isinstance(value, dict) else None
 
 
-class _RegistryParts(NamedTuple):
+class _SplitRegistryJson(NamedTuple):
     """A registry's bytes, split into the source text of each top-level value and each entry. Never modified."""
 
     data: bytes
@@ -144,7 +144,7 @@ class _RegistryParts(NamedTuple):
     members: dict[str, str]
 
 
-_cached_parts = _RegistryParts(b"", {}, {}, {})
+_cached_parts = _SplitRegistryJson(b"", {}, {}, {})
 """The registry last read or written, cached because the next read usually finds the same bytes."""
 
 
@@ -194,11 +194,11 @@ def serialize(registry: Registry) -> bytes:
     if "agents" not in top:
         raise TypeError("a registry has agents")
     data = ("{\n  " + ",\n  ".join(lines) + "\n}\n").encode()
-    _cached_parts = _RegistryParts(data, top, _immutable_top_level_values(registry.document), members)
+    _cached_parts = _SplitRegistryJson(data, top, _immutable_top_level_values(registry.document), members)
     return data
 
 
-def _split_registry_json(data: bytes, known: Mapping[str, str]) -> tuple[_RegistryParts, dict[str, Any]]:
+def _split_registry_json(data: bytes, known: Mapping[str, str]) -> tuple[_SplitRegistryJson, dict[str, Any]]:
     """Split the registry's JSON into the source text of each top-level value and each agent's entry.
 
     Also returns the parsed values of the entries that are not in `known`. Raises ValueError if `data` is not a valid
@@ -227,7 +227,7 @@ def _split_registry_json(data: bytes, known: Mapping[str, str]) -> tuple[_Regist
             raise ValueError("a comma before the end")
     if not text.startswith("}", offset) or not _END.match(text, offset + 1) or top.get("agents") != "":
         raise ValueError("not one document with an object .agents")
-    return _RegistryParts(data, top, _immutable_top_level_values(others), members), values
+    return _SplitRegistryJson(data, top, _immutable_top_level_values(others), members), values
 
 
 def _immutable_top_level_values(document: Mapping[str, Any]) -> dict[str, Any]:
@@ -341,8 +341,10 @@ def _parse_integer(literal: str) -> int | ExactNumber:
     return int(literal) if len(literal) <= _MAX_INTEGER_DIGITS else ExactNumber.from_literal(literal)
 
 
-def _reject_constant(literal: str) -> NoReturn:
+def _reject_nan_or_infinity(literal: str) -> NoReturn:
     raise ValueError(f"{literal} is no JSON")
 
 
-_DECODER = JSONDecoder(parse_float=ExactNumber.from_literal, parse_int=_parse_integer, parse_constant=_reject_constant)
+_DECODER = JSONDecoder(
+    parse_float=ExactNumber.from_literal, parse_int=_parse_integer, parse_constant=_reject_nan_or_infinity
+)

@@ -16,7 +16,7 @@ from enum import Enum
 from sot_tui.base.clock import read_env_seconds
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.process_proof import ProcessLiveness, ProcessRecord, check_process_liveness, is_current_process
-from sot_tui.base.race_points import reach
+from sot_tui.base.race_points import reach_race_point
 from sot_tui.comm.lock_files import (
     LockFileContent,
     LockFileState,
@@ -24,9 +24,9 @@ from sot_tui.comm.lock_files import (
     file_identity,
     format_os_error,
     lock_age,
-    marker_path,
     own_lock_identity,
     read_lock_file,
+    reclaim_marker_path,
     unlink_quietly,
 )
 from sot_tui.comm.lock_messages import (
@@ -186,7 +186,7 @@ def release(home: CommHome, held: HeldRegistryLock) -> None:
             unlink_quietly(home, home.lock)
     finally:
         _thread_mutex.release()
-    reach("lock.released")
+    reach_race_point("lock.released")
 
 
 def is_in_use_by_this_process() -> bool:
@@ -239,9 +239,9 @@ class _LockAcquirer:
         while True:
             link = create_lock_by_hard_link(self.home, self.identity, self.home.lock)
             if link.created:
-                reach("lock.taken")
+                reach_race_point("lock.taken")
                 return HeldRegistryLock(self.own_record, link.identity)
-            reach("lock.failed")
+            reach_race_point("lock.failed")
             if blocked is None or not self._is_past_deadline():
                 if link.exists:
                     result = self._reclaim_and_acquire()
@@ -264,12 +264,12 @@ class _LockAcquirer:
         result = self.reclaim()
         if isinstance(result, LockFailure):
             return result
-        reach("lock.removed")
+        reach_race_point("lock.removed")
         _unreported_reclaims.append((get_ident(), result.holder))
         del _unreported_reclaims[:-_MAX_UNREPORTED_RECLAIMS]
         link = create_lock_by_hard_link(self.home, self.identity, self.home.lock)
         if link.created:
-            reach("lock.taken")
+            reach_race_point("lock.taken")
             return HeldRegistryLock(self.own_record, link.identity)
         if link.exists:
             return self._failure_for_new_holder(read_lock_file(self.home, self.home.lock))
@@ -289,16 +289,16 @@ class _LockAcquirer:
             judgement = check_process_liveness(holder, self.own_record, self.home.procs.start_time)
             if not judgement.dead:
                 return LockFailure(LockFailureKind.HELD, judgement.reason, holder, holder, judgement.liveness)
-        reach("lock.judged")
+        reach_race_point("lock.judged")
         chain = self._create_reclaim_marker(holder, "a thread of this process left it" if is_ours else "it is dead")
         if isinstance(chain, LockFailure):
             return chain
-        reach("lock.marked")
+        reach_race_point("lock.marked")
         self.home.clock.sleep(SETTLE_S)
-        reach("lock.settled")
+        reach_race_point("lock.settled")
         content = read_lock_file(self.home, self.home.lock)
         if content.record == holder:
-            reach("lock.reread")
+            reach_race_point("lock.reread")
             try:
                 self.home.disk.unlink(self.home.lock)
             except FileNotFoundError:
@@ -311,12 +311,12 @@ class _LockAcquirer:
         if chain.records == [self.own_record]:
             # This is the only marker that is ever removed (RCL-06). Remove it before acquiring the lock again, since a
             # holder that dies with a marker naming itself wedges the lock.
-            unlink_quietly(self.home, marker_path(self.home, self.own_record))
+            unlink_quietly(self.home, reclaim_marker_path(self.home, self.own_record))
         if content.state is LockFileState.FREE:
             return LockFailure(LockFailureKind.NOT_TAKEN, RELEASED)
         return _LockRemoved(holder)
 
-    def _create_reclaim_marker(self, holder: ProcessRecord, stale_reason: str) -> _MarkerChain | LockFailure:
+    def _create_reclaim_marker(self, holder: ProcessRecord, stale_reason: str) -> _ReclaimMarkerChain | LockFailure:
         """Claim the right to remove a dead holder's lock by creating a reclaim marker file.
 
         If earlier processes created a marker and then died too, the chain of their markers is followed. If an earlier
@@ -324,10 +324,10 @@ class _LockAcquirer:
         """
         visited, vanished = [holder], 0
         while True:
-            marker = marker_path(self.home, visited[-1])
+            marker = reclaim_marker_path(self.home, visited[-1])
             link = create_lock_by_hard_link(self.home, self.identity, marker)
             if link.created:
-                return _MarkerChain(visited, stale_reason)
+                return _ReclaimMarkerChain(visited, stale_reason)
             if not link.exists:
                 return LockFailure(
                     LockFailureKind.HELD,
@@ -341,7 +341,7 @@ class _LockAcquirer:
             if content.record is None:
                 return failure_for_invalid_marker(content, marker, holder, stale_reason)
             if is_current_process(content.record, self.own_record):
-                return _MarkerChain(visited, stale_reason)
+                return _ReclaimMarkerChain(visited, stale_reason)
             if content.record in visited:
                 named = content.record.line.rstrip("\n")
                 why = f"its reclaim marker {marker} names {named}, which its reclaim chain already holds, so no reclaim"
@@ -384,7 +384,7 @@ class _LockAcquirer:
         return LockNotAcquired(format_lock_failure(home, blocked, age), blocked.holder)
 
 
-class _MarkerChain(NamedTuple):
+class _ReclaimMarkerChain(NamedTuple):
     """A chain of reclaim markers whose last marker names this process, which may therefore remove the lock."""
 
     records: list[ProcessRecord]
@@ -438,4 +438,4 @@ def _clear_lock_holding_mutex(home: CommHome) -> StaleLockCleared | LockAlreadyF
 
 def _has_reclaim_marker(home: CommHome, record: ProcessRecord) -> bool:
     """Return whether a reclaim marker file exists for this lock holder, meaning that some process proved it dead."""
-    return file_identity(home, marker_path(home, record)) is not None
+    return file_identity(home, reclaim_marker_path(home, record)) is not None

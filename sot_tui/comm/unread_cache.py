@@ -41,7 +41,7 @@ def compute_fingerprint(home: CommHome, descriptor: int, cursor: bytes, end: int
     return home.disk.fstat(descriptor).st_ino, cursor, hash(tail)
 
 
-def lookup(home: CommHome, handle: str, descriptor: int, cursor: bytes) -> CachedUnreadCount:
+def load_cached_count(home: CommHome, handle: str, descriptor: int, cursor: bytes) -> CachedUnreadCount:
     """Return the cached count of an open inbox if it is still valid, otherwise an empty one."""
     count = _cache.get(home.inbox(handle), CachedUnreadCount())
     return (
@@ -49,7 +49,7 @@ def lookup(home: CommHome, handle: str, descriptor: int, cursor: bytes) -> Cache
     )
 
 
-def store(home: CommHome, handle: str, count: CachedUnreadCount) -> None:
+def store_cached_count(home: CommHome, handle: str, count: CachedUnreadCount) -> None:
     """Cache an inbox's unread count. A count without a fingerprint (that of a small inbox) is not cached."""
     if len(_cache) >= _MAX_ENTRIES:
         _cache.clear()

@@ -20,7 +20,7 @@ from sot_tui.engine.machines.caller_environments import CallerEnvironments
 from sot_tui.engine.merges.queue import MergeQueue
 from sot_tui.engine.prompts.first_task import FirstTaskSender
 from sot_tui.engine.pulls.jobs import PullRequestJobs
-from sot_tui.engine.remote_rows import RemoteRowClient
+from sot_tui.engine.remote_rows import RemoteScreenClient
 from sot_tui.fleet.values import EngineRole
 
 if TYPE_CHECKING:
@@ -108,7 +108,7 @@ class CommandContext:
         self.core, self.home, self.environ = core, core.home, core.environ
         self.observer, self.mailroom, self.store, self.running = observer, mailroom, store, running
         self.in_thread = work
-        self.remote = RemoteRowClient(core.home, core.environ)
+        self.remote = RemoteScreenClient(core.home, core.environ)
         self.dialogs = running.dialogs
         self.limits = UsageLimitHandler(core, running.prompts(), work)
         self.first_tasks = FirstTaskSender(core, self.run_command, running.prompts())

@@ -51,7 +51,7 @@ def find_unrecorded_dialog_changes(fleet: Fleet, waited: set[str]) -> dict[Agent
     for agent in fleet.agents.values():
         if agent.fact not in {"floor", "dialog"}:
             continue
-        evidence, row = rules.collect_state_evidence(fleet, agent), rules.find_row(fleet, agent)
+        evidence, row = rules.collect_state_evidence(fleet, agent), rules.find_terminal(fleet, agent)
         report, is_screen_read = evidence.best_report, row is not None and catalog.get_agent_definition(row.agent).woken
         if report.is_blocked or evidence.screen.is_blocked:
             waited.add(agent.handle)

@@ -56,7 +56,7 @@ _ORIGINS = {
 }
 
 
-class LogMessage(NamedTuple):
+class EventDescription(NamedTuple):
     """A log line before it gets its number and timestamp."""
 
     topic: EventTopic
@@ -64,49 +64,51 @@ class LogMessage(NamedTuple):
     good: bool = True
 
 
-def describe_event(before: Fleet, event: FleetEvent, after: Fleet) -> LogMessage | None:
+def describe_event(before: Fleet, event: FleetEvent, after: Fleet) -> EventDescription | None:
     """Return the log line for an event, given the state before and after it, or None if it needs no line."""
     match event:
         case LogEvent(topic, text, good):
-            return LogMessage(topic, text, good)
+            return EventDescription(topic, text, good)
         case ServiceFailed(service, message):
             known = any((failure.duty, failure.sentence) == (service, message) for failure in before.faults)
-            return None if known else LogMessage(EventTopic.DUTY, f"{service}: {message}", good=False)
+            return None if known else EventDescription(EventTopic.DUTY, f"{service}: {message}", good=False)
         case ServiceRecovered(service):
             failed = any(failure.duty == service for failure in before.faults)
-            return LogMessage(EventTopic.DUTY, f"{service}: it works again") if failed else None
+            return EventDescription(EventTopic.DUTY, f"{service}: it works again") if failed else None
         case RegistryLoadFailed(_, reason, _):
             known = before.registry.reading is RegistryReadStatus.UNREADABLE and before.registry.why == reason
-            return None if known else LogMessage(EventTopic.REGISTRY, f"it could not be read: {reason}", good=False)
+            return (
+                None if known else EventDescription(EventTopic.REGISTRY, f"it could not be read: {reason}", good=False)
+            )
         case RegistryLoaded():
             previous = before.registry.reading
             return (
-                LogMessage(EventTopic.REGISTRY, "it can be read again")
+                EventDescription(EventTopic.REGISTRY, "it can be read again")
                 if previous is RegistryReadStatus.UNREADABLE
                 else None
             )
         case LockInspected():
             return _describe_lock_change(before, after)
         case EngineRoleDecided(role, reason) if (role, reason) != (before.stance, before.stance_why):
-            return LogMessage(EventTopic.ENGINE, reason or f"started, watching {after.home}")
+            return EventDescription(EventTopic.ENGINE, reason or f"started, watching {after.home}")
         case _:
             return None
 
 
-def _describe_lock_change(before: Fleet, after: Fleet) -> LogMessage | None:
+def _describe_lock_change(before: Fleet, after: Fleet) -> EventDescription | None:
     previous, current = before.lock, after.lock
     if current.is_stuck and (not previous.is_stuck or previous.record != current.record):
         who = f" by {current.holder}" if current.holder else ""
         age = format_age(current.held_seconds(current.looked_at))
         verdict = current.verdict or current.phase.value
-        return LogMessage(
+        return EventDescription(
             EventTopic.LOCK, f"the registry lock is {current.status_word} for {age}{who}: {verdict}", good=False
         )
     if previous.is_stuck and not current.is_stuck:
         free = current.phase is LockPhase.FREE
         then = "is free again" if free else f"is held by {current.holder or 'someone else'} now"
         by = f" by {previous.holder or 'an unknown holder'}" if previous.status_word == "held" else ""
-        return LogMessage(EventTopic.LOCK, f"the registry lock that was {previous.status_word}{by} {then}")
+        return EventDescription(EventTopic.LOCK, f"the registry lock that was {previous.status_word}{by} {then}")
     return None
 
 
@@ -119,7 +121,7 @@ def describe_command_origin(origin: CommandOrigin) -> str:
 
 def describe_command_result(
     command: Command[Any], result: object, topic: EventTopic | None, origin: CommandOrigin
-) -> tuple[LogMessage, ...]:
+) -> tuple[EventDescription, ...]:
     """Return the log lines for a command's result, under the handler's topic. User-only commands name their origin."""
     if topic is None:
         return ()
@@ -127,13 +129,13 @@ def describe_command_result(
     match result:
         case BroadcastResult(good, message, failed):
             return (
-                LogMessage(topic, prefix + message, good),
-                *(LogMessage(topic, line, good=False) for line in failed),
+                EventDescription(topic, prefix + message, good),
+                *(EventDescription(topic, line, good=False) for line in failed),
             )
         case LockRecoveryResult(status, message):
-            return (LogMessage(topic, prefix + message, status is not LockRecoveryStatus.REFUSED),)
+            return (EventDescription(topic, prefix + message, status is not LockRecoveryStatus.REFUSED),)
         case CommandOutcome(good, message) | StartRowResult(good, message) | PromptOutcome(good, message) if message:
-            return (LogMessage(topic, prefix + message, good),)
+            return (EventDescription(topic, prefix + message, good),)
         case _:
             return ()
 
@@ -147,7 +149,7 @@ class EventLogBuffer:
         self.last_number = 0
         """The number of the newest line."""
 
-    def add(self, message: LogMessage, at: float) -> None:
+    def add(self, message: EventDescription, at: float) -> None:
         self.last_number += 1
         line = EventLogEntry(self.last_number, at, message.topic, message.text, message.good)
         self._lines.append(line)

@@ -40,7 +40,7 @@ class SingleThreadExecutor:
 
     async def run(self, function: Callable[[], T]) -> T:
         """Queue `function` on the thread and return its result, or raise its exception."""
-        work, future = _make_job(function, _do_nothing)
+        work, future = _make_thread_job(function, _do_nothing)
         self._work.put(work)
         return await future
 
@@ -69,7 +69,7 @@ class GrowingThreadPool:
 
     async def run(self, function: Callable[[], T]) -> T:
         """Run `function` in a pool thread and return its result, or raise its exception."""
-        work, future = _make_job(function, self._count_job_done)
+        work, future = _make_thread_job(function, self._count_job_done)
         self._in_flight += 1
         if self._in_flight > self._thread_count and self._thread_count < self._limit:
             name = f"sot-{self.name}-{self._thread_count + 1}"
@@ -98,7 +98,9 @@ def _do_nothing() -> None:
     """Do nothing. Queued last to find out when all earlier work has finished."""
 
 
-def _make_job(function: Callable[[], T], on_done: Callable[[], None]) -> tuple[Callable[[], None], asyncio.Future[T]]:
+def _make_thread_job(
+    function: Callable[[], T], on_done: Callable[[], None]
+) -> tuple[Callable[[], None], asyncio.Future[T]]:
     """Return a callable for a worker thread, and the future for its result.
 
     `on_done` is called on the event loop, even if the caller was cancelled.

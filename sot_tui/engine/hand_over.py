@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
 from sot_tui.engine.maintenance import restart
-from sot_tui.engine.rows.row import RowPhase
+from sot_tui.engine.rows.row import TerminalPhase
 from sot_tui.fleet import state
 from sot_tui.fleet.merges import count_pending_merges
 from sot_tui.setup import services
@@ -33,12 +33,13 @@ DAEMON_START_SECS = 3.0
 """How long the daemon gets to take over; it usually needs one second."""
 POLL_SECS = 0.05
 RUNNING_PHASES = frozenset(
-    phase.value for phase in (RowPhase.STARTING, RowPhase.READY, RowPhase.ENDING, RowPhase.UNREACHABLE)
+    phase.value
+    for phase in (TerminalPhase.STARTING, TerminalPhase.READY, TerminalPhase.ENDING, TerminalPhase.UNREACHABLE)
 )
 """The phases in which a row has, or may have, a running agent."""
 
 
-def count_running_rows(fleet: Fleet) -> int:
+def count_running_terminals(fleet: Fleet) -> int:
     """Return how many terminals (rows) have, or may have, a running agent."""
     return sum(row.phase in RUNNING_PHASES for row in fleet.rows.values())
 
@@ -56,7 +57,7 @@ def count_agents_sending_through_daemon(fleet: Fleet, now: float) -> int:
 
 def count_dependent_agents(fleet: Fleet, now: float) -> int:
     """Return how many agents depend on this machine's daemon."""
-    return count_running_rows(fleet) + count_agents_sending_through_daemon(fleet, now)
+    return count_running_terminals(fleet) + count_agents_sending_through_daemon(fleet, now)
 
 
 def needs_daemon(fleet: Fleet, now: float) -> bool:

@@ -33,7 +33,7 @@ UPDATE_FAILED_WARNING = (
 """The warning, worded exactly as other daemons log it (LIV-06)."""
 
 
-class LastSeenSchedule:
+class HeartbeatSchedule:
     """Decides when to update agents' `last_seen` times: when the set of agents changes, or after a minute.
 
     Both clocks are checked, because the monotonic one stops while the machine sleeps, and ages use the wall clock.
@@ -51,7 +51,7 @@ class LastSeenSchedule:
         elapsed = max(self._clock.monotonic() - self._last_monotonic, abs(self._clock.now() - self._last_wall_time))
         return handles != self._handles or elapsed >= PASS_SECS
 
-    def record_pass(self, handles: tuple[str, ...]) -> None:
+    def record_heartbeat_round(self, handles: tuple[str, ...]) -> None:
         """Record an attempt to update `last_seen`. A failed one counts too, and is retried when the next is due."""
         self._handles, self._last_monotonic, self._last_wall_time = handles, self._clock.monotonic(), self._clock.now()
 

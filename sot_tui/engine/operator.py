@@ -23,21 +23,21 @@ if TYPE_CHECKING:
     from sot_tui.session.identity import SessionIdentity
 
 
-class OperatorIdentity(NamedTuple):
+class UserMailIdentity(NamedTuple):
     """The user's address (handle), with the identity file and project folder that it is tied to."""
 
     handle: str
     pin: PinnedIdentity
 
 
-def get_operator(home: CommHome, environ: Mapping[str, str], configured_handle: str) -> OperatorIdentity:
+def get_user_identity(home: CommHome, environ: Mapping[str, str], configured_handle: str) -> UserMailIdentity:
     """Return the user's messaging identity, with the address from the settings or else `operator-<host>`.
 
     Raises RefusedError if the configured name is not a valid address (handle).
     """
     host = names.declared_host(environ, home.procs)
     host_part = names.host_suffix(host)
-    return OperatorIdentity(
+    return UserMailIdentity(
         names.operator_handle(host, configured_handle),
         # Use the real path, so that the same folder reached through a symlink is the same project.
         PinnedIdentity(
@@ -47,7 +47,7 @@ def get_operator(home: CommHome, environ: Mapping[str, str], configured_handle: 
     )
 
 
-def join_as_operator(home: CommHome, environ: Mapping[str, str], operator: OperatorIdentity) -> str:
+def register_user_address(home: CommHome, environ: Mapping[str, str], operator: UserMailIdentity) -> str:
     """Register the user's address (handle) and return it. Raises RefusedError with the reason on failure."""
     # The self file belongs to sot-tui and is inside the comm home. If it names another root, the comm home has moved,
     # so it is overwritten.
@@ -58,11 +58,11 @@ def join_as_operator(home: CommHome, environ: Mapping[str, str], operator: Opera
     return outcome.handle
 
 
-def remove_stale_handle(
-    home: CommHome, environ: Mapping[str, str], operator: OperatorIdentity, handle: str
+def remove_offline_address(
+    home: CommHome, environ: Mapping[str, str], operator: UserMailIdentity, handle: str
 ) -> CommandOutcome:
     """Remove the registry entry of an address (handle) that is no longer alive, as the `leave` command does."""
-    caller = verify_operator(home, environ, operator)
+    caller = verify_user_address(home, environ, operator)
     if caller.refusal:
         return CommandOutcome(good=False, sentence=caller.refusal)
     if handle == operator.handle:
@@ -76,6 +76,6 @@ def remove_stale_handle(
     return CommandOutcome(good=isinstance(outcome, joining.LeaveSuccess), sentence=outcome.message)
 
 
-def verify_operator(home: CommHome, environ: Mapping[str, str], operator: OperatorIdentity) -> SessionIdentity:
+def verify_user_address(home: CommHome, environ: Mapping[str, str], operator: UserMailIdentity) -> SessionIdentity:
     """Check the user's identity again, because a message may only be sent from a verified address."""
     return identity.resolve_identity(home, environ, home.path, operator.pin)

@@ -46,7 +46,7 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.fleet.values import Fleet
-    from sot_tui.notify.engine_pushes import PushLedger, ScannedInboxLine
+    from sot_tui.notify.engine_pushes import PushQueueState, ScannedInboxLine
     from sot_tui.notify.server import NotifySocket
 
 DRAIN_SECS = 6.0
@@ -112,7 +112,7 @@ class PushService:
             SingleThreadExecutor("push"),
             SingleThreadExecutor("notify-disk"),
         )
-        self._record: PushLedger | None = None
+        self._record: PushQueueState | None = None
         self._seen: object = None
         self._release_at = 0.0
         self._digest_failures = 0
@@ -143,7 +143,7 @@ class PushService:
         served = delivery.create_push_delivery_setup(
             self._home, self._environ, self._base, self.host, self._send, say=discard, warn=log
         )
-        channel = served.channel._replace(has_buttons=self._has_buttons)
+        channel = served.channel._replace(has_buttons=self._push_has_buttons)
         serving = server.NotifyServer(channel, log, cancel=served.cancel, drain_secs=DRAIN_SECS)
         work = asyncio.ensure_future(self._server_thread.run(partial(serving.serve, listening.listener)))
         try:
@@ -194,7 +194,7 @@ class PushService:
     def _buttons_enabled(self) -> bool:
         return bool(self.switch) and not self.buttons_fail
 
-    def _has_buttons(self, event: events.NotifyEvent) -> bool:
+    def _push_has_buttons(self, event: events.NotifyEvent) -> bool:
         return self._buttons_enabled and event.session_id in unhooked_needs.sessions_with_phone_buttons(self._fleet())
 
     def _send_notification(self, notice: PushNotification) -> decision_log.SendResult:
@@ -212,7 +212,7 @@ class PushService:
         expected_switch = self.switch
 
         def send() -> bool:
-            is_on = expected_switch == switch.read(self._home, self._environ, self.sender.target)
+            is_on = expected_switch == switch.read_phone_answer_settings(self._home, self._environ, self.sender.target)
             sent = self.sender.send(notice, actions, sequence) if is_on else decision_log.SendResult(delivered=False)
             decision_log.log_engine_push_result(self._home, self._base, about, notice._replace(body=""), sent)
             return sent.delivered
@@ -235,12 +235,12 @@ class PushService:
             for message in await self._push_thread.run(self._load_push_record):
                 self._log_push(message, False)
             await self._push_thread.run(partial(self._queue_new_pushes, self._fleet()))
-            while (warning := await self._run_send_shielded(self._send_next_push)) is not None:
+            while (warning := await self._send_without_cancellation(self._send_next_push)) is not None:
                 if warning:
                     self._log_push(warning, False)
             if self._home.clock.monotonic() >= self._release_at:
                 self._release_at = self._home.clock.monotonic() + quiet_queue.RELEASE_SECS
-                await self._run_send_shielded(self._send_quiet_hours_digest)
+                await self._send_without_cancellation(self._send_quiet_hours_digest)
             pause, now = await self._push_thread.run(self.sender.current_rate_limit_pause), self._home.clock.now()
             if pause.refusals and pause.until != self._paused_until:
                 self._paused_until = pause.until
@@ -256,9 +256,9 @@ class PushService:
         saved_topic = settings.read_saved_topic(self._home, self._environ)
         if saved_topic and (target := running_senders.resolve_engine_push_topic(self._home, self._environ, self._what)):
             self.sender.switch_push_topic(self._home, self._base, target)
-        return switch.read(self._home, self._environ, self.sender.target)
+        return switch.read_phone_answer_settings(self._home, self._environ, self.sender.target)
 
-    async def _run_send_shielded(self, work: Callable[[], str | None]) -> str | None:
+    async def _send_without_cancellation(self, work: Callable[[], str | None]) -> str | None:
         """Run a send in the worker thread. At shutdown, a push in progress still gets its first attempt."""
         sending = asyncio.ensure_future(self._push_thread.run(work))
         try:
@@ -277,7 +277,7 @@ class PushService:
         stored = self._read_push_record_file().get(self._get_comm_home_key())
         try:
             self._record, lost = engine_pushes.drop_interrupted_pushes(
-                engine_pushes.decode_push_ledger(stored) if stored is not None else engine_pushes.PushLedger()
+                engine_pushes.decode_push_ledger(stored) if stored is not None else engine_pushes.PushQueueState()
             )
         except jsonline.StrictJsonError as error:
             raise UnreadableError(
@@ -329,8 +329,8 @@ class PushService:
         return False
 
     def _find_new_inbox_lines(
-        self, record: PushLedger, handle: str, total: int
-    ) -> tuple[list[ScannedInboxLine], list[engine_pushes.InboxLineMark]]:
+        self, record: PushQueueState, handle: str, total: int
+    ) -> tuple[list[ScannedInboxLine], list[engine_pushes.InboxLineFingerprint]]:
         """Return the inbox lines not yet checked for pushes, and marks to recognise them later.
 
         `total` counts the inbox's complete lines.
@@ -353,7 +353,7 @@ class PushService:
             raise UnreadableError(f"the inbox of @{handle} could not be read: {peeked.why}")
         return [
             engine_pushes.ScannedInboxLine(
-                engine_pushes.InboxLineMark(line.number, cursor.line_hash(line.line)), line.line, line.read
+                engine_pushes.InboxLineFingerprint(line.number, cursor.line_hash(line.line)), line.line, line.read
             )
             for line in peeked.lines
         ]
@@ -389,7 +389,7 @@ class PushService:
 
     # -- the push record -----------------------------------------------------------------------------------------------
 
-    def _require_push_record(self) -> PushLedger:
+    def _require_push_record(self) -> PushQueueState:
         if self._record is None:
             raise UnreadableError("the book of pushes is not read yet")
         return self._record
@@ -409,7 +409,7 @@ class PushService:
                 raise UnreadableError(f"{path} cannot be used (it is damaged); move it aside") from error
             raise
 
-    def _save_push_record(self, record: PushLedger) -> None:
+    def _save_push_record(self, record: PushQueueState) -> None:
         """Save the queued and sent pushes for this message folder, and use the new record once it is written."""
         path, by_home = self._get_push_record_path(), self._read_push_record_file()
         by_home[self._get_comm_home_key()] = engine_pushes.encode_push_ledger(record)

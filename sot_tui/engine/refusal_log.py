@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import EventTopic
-from sot_tui.engine.event_log import LogMessage, describe_command_origin
+from sot_tui.engine.event_log import EventDescription, describe_command_origin
 
 if TYPE_CHECKING:
     from sot_tui.engine.client import CommandOrigin
@@ -20,7 +20,9 @@ class RefusalLog:
     def __init__(self) -> None:
         self._tokens, self._updated, self._omitted = float(BURST), 0.0, 0
 
-    def build_line(self, action: str, origin: CommandOrigin, reason: str, now: float) -> LogMessage | None:
+    def build_refusal_log_line(
+        self, action: str, origin: CommandOrigin, reason: str, now: float
+    ) -> EventDescription | None:
         """Return the line for a refusal, or None if it is only counted. `now` is monotonic."""
         self._tokens, self._updated = min(BURST, self._tokens + (now - self._updated) / REFILL_SECS), now
         if self._tokens < 1:
@@ -32,4 +34,4 @@ class RefusalLog:
             notes.append("further refusals are only counted for a while")
         self._omitted = 0
         text = "; ".join((f"{describe_command_origin(origin)}: refused {action}: {reason}", *notes))
-        return LogMessage(EventTopic.WIRE, text, good=False)
+        return EventDescription(EventTopic.WIRE, text, good=False)

@@ -31,7 +31,7 @@ LINES_LIMIT, LINE_CHARS = 500, 1000
 """The largest remote screen that is shown; a row's panel is far smaller."""
 
 
-class RemoteRowClient:
+class RemoteScreenClient:
     """Sends requests about agent terminals (rows) to the daemons on other machines."""
 
     def __init__(self, home: CommHome, environ: Mapping[str, str]) -> None:

@@ -16,9 +16,9 @@ from sot_tui.engine.command_types import rows as command_types
 from sot_tui.engine.commands import CommandContext, handles
 from sot_tui.engine.fleet_events import LogEvent
 from sot_tui.engine.rows import new_row, past_conversation
-from sot_tui.engine.rows.row import FINAL_PHASES, RowPhase, RowRefusal, RowSpec
+from sot_tui.engine.rows.row import FINAL_PHASES, NewTerminalSpec, TerminalPhase, TerminalRequestRefused
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.state import find_agent, row_key, work_folder
+from sot_tui.fleet.state import find_agent, terminal_list_key, work_folder
 from sot_tui.session import spawning, start_defaults
 
 if TYPE_CHECKING:
@@ -28,11 +28,11 @@ if TYPE_CHECKING:
 
 
 @handles(CreateRow, log=EventTopic.ROW)
-async def _create_row(context: CommandContext, command: CreateRow) -> StartRowResult:
-    result = await _prepare_and_start_row(context, context.require_row_supervisor(), command)
+async def _create_terminal(context: CommandContext, command: CreateRow) -> StartRowResult:
+    result = await _prepare_and_start_terminal(context, context.require_row_supervisor(), command)
     if result.good:
         context.running.forget_turn(result.row)
-        key = rules.row_key(result.row)
+        key = rules.terminal_list_key(result.row)
         if (
             command.instead_of and key in context.core.fleet.queues
         ):  # the queued prompts were written for another conversation
@@ -42,7 +42,7 @@ async def _create_row(context: CommandContext, command: CreateRow) -> StartRowRe
     return result
 
 
-async def _prepare_and_start_row(context: CommandContext, rows: RowManager, command: CreateRow) -> StartRowResult:
+async def _prepare_and_start_terminal(context: CommandContext, rows: RowManager, command: CreateRow) -> StartRowResult:
     """Start an agent terminal (row), first finding its past conversation and creating its worktree if requested."""
     home, environ = context.home, context.environ
     if command.past:
@@ -50,36 +50,38 @@ async def _prepare_and_start_row(context: CommandContext, rows: RowManager, comm
             past_conversation.complete_resume_request, home, environ, rows.engine_info, command, rows.list_rows()
         )
         completed = await context.in_thread(complete)
-        if isinstance(completed, RowRefusal):
+        if isinstance(completed, TerminalRequestRefused):
             return _build_refusal_result(completed)
         if completed.instead_of:
             return await past_conversation.switch_conversation(rows, completed)
         command = completed
     if not command.worktree:
-        return await _start_row(context, rows, command)
+        return await _start_terminal(context, rows, command)
     worktree = await context.in_thread(partial(new_row.create_worktree, home, environ, command))
-    if isinstance(worktree, RowRefusal):
+    if isinstance(worktree, TerminalRequestRefused):
         return _build_refusal_result(worktree)
     _log_warnings(context, (f"{worktree.path}: {error}" for error in worktree.errors))
-    result = await _start_row(context, rows, replace(command, root=worktree.path))
+    result = await _start_terminal(context, rows, replace(command, root=worktree.path))
     return replace(result, worktree=worktree.path, base=worktree.base, warnings=worktree.errors)
 
 
-async def _start_row(context: CommandContext, rows: RowManager, command: CreateRow) -> StartRowResult:
+async def _start_terminal(context: CommandContext, rows: RowManager, command: CreateRow) -> StartRowResult:
     home, environ = context.home, context.environ
     command, program = await context.in_thread(partial(new_row.detect_agent_command, home, environ, command))
     tries = len(names.TIERS)  # a concurrent spawn may take the planned handle first
     while True:
         tries -= 1
-        plan = await context.in_thread(partial(new_row.plan_new_row, home, environ, command, rows.list_rows()))
-        if isinstance(plan, RowRefusal):
+        plan = await context.in_thread(partial(new_row.plan_new_terminal, home, environ, command, rows.list_rows()))
+        if isinstance(plan, TerminalRequestRefused):
             return _build_refusal_result(plan)
-        row = await rows.create(replace(new_row.build_row_spec(plan, command), program=program))
-        if not tries or not isinstance(row, RowRefusal) or row.code != "handle_in_use":
+        row = await rows.create(replace(new_row.build_terminal_spec(plan, command), program=program))
+        if not tries or not isinstance(row, TerminalRequestRefused) or row.code != "handle_in_use":
             break
-    if isinstance(row, RowRefusal):
+    if isinstance(row, TerminalRequestRefused):
         return _build_refusal_result(row)
-    _log_warnings(context, await context.in_thread(partial(spawning.preregister_row, home, plan, row.id, row.agent)))
+    _log_warnings(
+        context, await context.in_thread(partial(spawning.preregister_agent_address, home, plan, row.id, row.agent))
+    )
     if not command.past:
         try:
             await context.in_thread(
@@ -91,7 +93,7 @@ async def _start_row(context: CommandContext, rows: RowManager, command: CreateR
     return StartRowResult(good=True, sentence=f"started agent '{row.label}'{handle_text} in {row.cwd}", row=row.id)
 
 
-def _build_refusal_result(refusal: RowRefusal) -> StartRowResult:
+def _build_refusal_result(refusal: TerminalRequestRefused) -> StartRowResult:
     return StartRowResult(good=False, sentence=refusal.sentence, code=refusal.code)
 
 
@@ -105,34 +107,34 @@ async def _open_shell(context: CommandContext, command: command_types.OpenShell)
     rows = context.require_row_supervisor()
     async with context.opening_shell:
         if row := rows.find(command.beside):
-            agent = find_agent(context.core.fleet, row_key(row.id))
+            agent = find_agent(context.core.fleet, terminal_list_key(row.id))
             entered = work_folder(context.core.fleet, agent) if agent else ""
             folder = entered if entered.startswith(f"{row.root}/") else row.folder
-            wanted = RowSpec(row.label, row.root, folder=folder, beside=row.beside or row.id)
+            wanted = NewTerminalSpec(row.label, row.root, folder=folder, beside=row.beside or row.id)
         elif command.beside.startswith("/"):
             folder = command.beside.rstrip("/") or "/"
-            wanted = RowSpec(os.path.basename(folder), folder, beside=folder)
+            wanted = NewTerminalSpec(os.path.basename(folder), folder, beside=folder)
         else:
             return StartRowResult(
                 good=False, sentence="that agent is gone; no shell was opened", code="unknown_workspace"
             )
         for existing in rows.list_rows():
-            if existing.beside == wanted.beside and existing.phase not in {*FINAL_PHASES, RowPhase.ENDING}:
+            if existing.beside == wanted.beside and existing.phase not in {*FINAL_PHASES, TerminalPhase.ENDING}:
                 return StartRowResult(good=True, sentence="", row=existing.id)
         shell = await rows.create(replace(wanted, asker=command.asker, size=command.size))
-    if isinstance(shell, RowRefusal):
+    if isinstance(shell, TerminalRequestRefused):
         return _build_refusal_result(shell)
     return StartRowResult(good=True, sentence=f"opened a shell in {shell.cwd}", row=shell.id)
 
 
 @handles(command_types.EndRow, log=EventTopic.ROW)
-async def _end_row(context: CommandContext, command: command_types.EndRow) -> CommandOutcome:
+async def _end_terminal(context: CommandContext, command: command_types.EndRow) -> CommandOutcome:
     rows = context.require_row_supervisor()
     row = rows.find(command.row)
     if row is None:
         return CommandOutcome.failure(f"there is no agent {command.row}; nothing was ended")
     ended = await (rows.destroy(row.id) if command.remove else rows.end(row.id, "ended at the dashboard"))
-    if isinstance(ended, RowRefusal):
+    if isinstance(ended, TerminalRequestRefused):
         return CommandOutcome.failure(ended.sentence)
     context.running.forget_turn(command.row)
     status = "is removed" if command.remove else "has ended; it stays in the list"
@@ -140,9 +142,9 @@ async def _end_row(context: CommandContext, command: command_types.EndRow) -> Co
 
 
 @handles(command_types.ResumeRow, log=EventTopic.ROW)
-async def _resume_row(context: CommandContext, command: command_types.ResumeRow) -> CommandOutcome:
+async def _resume_terminal(context: CommandContext, command: command_types.ResumeRow) -> CommandOutcome:
     row = await context.require_row_supervisor().resume(command.row, command.asker, command.size)
-    if isinstance(row, RowRefusal):
+    if isinstance(row, TerminalRequestRefused):
         return CommandOutcome.failure(row.sentence)
     return CommandOutcome(good=True, sentence=f"agent '{row.label}' is running again")
 

@@ -18,7 +18,7 @@ from sot_tui.agents import catalog, custom_agents, terminal_status
 from sot_tui.agents.report import NO_REPORT, REPORT, SCREEN, WORKING, StatusReport
 from sot_tui.agents.terminal_status import ANY_AGENT, NO_TERMINAL_STATUS, TerminalStatus
 from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable
-from sot_tui.engine.rows.row import RUNNING_PHASES, Row, RowPhase
+from sot_tui.engine.rows.row import RUNNING_PHASES, Row, TerminalPhase
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.engine.unfinished_turns import UnfinishedTurns
 from sot_tui.fleet.values import RowSnapshot
@@ -41,7 +41,7 @@ _NO_DIALOG = StatusReport(source=SCREEN)
 
 
 @dataclass(slots=True)
-class _TrackedRun:
+class _TrackedAgentProcess:
     """The latest terminal signals and screen state of one agent process."""
 
     id: str
@@ -58,7 +58,7 @@ class _TrackedRun:
     """Set when the read cannot wait for the end of the pause."""
 
 
-class RowStateTracker:
+class TerminalStateTracker:
     """Tracks the state of every connected agent terminal (row), and calls `changed` when one changes."""
 
     def __init__(
@@ -72,33 +72,34 @@ class RowStateTracker:
         self._home, self._environ, self._rows = home, environ, rows
         self._blocking, self._changed = blocking, changed
         self._tables = custom_agents.LoadedAgents().tables
-        self._runs: dict[str, _TrackedRun] = {}
+        self._runs: dict[str, _TrackedAgentProcess] = {}
         self._tasks: set[asyncio.Task[None]] = set()
         self.turns = UnfinishedTurns(home, environ, blocking)
-        rows.on_connected = self._start_tracking_row
+        rows.on_connected = self._start_tracking_terminal
 
     async def close(self) -> None:
         """Stop tracking all agent terminals."""
         await cancel_and_wait(*self._tasks)
         await self.turns.close()
 
-    def get_row_states(self) -> tuple[RowSnapshot, ...]:
+    def get_terminal_states(self) -> tuple[RowSnapshot, ...]:
         """Return a snapshot of the current state of every agent terminal (row)."""
         rows = self._rows.list_rows()
         for row_id in self._runs.keys() - {row.id for row in rows if not row.ended}:
             del self._runs[row_id]
         if self._rows.has_started:
-            self.turns.keep_only({row.id for row in rows})
+            self.turns.forget_other_terminals({row.id for row in rows})
         return tuple(
-            self._build_row_state(row)._replace(interrupted=self.turns.get_interrupted_turn_start(row)) for row in rows
+            self._build_terminal_state(row)._replace(interrupted=self.turns.get_interrupted_turn_start(row))
+            for row in rows
         )
 
-    def _build_row_state(self, row: Row) -> RowSnapshot:
+    def _build_terminal_state(self, row: Row) -> RowSnapshot:
         agent = os.path.basename(row.command[0]) if row.command else row.agent
         identity = (row.id, row.slug, row.label, row.root, agent, row.phase.value, self._rows.row_handle(row))
         ending = (row.ended, row.activation_error, row.crashed)
         run, is_agent = self._runs.get(row.id), row.agent != catalog.SHELL.key
-        if run is None or (row.phase not in RUNNING_PHASES and row.phase is not RowPhase.ENDING):
+        if run is None or (row.phase not in RUNNING_PHASES and row.phase is not TerminalPhase.ENDING):
             return RowSnapshot(
                 *identity, *ending, row.ended_at, folder=row.folder, beside=row.beside, is_agent=is_agent
             )
@@ -108,15 +109,15 @@ class RowStateTracker:
         state = RowSnapshot(*identity, *ending, run.since, run.running, run.report, run.screen, row.folder, row.beside)
         return state._replace(is_agent=is_agent, runs=runs)
 
-    def _start_tracking_row(self, row_id: str, capsule: CapsuleClient) -> None:
+    def _start_tracking_terminal(self, row_id: str, capsule: CapsuleClient) -> None:
         row = self._rows.find(row_id)
-        run = self._runs[row_id] = _TrackedRun(row.run if row else "")
+        run = self._runs[row_id] = _TrackedAgentProcess(row.run if row else "")
         task = asyncio.create_task(self._track_agent_process(row_id, capsule, run), name=f"sot-evidence-{row_id}")
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
         capsule.on_closed(run.needs_read.set)
 
-    async def _track_agent_process(self, row_id: str, capsule: CapsuleClient, run: _TrackedRun) -> None:
+    async def _track_agent_process(self, row_id: str, capsule: CapsuleClient, run: _TrackedAgentProcess) -> None:
         self._tables = (
             await self._blocking(partial(custom_agents.load_agent_definitions, self._home.disk, self._environ))
         ).tables
@@ -147,7 +148,7 @@ class RowStateTracker:
                 if not read_again_soon:
                     await wait_for_event(run.urgent, READ_SECS - RECHECK_SECS)
 
-    def _apply_terminal_signals(self, row: Row, run: _TrackedRun, signs: TerminalStatus) -> None:
+    def _apply_terminal_signals(self, row: Row, run: _TrackedAgentProcess, signs: TerminalStatus) -> None:
         """Update an agent's tracked state from the signals that its terminal reported."""
         is_agent = row.agent != catalog.SHELL.key
         table = self._tables.get(row.agent) if is_agent else catalog.find_agent_by_program(signs.program, self._tables)
@@ -168,7 +169,7 @@ class RowStateTracker:
             run.report, run.running = report, running
             self._changed()
 
-    def _apply_snapshot(self, run: _TrackedRun, snapshot: TerminalSnapshot) -> bool:
+    def _apply_snapshot(self, run: _TrackedAgentProcess, snapshot: TerminalSnapshot) -> bool:
         """Update an agent's tracked state from a screen snapshot. Return whether the screen must be read again soon."""
         if not (snapshot.lag or snapshot.synchronizing):
             open_dialog, now = dialog.detect_dialog(snapshot.screen), self._home.clock.now()
@@ -197,7 +198,7 @@ def _get_dialog_key(report: StatusReport) -> tuple[object, ...]:
     return (report.says, *(part.id for part in report.parts if part.state == "blocked")) if report.is_blocked else ()
 
 
-def _needs_screen_read(row: Row, run: _TrackedRun) -> bool:
+def _needs_screen_read(row: Row, run: _TrackedAgentProcess) -> bool:
     """Return whether reading an agent's screen can reveal more about its state than its terminal signals do."""
     if run.report.source == REPORT:
         # Codex reports the end of a turn, but not the menu that follows a plan.

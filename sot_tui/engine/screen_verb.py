@@ -77,7 +77,7 @@ def read_recording(path: str) -> tuple[int, int, list[RecordedEvent]]:
             data = file.read(_FILE_LIMIT + 1)
         if len(data) > _FILE_LIMIT:
             raise InvalidRecording(f"{path} is larger than {_FILE_LIMIT >> 20} MiB, too large to replay")
-        return asciicast.parse(data)
+        return asciicast.parse_asciicast(data)
     except OSError as error:
         raise InvalidRecording(f"{path}: {error.strerror}") from error
     except ValueError as error:

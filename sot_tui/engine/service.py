@@ -64,7 +64,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.control.server import ControlServer
     from sot_tui.engine.mail.links import HubLink
     from sot_tui.engine.prompts.dispatcher import PromptDispatcher
-    from sot_tui.engine.row_evidence import RowStateTracker
+    from sot_tui.engine.row_evidence import TerminalStateTracker
     from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.engine.waking import WakeService
 
@@ -182,7 +182,7 @@ class Engine:
             self.core, self._requests, self.config.get_str("agent_folders"), tick_s, dialogs, lambda: self.rows
         )
         self._prompts: PromptDispatcher | None = None
-        self._evidence: RowStateTracker | None = None
+        self._evidence: TerminalStateTracker | None = None
         self._reads_git, self.git = reads_git, GitStatusService(self.core)
         self.git.set_watched(watched=window)
         self._reviews = ReviewService(self.core, self.git, self._store)
@@ -192,7 +192,7 @@ class Engine:
             lambda: self._wakes,
             self._requests,
             self._get_prompt_dispatcher,
-            self._forget_turn,
+            self._forget_interrupted_turn,
             dialogs,
             self.git,
             self._reviews,
@@ -217,7 +217,7 @@ class Engine:
         await self._group.__aenter__()
         registry_lock.pop_evicted_lock_holders()  # discard locks that this process reclaimed before this engine started
         self._report_settings_warnings()
-        marks = await self.core.run_in_thread("desk", lambda: snoozes.read(self._home, self._environ))
+        marks = await self.core.run_in_thread("desk", lambda: snoozes.read_snoozes(self._home, self._environ))
         self.core.update(aside=marks.by_handle)
         if marks.error:
             self.core.apply_event(ServiceFailed("aside", marks.error, self._home.clock.now()))
@@ -281,20 +281,20 @@ class Engine:
 
     def log_refusal(self, action: str, origin: CommandOrigin, reason: str) -> None:
         """Log that a caller was refused. `action` is a command name, or describes what the caller tried."""
-        if line := self._refusals.build_line(action, origin, reason, self._home.clock.monotonic()):
+        if line := self._refusals.build_refusal_log_line(action, origin, reason, self._home.clock.monotonic()):
             self.core.apply_event(LogEvent(*line))
 
     async def open_viewer(self, row: str) -> TerminalViewer | TerminalUnavailable:
         """Open a live view of an agent terminal (row). It connects to the terminal's process, bypassing the engine."""
-        from sot_tui.engine.rows.open_terminal import open_row_terminal  # noqa: PLC0415  (not needed to draw the first list)
+        from sot_tui.engine.rows.open_terminal import open_terminal_viewer  # noqa: PLC0415  (not needed to draw the first list)
 
-        return await open_row_terminal(self._home.disk, self._environ, row, self._row_work.run)
+        return await open_terminal_viewer(self._home.disk, self._environ, row, self._row_work.run)
 
     # -- hosting -----------------------------------------------------------------------------------------------------
 
     async def _try_to_become_host(self) -> None:
         """Try to take the daemon lock. If that succeeds, start the services that write; otherwise run read-only."""
-        await away.load(self.core)
+        await away.load_away_mode(self.core)
         role = await self.core.run_in_thread("registry", self._hosting.try_to_become_host)
         if role.role is EngineRole.HOST:  # before a window learns of the role and loads the drafts
             for event in await self.core.run_in_thread("desk", self._keeper.recover_after_folder_move):
@@ -305,9 +305,9 @@ class Engine:
         if hosts:
             self._services.start("home", self._keeper.keep_initialized)
             self._services.start("log", self._write_event_log_forever)
-            self._services.start("rows", self._supervise_rows)
+            self._services.start("rows", self._supervise_terminals)
             self._services.start("wake", self._wake_agents_with_mail)
-            self._services.start("dialogs", self._record_dialog_facts)
+            self._services.start("dialogs", self._record_open_dialogs_in_registry)
             self._services.start("containers", self._track_container_conversations)
             self._services.start("doors", self._serve_hook_requests)
             self._services.start("prompts", self._deliver_prompts)
@@ -331,7 +331,7 @@ class Engine:
             self._home_ready.set()
         if not hosts and not self._polls_daemon_rows:
             self._polls_daemon_rows = True
-            self._services.start("rows elsewhere", self._poll_daemon_rows)
+            self._services.start("rows elsewhere", self._poll_daemon_terminals)
 
     def _set_window_count(self, count: int) -> None:
         """Record the number of windows in other processes. The user counts as present while any window is open."""
@@ -339,19 +339,19 @@ class Engine:
         self._stamps.set_window_open(bool(self._window or count))
         self.git.set_watched(watched=bool(self._window or count))
 
-    async def _poll_daemon_rows(self, mark_healthy: Callable[[], None]) -> None:
+    async def _poll_daemon_terminals(self, mark_healthy: Callable[[], None]) -> None:
         """While this engine is read-only, poll this machine's daemon for its agent terminals (rows)."""
         while not self._is_host():
             rows = await self._row_work.run(
-                lambda: scan.fetch_rows_from_daemon(self._home, self._environ, self.fleet.host)
+                lambda: scan.fetch_terminals_from_daemon(self._home, self._environ, self.fleet.host)
             )
             if rows is not None and not self._is_host() and rows != tuple(self.fleet.rows.values()):
-                self._publish_row_states(rows)
+                self._publish_terminal_states(rows)
             mark_healthy()
             await asyncio.sleep(self._tick_s)
         await asyncio.Event().wait()
 
-    def _publish_row_states(self, rows: tuple[RowSnapshot, ...]) -> None:
+    def _publish_terminal_states(self, rows: tuple[RowSnapshot, ...]) -> None:
         self.core.update(rows={row.id: row for row in rows})
 
     def _is_host(self) -> bool:
@@ -470,7 +470,7 @@ class Engine:
             mark_healthy()
             await asyncio.sleep(self._tick_s)
 
-    async def _supervise_rows(self, mark_healthy: Callable[[], None]) -> None:
+    async def _supervise_terminals(self, mark_healthy: Callable[[], None]) -> None:
         """Supervise this machine's agent terminals (rows) and mark them as alive. They outlive this service."""
         if not self.fleet.host:
             raise UnreadableError("this machine has no host name, so it cannot run agents; set SOT_SELF_HOST")
@@ -478,7 +478,7 @@ class Engine:
         await wait_for_event(
             self._first_scan_done, self._tick_s
         )  # wait for the first scan, but not forever if it fails
-        from sot_tui.engine.row_evidence import RowStateTracker  # noqa: PLC0415  (as below)
+        from sot_tui.engine.row_evidence import TerminalStateTracker  # noqa: PLC0415  (as below)
         from sot_tui.engine.rows import launch  # noqa: PLC0415  (as below)
         from sot_tui.engine.rows.row_manager import RowManager  # noqa: PLC0415  (not needed to draw the first list)
 
@@ -495,10 +495,10 @@ class Engine:
         def changed(*_: object) -> None:
             # Until every row has been checked, "stopped" may only mean unchecked, so keep the previous engine's states.
             if rows.has_started or not taken_over:
-                self._publish_row_states(evidence.get_row_states())
+                self._publish_terminal_states(evidence.get_terminal_states())
 
         rows.listen(changed)
-        evidence = self._evidence = RowStateTracker(self._home, self._environ, rows, self._row_work.run, changed)
+        evidence = self._evidence = TerminalStateTracker(self._home, self._environ, rows, self._row_work.run, changed)
         try:
             await evidence.turns.load()
             await rows.load()
@@ -506,8 +506,8 @@ class Engine:
             self._rows_loaded.set()
             if self.server is not None:
                 self.server.replace_row_supervisor(rows)
-            await rows.begin()
-            self._publish_row_states(evidence.get_row_states())
+            await rows.start_monitoring()
+            self._publish_terminal_states(evidence.get_terminal_states())
             self._rows_begun.set()
             await self._stamps.send_agent_heartbeats(rows, mark_healthy)
         finally:
@@ -536,7 +536,7 @@ class Engine:
         finally:
             self._wakes = None
 
-    async def _record_dialog_facts(self, mark_healthy: Callable[[], None]) -> None:
+    async def _record_open_dialogs_in_registry(self, mark_healthy: Callable[[], None]) -> None:
         """Record in the registry when agents' dialogs open and close, where no hook reports it."""
         await self._rows_loaded.wait()
         from sot_tui.engine import dialog_facts  # noqa: PLC0415  (as above)
@@ -585,7 +585,7 @@ class Engine:
             from sot_tui.engine.prompts.dispatcher import PromptDispatcher  # noqa: PLC0415  (as above)
 
             self._prompts = PromptDispatcher(
-                self.core, self._sessions, self._store, self._row_work.run, self._forget_turn
+                self.core, self._sessions, self._store, self._row_work.run, self._forget_interrupted_turn
             )
         return self._prompts
 
@@ -604,10 +604,10 @@ class Engine:
             await self._sessions.rescan_and_wait()
         await self._commands.merges.run(mark_healthy)
 
-    def _forget_turn(self, row: str) -> None:
+    def _forget_interrupted_turn(self, row: str) -> None:
         if self._evidence is not None:
             self._evidence.turns.forget_interrupted_turn(self.rows.find(row) if self.rows else None)
-            self._publish_row_states(self._evidence.get_row_states())
+            self._publish_terminal_states(self._evidence.get_terminal_states())
 
     async def _announce_mail(self, mark_healthy: Callable[[], None]) -> None:
         """Announce new mail to the agents that cannot be woken by typing into their terminal."""

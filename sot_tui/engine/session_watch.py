@@ -184,7 +184,7 @@ class SessionWatcher:
             by_row = {
                 item.row: item
                 for item in sessions
-                if item.row in fleet.rows and self._is_main_agent_of_row(item, fleet)
+                if item.row in fleet.rows and self._is_main_agent_of_terminal(item, fleet)
             }
             for row, item in by_row.items():
                 if self._row_conversations.get(row) != (item.pid, item.id):
@@ -196,7 +196,7 @@ class SessionWatcher:
         requests = [(server, item) for server in self.list_codex_servers() for item in server.requests.values()]
         return sessions, handle_links.read_handle_links(home, environ, fleet.agents), requests
 
-    def _is_main_agent_of_row(self, session: Session, fleet: Fleet) -> bool:
+    def _is_main_agent_of_terminal(self, session: Session, fleet: Fleet) -> bool:
         """Return whether a session is its terminal's main agent, rather than one which that agent ran as a tool.
 
         A user-defined agent may start a known agent under another name. That process is recognised by the conversation

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 from sot_tui.agents.report import DONE, ERROR, IDLE, WORKING
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile
-from sot_tui.engine.rows.row import FINAL_PHASES, RowPhase
+from sot_tui.engine.rows.row import FINAL_PHASES, TerminalPhase
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
@@ -40,20 +40,20 @@ class UnfinishedTurns:
 
     def record_state(self, row: Row, state: str) -> None:
         """Record the start or end of a turn, based on the state that an agent reports."""
-        if row.phase is not RowPhase.READY:
+        if row.phase is not TerminalPhase.READY:
             return
         in_this_run = row.id in self._turns and self._turns[row.id][0] == row.run
         if state == WORKING and not in_this_run:
             self._set_and_save_turns({**self._turns, row.id: (row.run, self._home.clock.now())})
         elif state == DONE or (state in {IDLE, ERROR} and in_this_run):  # a quick turn may never show as working
-            self.keep_only(self._turns.keys() - {row.id})
+            self.forget_other_terminals(self._turns.keys() - {row.id})
 
     def forget_interrupted_turn(self, row: Row | None) -> None:
         """Forget an agent's interrupted turn. A turn that is still running is kept."""
         if row and self.get_interrupted_turn_start(row):
-            self.keep_only(self._turns.keys() - {row.id})
+            self.forget_other_terminals(self._turns.keys() - {row.id})
 
-    def keep_only(self, row_ids: Collection[str]) -> None:
+    def forget_other_terminals(self, row_ids: Collection[str]) -> None:
         """Forget the turns of all agent terminals (rows) except these."""
         self._set_and_save_turns({row: turn for row, turn in self._turns.items() if row in row_ids})
 

@@ -23,14 +23,14 @@ from sot_tui.comm import inbox, registry
 from sot_tui.comm.registry_json import Registry
 from sot_tui.engine.client import MessageKind, YesNoUnknown
 from sot_tui.engine.rows import launch
-from sot_tui.engine.rows.row import FINAL_PHASES, RowPhase, RowRefusal
+from sot_tui.engine.rows.row import FINAL_PHASES, TerminalPhase, TerminalRequestRefused
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.fleet import wake_reasons
 from sot_tui.fleet.values import WakeFailure
 from sot_tui.session import announced_mail as marks
 from sot_tui.wake import policy, prompt
-from sot_tui.wake.attempt import PressEnterStep, StopStep, TypeWakeLineStep, WaitStep, WakeAttempt, WakeGoal
-from sot_tui.wake.policy import UNSEEN, DueWakeAction, LastWake, TerminalObservation, TerminalWakeContext
+from sot_tui.wake.attempt import PressEnterStep, StopStep, TypeWakeLineStep, WaitStep, WakeAttempt, WakeAttemptGoal
+from sot_tui.wake.policy import UNSEEN, LastWake, ScheduledWakeAction, TerminalObservation, TerminalWakeContext
 from sot_tui.wake.prompt import WAKE_LINE
 
 if TYPE_CHECKING:
@@ -70,7 +70,7 @@ SPANS_KEPT = 200
 """How many wakes are remembered for each handle."""
 
 
-class WokenLineRange(NamedTuple):
+class AnnouncedInboxRange(NamedTuple):
     """The range of inbox lines (messages) for which an agent was woken once."""
 
     first: int
@@ -101,7 +101,7 @@ class WakeService:
         self._home, self._environ, self._rows = home, environ, rows
         self._blocking, self._log, self._on_reasons = blocking, log, on_reasons
         self._last_wakes: dict[str, LastWake] = {}
-        self._spans: dict[str, list[WokenLineRange]] = {}
+        self._spans: dict[str, list[AnnouncedInboxRange]] = {}
         self._idle_periods: dict[str, ScreenStillnessTracker] = {}
         self._first_check_deadlines: dict[str, float] = {}
         """For each run, the deadline until which this daemon's first check is still pending."""
@@ -122,12 +122,12 @@ class WakeService:
         """Check the agents for unread mail until cancelled. `hint` is set when mail may have arrived."""
         try:
             while True:
-                self.check_all_rows_for_mail(
+                self.check_all_terminals_for_mail(
                     await self._blocking(partial(self._read_mailbox_signatures, tuple(self._empty)))
                     if self._empty
                     else {}
                 )
-                await self._save_unwoken_reasons()
+                await self._save_reasons_for_not_waking()
                 mark_healthy()
                 await wait_for_event(hint, TICK_SECS)
                 hint.clear()
@@ -141,7 +141,7 @@ class WakeService:
     def _read_mailbox_signatures(self, handles: tuple[str, ...]) -> dict[str, object]:
         return {handle: inbox.mailbox_fingerprint(self._home, handle) for handle in handles}
 
-    def check_all_rows_for_mail(self, signatures: Mapping[str, object]) -> None:
+    def check_all_terminals_for_mail(self, signatures: Mapping[str, object]) -> None:
         """Start a mail check for each agent, unless one is running or `signatures` show that no mail has arrived."""
         claimed: dict[str, list[Row]] = {}
         for row in self._rows.list_rows():
@@ -149,17 +149,17 @@ class WakeService:
             if handle and row.phase not in FINAL_PHASES:
                 claimed.setdefault(handle, []).append(row)
         for stale_handle in self._reasons.keys() - claimed.keys():
-            self._set_unwoken_reason(stale_handle, "")
+            self._set_reason_for_not_waking(stale_handle, "")
         for handle, claimants in claimed.items():
             task = self._tasks.get(handle)
             if task is not None and not task.done():
                 continue
             still_empty = handle in self._empty and signatures.get(handle) == self._empty[handle]
             if still_empty and handle not in self._last_wakes and not self._is_in_first_check_period(claimants[0]):
-                self._set_unwoken_reason(handle, "")
+                self._set_reason_for_not_waking(handle, "")
             else:
                 self._tasks[handle] = asyncio.create_task(
-                    self._check_row_catching_errors(handle, claimants), name=f"sot-wake-{handle}"
+                    self._check_terminal_catching_errors(handle, claimants), name=f"sot-wake-{handle}"
                 )
         for stale_handle in self._tasks.keys() - claimed.keys():
             if self._tasks[stale_handle].done():
@@ -178,26 +178,26 @@ class WakeService:
 
     # -- one row -----------------------------------------------------------------------------------------------------
 
-    async def _check_row_catching_errors(self, handle: str, claimants: list[Row]) -> None:
+    async def _check_terminal_catching_errors(self, handle: str, claimants: list[Row]) -> None:
         try:
-            await self._wake_row_if_mail_unread(handle, claimants)
+            await self._wake_agent_if_mail_unread(handle, claimants)
         except Exception as error:  # noqa: BLE001  (any error is reported, and costs this row only one tick)
             message = error.strerror if isinstance(error, OSError) else f"{type(error).__name__}: {error}"
-            self._set_unwoken_reason(handle, f"its wake failed: {message}")
+            self._set_reason_for_not_waking(handle, f"its wake failed: {message}")
 
     def _is_in_first_check_period(self, row: Row) -> bool:
         return self._monotonic_now() < self._first_check_deadlines.setdefault(
             row.run, self._monotonic_now() + FIRST_CHECK_SECS
         )
 
-    async def _wake_row_if_mail_unread(self, handle: str, claimants: list[Row]) -> None:
+    async def _wake_agent_if_mail_unread(self, handle: str, claimants: list[Row]) -> None:
         row = claimants[0]
         is_first = self._is_in_first_check_period(row)
         # Read the signature first, so that a line that arrives in between is counted at the next tick.
         signature = await self._blocking(partial(inbox.mailbox_fingerprint, self._home, handle))
         counted = await self._blocking(partial(inbox.count_unread, self._home, handle))
         if not isinstance(counted, inbox.UnreadCount):
-            self._set_unwoken_reason(
+            self._set_reason_for_not_waking(
                 handle, BUSY if isinstance(counted, inbox.InboxBusy) else f"its mail is not counted: {counted.why}"
             )
             return
@@ -207,11 +207,11 @@ class WakeService:
         blocker = self._why_not_wakeable(claimants) if counted.unread else ""
         if (
             blocker
-            or row.phase is not RowPhase.READY
+            or row.phase is not TerminalPhase.READY
             or len(claimants) > 1
             or not catalog.get_agent_definition(row.agent).woken
         ):
-            self._set_unwoken_reason(handle, blocker)
+            self._set_reason_for_not_waking(handle, blocker)
             return
         session = self._find_notifiable_session(handle, counted)
         if session and not await self._blocking(partial(marks.has_unannounced_mail, self._home, session, counted)):
@@ -221,20 +221,20 @@ class WakeService:
         due = policy.next_wake_action(
             counted.unread, counted.newest, self._last_wakes.get(handle), self._monotonic_now()
         )
-        if due is DueWakeAction.FORGET:
+        if due is ScheduledWakeAction.FORGET:
             self._last_wakes.pop(handle, None)
-        if due in {DueWakeAction.NOTHING, DueWakeAction.FORGET} and not is_first:
+        if due in {ScheduledWakeAction.NOTHING, ScheduledWakeAction.FORGET} and not is_first:
             last_wake = self._last_wakes.get(handle)
-            self._set_unwoken_reason(
+            self._set_reason_for_not_waking(
                 handle, ENTER_PENDING if counted.unread and last_wake is not None and last_wake.enter_pending else ""
             )
             return
-        goal = WakeGoal.WAKE if due is DueWakeAction.WAKE else WakeGoal.COMPLETE
+        goal = WakeAttemptGoal.WAKE if due is ScheduledWakeAction.WAKE else WakeAttemptGoal.COMPLETE
         async with self._slots:
             reason = await self._attempt_wake(row, handle, counted, goal)
         if not reason:
             self._first_check_deadlines[row.run] = self._monotonic_now()
-        self._set_unwoken_reason(handle, reason if counted.unread else "")
+        self._set_reason_for_not_waking(handle, reason if counted.unread else "")
 
     def _find_notifiable_session(self, handle: str, counted: UnreadCount) -> str:
         """Return an agent's session id if it has new mail that another channel could also announce; otherwise ""."""
@@ -252,9 +252,9 @@ class WakeService:
         row = claimants[0]
         if not catalog.get_agent_definition(row.agent).woken:
             return policy.why_typing_is_forbidden(TerminalWakeContext("shell" if row.agent == "none" else row.agent))
-        return "" if row.phase is RowPhase.READY else f"{NOT_READY} ({row.phase.value})"
+        return "" if row.phase is TerminalPhase.READY else f"{NOT_READY} ({row.phase.value})"
 
-    async def _attempt_wake(self, row: Row, handle: str, counted: UnreadCount, goal: WakeGoal) -> str:
+    async def _attempt_wake(self, row: Row, handle: str, counted: UnreadCount, goal: WakeAttemptGoal) -> str:
         """Run one wake attempt: watch the screen, type the line, check it, and press Enter.
 
         Return why the attempt stopped early, or "" if everything was sent.
@@ -265,11 +265,11 @@ class WakeService:
         typist = WakeAttempt(goal, facts, self._monotonic_now(), self._idle_periods.get(handle, UNSEEN))
         while True:
             snapshot = await self._rows.screen(row.id)
-            if isinstance(snapshot, RowRefusal):
+            if isinstance(snapshot, TerminalRequestRefused):
                 return self._finish_wake_attempt(handle, typist, snapshot.sentence)
             if prompt.read_claude_prompt(snapshot.screen).vim:
                 self._vim.add(row.run)
-            match typist.next_step(_snapshot_to_typist_input(snapshot), self._monotonic_now()):
+            match typist.next_step(_snapshot_to_observation(snapshot), self._monotonic_now()):
                 case WaitStep():
                     await asyncio.sleep(SCREEN_POLL_SECS)
                 case TypeWakeLineStep():
@@ -282,7 +282,7 @@ class WakeService:
 
     async def _type_wake_line(
         self, row: Row, handle: str, typist: WakeAttempt, snapshot: TerminalSnapshot, counted: UnreadCount
-    ) -> WokenLineRange | None:
+    ) -> AnnouncedInboxRange | None:
         """Type the line that wakes an agent, if its mail is still unread. Return the inbox lines covered, or None."""
         recounted = await self._blocking(partial(inbox.count_unread, self._home, handle))
         facts = await self._blocking(partial(self._read_wake_context, row, handle))
@@ -293,7 +293,7 @@ class WakeService:
         session = self._find_notifiable_session(handle, recounted)
         if session and not await self._blocking(partial(marks.claim_mail_notice, self._home, session, recounted)):
             return None
-        span = WokenLineRange(recounted.newest - recounted.unread + 1, max(recounted.newest, counted.newest))
+        span = AnnouncedInboxRange(recounted.newest - recounted.unread + 1, max(recounted.newest, counted.newest))
         # Record the wake before typing, so that the line is never typed twice, whatever happens meanwhile.
         previous = self._last_wakes.get(handle)
         self._last_wakes[handle] = LastWake(span.last, self._monotonic_now(), enter_pending=True)
@@ -402,7 +402,7 @@ class WakeService:
 
     # -- reporting -----------------------------------------------------------------------------------------------------
 
-    def _set_unwoken_reason(self, handle: str, reason: str) -> None:
+    def _set_reason_for_not_waking(self, handle: str, reason: str) -> None:
         """Record why an agent is not woken; "" clears it. A reason that lasts a minute is logged once."""
         previous = self._reasons.get(handle)
         now = self._home.clock.now()
@@ -420,14 +420,16 @@ class WakeService:
             self._logged.add(handle)
             self._log(f"@{handle} has unread mail and was not woken for {LOG_AFTER_SECS:g} s: {reason}", False)
 
-    async def _save_unwoken_reasons(self) -> None:
+    async def _save_reasons_for_not_waking(self) -> None:
         """Save the reasons for not waking agents to disk, for commands that run without this daemon."""
         now = self._monotonic_now()
         if self._reasons == self._last_saved[0] and now - self._last_saved[1] < wake_reasons.REWRITE_SECS:
             return
         self._last_saved = (dict(self._reasons), now)
         try:
-            await self._blocking(partial(wake_reasons.write, self._home, self._environ, self._last_saved[0]))
+            await self._blocking(
+                partial(wake_reasons.write_wake_failures, self._home, self._environ, self._last_saved[0])
+            )
         except UnreadableError as error:
             self._log(error.message, False)
 
@@ -435,7 +437,7 @@ class WakeService:
         return self._home.clock.monotonic()
 
 
-def _snapshot_to_typist_input(snapshot: TerminalSnapshot) -> TerminalObservation:
+def _snapshot_to_observation(snapshot: TerminalSnapshot) -> TerminalObservation:
     return TerminalObservation(
         snapshot.screen,
         snapshot.lag,

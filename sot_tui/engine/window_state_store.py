@@ -148,7 +148,7 @@ class WindowStateStore:
             return ""
         by_handle[handle] = dict(sorted(updated.items()))
         try:
-            unopened_mail.write(
+            unopened_mail.write_unopened_messages(
                 self._home, self._base, {name: list(messages.values()) for name, messages in by_handle.items()}
             )
         except UnreadableError as error:
@@ -161,7 +161,7 @@ class WindowStateStore:
         """Return the unopened messages, reloading the file if another dashboard has changed it."""
         signature = self._get_file_signature(f"{self._base}/{unopened_mail.FILE}")
         if self._unopened is None or signature != self._unopened_signature:
-            stored = unopened_mail.read(self._home, self._base)
+            stored = unopened_mail.read_unopened_messages(self._home, self._base)
             self._unopened = {name: {(row.line, row.mark): row for row in rows} for name, rows in stored.items()}
             self._unopened_signature = signature
         return self._unopened

@@ -60,7 +60,7 @@ def serialize_fleet(fleet: Fleet, now: float, marks: UserMarks | None = None) ->
 
 def serialize_agent(fleet: Fleet, agent: Agent, now: float, marks: UserMarks | None = None) -> dict[str, Any]:
     """Serialize one agent. Its address (`handle`) is null if it is not in the agent registry."""
-    row = rules.find_row(fleet, agent)
+    row = rules.find_terminal(fleet, agent)
     status, verdict, session = (
         rules.display_status(fleet, agent, now),
         rules.get_state_with_source(fleet, agent, now),

@@ -83,7 +83,7 @@ class StateVerdict(NamedTuple):
     until: float = 0.0
     """When the usage limit resets; 0 if unknown."""
 
-    def has_reset(self, now: float) -> bool:
+    def has_limit_reset(self, now: float) -> bool:
         """Return whether the usage limit that stopped the agent is known to have reset."""
         return 0 < self.until <= now
 

@@ -12,9 +12,9 @@ from sot_tui.fleet import notice_policy, usage
 from sot_tui.fleet.evidence import NONE, PROCESS, REGISTRY, StateVerdict
 from sot_tui.fleet.state import (
     DONE_ON_OTHER_MACHINE,
-    describe_how_row_ended,
-    find_row,
+    describe_how_program_ended,
     find_session,
+    find_terminal,
     get_need_ignoring_snooze,
     get_state,
     get_state_with_source,
@@ -92,7 +92,7 @@ def explain_agent_state(fleet: Fleet, agent: Agent, now: float) -> tuple[Explana
         notice_policy.is_notified_by_typing(fleet, agent) or not (session and session.door)
     ):
         reasons.append(ExplanationLine("wake", _describe_wake_failure(fleet.unwoken[agent.handle], now)))
-    if agent.workspace_id or find_row(fleet, agent) is not None:
+    if agent.workspace_id or find_terminal(fleet, agent) is not None:
         reasons.append(ExplanationLine("row", _describe_agent_terminal(fleet, agent)))
     elif session is not None:
         reasons.append(ExplanationLine("runs", describe_location(session)))
@@ -183,12 +183,12 @@ def _describe_state_evidence(agent: Agent, derived: StateVerdict) -> str:
 
 
 def _describe_agent_terminal(fleet: Fleet, agent: Agent) -> str:
-    row = find_row(fleet, agent)
+    row = find_terminal(fleet, agent)
     if row is None:
         return agent.workspace_id
     handle = f"address @{row.handle}" if agent.label and row.handle else ""
     status = (
-        () if describe_how_row_ended(row) else (row.phase, row.ended, row.error)
+        () if describe_how_program_ended(row) else (row.phase, row.ended, row.error)
     )  # the summary already describes an ended row
     parts = (row.id, f"'{row.label or row.slug}'", program_name(row), *status, handle)
     return " · ".join(part for part in parts if part)

@@ -53,7 +53,7 @@ def find_orphaned_data(home: CommHome, environ: Mapping[str, str], host: str) ->
             home, state, old
         ):
             problem = f"drafts or marks are kept for {old}, which is gone"
-            command = f"ln -sfn {shell_quote(home.path)} {shell_quote(moved_link_path(state, old))}"
+            command = f"ln -sfn {shell_quote(home.path)} {shell_quote(moved_home_link_path(state, old))}"
             yield f"{problem}; to have them here, run this, then reopen the dashboard or run `sotd restart`", command
 
 
@@ -163,10 +163,10 @@ def _read_entries_by_comm_home(home: CommHome, path: str) -> dict[str, dict[str,
 
 
 def _old_path_or_moved_link(home: CommHome, state: str, old: str) -> str:
-    return moved_link_path(state, old) if old != home.path and _is_missing_path(home, old) else old
+    return moved_home_link_path(state, old) if old != home.path and _is_missing_path(home, old) else old
 
 
-def moved_link_path(state: str, old: str) -> str:
+def moved_home_link_path(state: str, old: str) -> str:
     """Return the path of the symlink that records where a mail folder (comm home) has moved."""
     from hashlib import sha256  # noqa: PLC0415  (only after a move)
 

@@ -85,4 +85,6 @@ def build_startup_fleet(home: CommHome, environ: Mapping[str, str], settings: Co
     except (SotError, OSError):
         return None
     others = {handle: agent for handle, agent in initial.agents.items() if handle != initial.operator}  # not joined yet
-    return initial._replace(operator="", agents=MappingProxyType(others), aside=snoozes.read(home, environ).by_handle)
+    return initial._replace(
+        operator="", agents=MappingProxyType(others), aside=snoozes.read_snoozes(home, environ).by_handle
+    )

@@ -67,7 +67,7 @@ def build_label(fleet: Fleet, agent: Agent, marks: UserMarks | None = None) -> A
 
     A name that the user assigned is only used if `marks` is given.
     """
-    row, session = rules.find_row(fleet, agent), rules.find_session(fleet, agent)
+    row, session = rules.find_terminal(fleet, agent), rules.find_session(fleet, agent)
     own_name = marks.for_agent(stable_agent_key(fleet, agent)).name if marks else ""
     kind = session.agent if session else (row.runs or row.agent * row.is_agent) if row else ""
     return AgentLabel(
@@ -81,8 +81,8 @@ def build_label(fleet: Fleet, agent: Agent, marks: UserMarks | None = None) -> A
 
 def stable_agent_key(fleet: Fleet, agent: Agent) -> str:
     """Return a key for the agent that does not change when sessions in its terminal register or unregister."""
-    row = rules.find_row(fleet, agent) if fleet.rows else None
-    return rules.row_key(row.id) if row else agent.handle
+    row = rules.find_terminal(fleet, agent) if fleet.rows else None
+    return rules.terminal_list_key(row.id) if row else agent.handle
 
 
 def display_name(fleet: Fleet, agent: Agent) -> str:
@@ -118,9 +118,9 @@ def project_name(fleet: Fleet, agent: Agent) -> str:
     """Return an agent's name before clashes are resolved. A worktree is named `repository/name`."""
     if agent.handle == fleet.operator:
         return YOU
-    row = rules.find_row(fleet, agent) if fleet.rows else None
+    row = rules.find_terminal(fleet, agent) if fleet.rows else None
     if row and row.beside:
-        owner = rules.find_agent(fleet, rules.row_key(row.beside))
+        owner = rules.find_agent(fleet, rules.terminal_list_key(row.beside))
         return f"{project_name(fleet, owner) if owner else os.path.basename(row.beside)}/shell"
     if row:
         handle = row.handle if agent.label else agent.handle
@@ -203,7 +203,7 @@ def _name_precedence(fleet: Fleet, agent: Agent, name: str) -> int:
     """
     claims = (
         agent.handle in {name, fleet.operator},
-        rules.find_row(fleet, agent),
+        rules.find_terminal(fleet, agent),
         rules.find_session(fleet, agent),
         True,
     )
@@ -220,7 +220,7 @@ def _add_unique_suffixes(fleet: Fleet, name: str, agents: list[Agent]) -> dict[s
         return session.agent if (session := rules.find_session(fleet, agent)) else ""
 
     def lasting_id(agent: Agent) -> str:
-        row, session = rules.find_row(fleet, agent), rules.find_session(fleet, agent)
+        row, session = rules.find_terminal(fleet, agent), rules.find_session(fleet, agent)
         if row:
             return row.id
         # Claude Code gets a new session id on /clear but keeps its pid. Threads of one server share a pid.

@@ -95,7 +95,7 @@ def _replace_request_with_dialog(requests: list[Request], dialog: Request | None
 def _serialize_request(fleet: Fleet, agent: Agent | None, request: Request, *, is_blocked: bool) -> dict[str, Any]:
     if request.door == MAIL:
         agent = fleet.agents.get(request.session, Agent(request.session))
-    row, session = (rules.find_row(fleet, agent), rules.find_session(fleet, agent)) if agent else (None, None)
+    row, session = (rules.find_terminal(fleet, agent), rules.find_session(fleet, agent)) if agent else (None, None)
     where = (
         f"terminal '{row.label}'"
         if row

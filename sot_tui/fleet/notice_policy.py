@@ -24,7 +24,7 @@ _CHANNEL_LABELS = {BY_SIGNAL_FILE: "a hook", BY_SERVER: "its server", BY_QUEUE: 
 
 def is_notified_by_typing(fleet: Fleet, agent: Agent) -> bool:
     """Return whether the agent is notified of mail primarily by typing a line into its terminal."""
-    row = rules.find_row(fleet, agent)
+    row = rules.find_terminal(fleet, agent)
     return catalog.get_agent_definition(row.agent).woken if row else False
 
 
@@ -48,7 +48,7 @@ def can_notification_start_turn(session: Session, *, in_turn: bool) -> bool:
 
 def describe_notification_method(fleet: Fleet, entry: Agent) -> str:
     """Describe how an agent is notified of mail. Returns "" if nothing is known about its session."""
-    session, row = rules.find_session(fleet, entry), rules.find_row(fleet, entry)
+    session, row = rules.find_session(fleet, entry), rules.find_terminal(fleet, entry)
     channel = _CHANNEL_LABELS.get(session.door, "") if session else ""
     if is_notified_by_typing(fleet, entry):
         return (

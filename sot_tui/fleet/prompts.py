@@ -23,14 +23,14 @@ def queue_key(fleet: Fleet, agent: Agent) -> str:
     Unlike the agent's list key, this key does not change when the agent registers an address or clears its
     conversation.
     """
-    row, session = rules.find_row(fleet, agent), rules.find_session(fleet, agent)
+    row, session = rules.find_terminal(fleet, agent), rules.find_session(fleet, agent)
     if row is not None:
-        can_type = agent_kind_in_row(row) in catalog.BUILT_IN or row.runs in catalog.BUILT_IN
-        return rules.row_key(row.id) if session or can_type else ""
+        can_type = agent_kind_in_terminal(row) in catalog.BUILT_IN or row.runs in catalog.BUILT_IN
+        return rules.terminal_list_key(row.id) if session or can_type else ""
     return session_queue_key(session) if session else ""
 
 
-def agent_kind_in_row(row: RowSnapshot | None) -> str:
+def agent_kind_in_terminal(row: RowSnapshot | None) -> str:
     """Return the kind of agent (such as `codex`) that runs in one of our terminals, or "" if there is none."""
     if row is None:
         return ""

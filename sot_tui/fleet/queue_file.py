@@ -65,7 +65,7 @@ def queue_file_path(environ: Mapping[str, str]) -> str:
     return f"{paths.tui_state_folder(environ)}/prompts.json"
 
 
-def read(home: CommHome, environ: Mapping[str, str]) -> QueueFileContents:
+def read_queue_file(home: CommHome, environ: Mapping[str, str]) -> QueueFileContents:
     """Read the prompt queues from disk. Raises OSError, which includes `json_file.DamagedFileError`."""
     try:
         return JsonFile(home.disk, queue_file_path(environ), _FILE_BYTES).read(_parse_queue_file)
@@ -73,7 +73,7 @@ def read(home: CommHome, environ: Mapping[str, str]) -> QueueFileContents:
         return QueueFileContents({})
 
 
-def write(home: CommHome, environ: Mapping[str, str], stored: QueueFileContents) -> None:
+def write_queue_file(home: CommHome, environ: Mapping[str, str], stored: QueueFileContents) -> None:
     """Write the prompt queues to disk atomically. Raises OSError."""
     queues = {
         key: {**queue._asdict(), "prompts": [prompt._asdict() for prompt in queue.prompts]}

@@ -104,7 +104,7 @@ def read_fleet(home: CommHome, environ: Mapping[str, str], settings: Config) -> 
         return snapshot
     scanned, unopened = (
         read_agent_states(home, environ, settings, snapshot),
-        unopened_mail.read(home, paths.tui_state_folder(environ)),
+        unopened_mail.read_unopened_messages(home, paths.tui_state_folder(environ)),
     )
     handles = filter(names.is_file_safe_handle, scanned.agents)
     counts = {
@@ -119,8 +119,8 @@ def read_fleet(home: CommHome, environ: Mapping[str, str], settings: Config) -> 
         mail=MappingProxyType(counts),
         lock=_read_lock_with_recheck(home),
         pull_requests=MappingProxyType(PullRequestCache(home, environ).read().status_by_folder()),
-        aside=snoozes.read(home, environ).by_handle,
-        unwoken=MappingProxyType(wake_reasons.read(home, environ)),
+        aside=snoozes.read_snoozes(home, environ).by_handle,
+        unwoken=MappingProxyType(wake_reasons.read_wake_failures(home, environ)),
     )
 
 
@@ -134,7 +134,7 @@ def read_agent_states(home: CommHome, environ: Mapping[str, str], settings: Conf
             mail={scanned.operator: open_questions.add_open_questions(home, scanned.operator, Mail(), (), ())}
         )
     daemon_rows, machine = (
-        fetch_rows_from_daemon(home, environ, scanned.host),
+        fetch_terminals_from_daemon(home, environ, scanned.host),
         SessionScanner(home, environ, settings.get_str("agent_folders")),
     )
     try:
@@ -142,14 +142,14 @@ def read_agent_states(home: CommHome, environ: Mapping[str, str], settings: Conf
     finally:
         machine.close()
     try:
-        queues, queue_error = queue_file.read(home, environ).queues, ""
+        queues, queue_error = queue_file.read_queue_file(home, environ).queues, ""
     except OSError as error:
         queues, queue_error = {}, f"the queued prompts could not be read: {error.strerror}"
     errors = {
         "prompts": queue_error,
         "rows": "the daemon did not list its agents, so they are missing here" if daemon_rows is None else "",
         "sessions": machine.error,
-        "daemon": _NO_DAEMON if daemon_rows == () and _has_local_rows(environ, scanned) else "",
+        "daemon": _NO_DAEMON if daemon_rows == () and _has_local_terminals(environ, scanned) else "",
     }
     faults = tuple(ServiceFailure(service, message, home.clock.now()) for service, message in errors.items() if message)
     scanned = scanned._replace(rows={row.id: row for row in daemon_rows or ()}, links=linked, faults=faults)
@@ -162,7 +162,9 @@ def read_agent_states(home: CommHome, environ: Mapping[str, str], settings: Conf
     )
 
 
-def fetch_rows_from_daemon(home: CommHome, environ: Mapping[str, str], host: str) -> tuple[RowSnapshot, ...] | None:
+def fetch_terminals_from_daemon(
+    home: CommHome, environ: Mapping[str, str], host: str
+) -> tuple[RowSnapshot, ...] | None:
     """Ask the local daemon for its agent terminals (rows).
 
     Returns () if no daemon runs, and None if it gives no usable answer.
@@ -173,7 +175,10 @@ def fetch_rows_from_daemon(home: CommHome, environ: Mapping[str, str], host: str
     from sot_tui.wire import client as wire  # noqa: PLC0415  (only needed if a daemon is running)
 
     caller = wire.client_identity(environ, host, "", home.path)
-    for op, key, parse_row in (("tui.rows", "rows", _parse_row), ("workspace.list", "workspaces", _parse_legacy_row)):
+    for op, key, parse_row in (
+        ("tui.rows", "rows", _parse_terminal),
+        ("workspace.list", "workspaces", _parse_legacy_terminal),
+    ):
         answer = wire.send_request(home.clock, endpoint, caller, op, {}, ROWS_TIMEOUT_SECS)
         if isinstance(answer, wire.NoResponse):
             break
@@ -182,20 +187,20 @@ def fetch_rows_from_daemon(home: CommHome, environ: Mapping[str, str], host: str
     return None
 
 
-def _has_local_rows(environ: Mapping[str, str], scanned: Fleet) -> bool:
+def _has_local_terminals(environ: Mapping[str, str], scanned: Fleet) -> bool:
     """Return whether any registered agent runs in a terminal (row) whose socket exists on this machine."""
     row_ids = (agent.workspace_id for agent in scanned.agents.values() if names.is_file_safe_handle(agent.workspace_id))
     return any(os.path.exists(paths.capsule_socket_path(paths.row_folder(environ, row))) for row in row_ids)
 
 
-def _parse_row(payload: Any) -> RowSnapshot:
+def _parse_terminal(payload: Any) -> RowSnapshot:
     row = RowSnapshot(*payload[: len(RowSnapshot._fields)])
     return row._replace(
         report=report.status_report_from_json(row.report), screen=report.status_report_from_json(row.screen)
     )
 
 
-def _parse_legacy_row(payload: Any) -> RowSnapshot:
+def _parse_legacy_terminal(payload: Any) -> RowSnapshot:
     keys = ("workspace_id", "slug", "label", "project_root", "agent", "phase", "agent_name")
     return RowSnapshot._make(str(payload[key]) for key in keys)
 

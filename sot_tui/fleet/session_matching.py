@@ -46,7 +46,7 @@ def match_sessions_to_agents(
     unmatched: list[Session] = []
     for session in newest:
         handle = by_process.get((session.id, session.pid)) or linked.get(session.id, "")
-        key = rules.row_key(session.row) if session.row in rows else handle
+        key = rules.terminal_list_key(session.row) if session.row in rows else handle
         if key and key not in matched and not session.elsewhere:
             matched[key] = session
         else:
@@ -55,8 +55,8 @@ def match_sessions_to_agents(
         conversations = {item.workspace_id: links[item.handle].session for item in local_agents if item.handle in links}
         for row, session in _match_container_sessions(fleet, matched, unmatched, conversations, now):
             unmatched.remove(session)
-            if not rules.describe_how_row_ended(row):  # a killed container leaves its session file behind
-                matched[rules.row_key(row.id)] = session._replace(row=row.id)
+            if not rules.describe_how_program_ended(row):  # a killed container leaves its session file behind
+                matched[rules.terminal_list_key(row.id)] = session._replace(row=row.id)
     available = [
         item for item in rowless if item.handle not in matched and item.root and rules.is_live(fleet, item, now)
     ]
@@ -78,13 +78,13 @@ def _match_container_sessions(
 
     `conversations` maps row ids to conversation ids.
     """
-    rows = [row for row in fleet.rows.values() if rules.row_key(row.id) not in matched]
+    rows = [row for row in fleet.rows.values() if rules.terminal_list_key(row.id) not in matched]
     candidates = [
         (session.id != conversations.get(row.id), abs(session.report.since - row.report.since), row, session)
         for session in unmatched
         if session.elsewhere
         for row in rows
-        if _could_run_in_row(fleet, row, session, conversations.get(row.id, ""), now)
+        if _could_run_in_terminal(fleet, row, session, conversations.get(row.id, ""), now)
     ]
     pairs: list[tuple[RowSnapshot, Session]] = []
     for *_, row, session in sorted(candidates, key=lambda candidate: candidate[:2]):
@@ -93,22 +93,22 @@ def _match_container_sessions(
     return pairs
 
 
-def _could_run_in_row(fleet: Fleet, row: RowSnapshot, session: Session, conversation: str, now: float) -> bool:
+def _could_run_in_terminal(fleet: Fleet, row: RowSnapshot, session: Session, conversation: str, now: float) -> bool:
     """Return whether a session in a container could be the one running in the terminal `row`.
 
     A wrong match would hide a session, so a session that waits for an answer while the terminal does not is never
     matched by folder.
     """
     report = session.report
-    if rules.describe_how_row_ended(row):
+    if rules.describe_how_program_ended(row):
         return session.id == conversation and report.since <= row.since + _SKEW_SECS
     if session.id == conversation:
         return True
-    if not row.report.state or session.agent not in {prompts.agent_kind_in_row(row), row.runs}:
+    if not row.report.state or session.agent not in {prompts.agent_kind_in_terminal(row), row.runs}:
         return False
     if report.is_blocked and not (row.report.is_blocked or row.screen.is_blocked) and now > report.since + _SKEW_SECS:
         return False
-    earlier = fleet.sessions.get(rules.row_key(row.id))
+    earlier = fleet.sessions.get(rules.terminal_list_key(row.id))
     if earlier and not earlier.elsewhere:  # the agent runs locally and has just removed its file
         return False
     folders = {row.root, row.folder, earlier.folder if earlier else ""} - {""}

@@ -32,7 +32,7 @@ class StoredSnoozes(NamedTuple):
     """Why the file could not be read; empty if it was read or does not exist."""
 
 
-def read(home: CommHome, environ: Mapping[str, str]) -> StoredSnoozes:
+def read_snoozes(home: CommHome, environ: Mapping[str, str]) -> StoredSnoozes:
     """Read which agents the user has snoozed."""
     try:
         stored = _snooze_file(home, environ).load(lambda fields: fields.get(home.path), None)
@@ -42,7 +42,7 @@ def read(home: CommHome, environ: Mapping[str, str]) -> StoredSnoozes:
     return StoredSnoozes(MappingProxyType({handle: snooze for handle, snooze in parsed.items() if snooze is not None}))
 
 
-def write(home: CommHome, environ: Mapping[str, str], by_handle: Mapping[str, Snooze]) -> str:
+def write_snoozes(home: CommHome, environ: Mapping[str, str], by_handle: Mapping[str, Snooze]) -> str:
     """Store which agents the user has snoozed. Returns an error message, or "" on success.
 
     The snoozes stored for other mail folders (comm homes) are preserved.

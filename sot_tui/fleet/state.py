@@ -103,7 +103,7 @@ class FleetCounts(NamedTuple):
     """The number of working agents whose status is uncertain, for example because it is old."""
 
 
-def label_or_handle(agent: Agent) -> str:
+def label_or_address(agent: Agent) -> str:
     """Return the agent's address (handle), or the label of its terminal or session if it has no address."""
     return agent.label or agent.handle
 
@@ -117,7 +117,7 @@ def format_agent_name(agent: Agent) -> str:
     )
 
 
-def find_row(fleet: Fleet, agent: Agent) -> RowSnapshot | None:
+def find_terminal(fleet: Fleet, agent: Agent) -> RowSnapshot | None:
     """Return the local terminal (row) in which an agent runs, or None.
 
     The row is found by the entry's `workspace_id` or, if that is empty, by its address (handle).
@@ -140,20 +140,20 @@ def find_agent(fleet: Fleet, key: str) -> Agent | None:
     if agent is not None or not key.startswith(_ROW_KEY):
         return agent
     row = fleet.rows.get(key.removeprefix(_ROW_KEY))
-    if row is None or not _has_registry_entry(fleet, row, _registered_row_ids(fleet)):
-        return None if row is None else _agent_from_row(fleet, row)
-    return next((agent for agent in fleet.agents.values() if find_row(fleet, agent) == row), None)
+    if row is None or not _has_registry_entry(fleet, row, _registered_terminal_ids(fleet)):
+        return None if row is None else _agent_from_terminal(fleet, row)
+    return next((agent for agent in fleet.agents.values() if find_terminal(fleet, agent) == row), None)
 
 
 def list_agents(fleet: Fleet) -> tuple[Agent, ...]:
     """Return every entry of the agent list: registered agents, plus unregistered local terminals and sessions."""
-    registered_rows = _registered_row_ids(fleet) if fleet.rows else set()
+    registered_rows = _registered_terminal_ids(fleet) if fleet.rows else set()
     rows = (row for row in fleet.rows.values() if not _has_registry_entry(fleet, row, registered_rows))
     sessions = (_agent_from_session(fleet, key) for key in fleet.sessions if key.startswith(_SESSION_KEY))
-    return (*fleet.agents.values(), *(_agent_from_row(fleet, row) for row in rows), *sessions)
+    return (*fleet.agents.values(), *(_agent_from_terminal(fleet, row) for row in rows), *sessions)
 
 
-def row_key(row: str) -> str:
+def terminal_list_key(row: str) -> str:
     """Return the key in the agent list for a terminal (row) that has no registry entry."""
     return f"{_ROW_KEY}{row}"
 
@@ -172,7 +172,7 @@ def find_session(fleet: Fleet, agent: Agent) -> Session | None:
     """Return the session that was discovered for a local agent, or None."""
     if not fleet.sessions or not is_local(fleet, agent):
         return None
-    return fleet.sessions.get(row_key(agent.workspace_id) if agent.workspace_id else agent.handle)
+    return fleet.sessions.get(terminal_list_key(agent.workspace_id) if agent.workspace_id else agent.handle)
 
 
 def work_folder(fleet: Fleet, agent: Agent) -> str:
@@ -217,7 +217,7 @@ def pending_requests(fleet: Fleet, agent: Agent) -> list[Request]:
     Permission requests that are answered by sending keystrokes to one of our terminals are left out.
     """
     requests = all_pending_requests(fleet, agent)
-    if requests and find_row(fleet, agent):
+    if requests and find_terminal(fleet, agent):
         return [request for request in requests if request.door or request.kind != "permission"]
     return requests
 
@@ -264,7 +264,7 @@ def _agent_from_session(fleet: Fleet, key: str) -> Agent:
     return Agent(key, fleet.host, repo=project, root=session.folder, label=label or session.agent)
 
 
-def live_handle_in_row(fleet: Fleet, row: str, now: float) -> str:
+def live_address_in_terminal(fleet: Fleet, row: str, now: float) -> str:
     """Return the address (handle) of the live agent registered in a terminal (row), or "" if there is none.
 
     An entry with status `spawning` does not count, even though the daemon keeps its heartbeat fresh.
@@ -280,7 +280,7 @@ def live_handle_in_row(fleet: Fleet, row: str, now: float) -> str:
     return ""
 
 
-def _registered_row_ids(fleet: Fleet) -> set[str]:
+def _registered_terminal_ids(fleet: Fleet) -> set[str]:
     """Return the ids of the terminals (rows) that this machine's registry entries refer to."""
     return {agent.workspace_id for agent in fleet.agents.values() if agent.workspace_id and is_local(fleet, agent)}
 
@@ -291,8 +291,8 @@ def _has_registry_entry(fleet: Fleet, row: RowSnapshot, registered_rows: set[str
     return row.id in registered_rows or (own is not None and is_local(fleet, own) and not own.workspace_id)
 
 
-def _agent_from_row(fleet: Fleet, row: RowSnapshot) -> Agent:
-    return Agent(row_key(row.id), fleet.host, row.id, root=row.root, label=row.label or row.slug)
+def _agent_from_terminal(fleet: Fleet, row: RowSnapshot) -> Agent:
+    return Agent(terminal_list_key(row.id), fleet.host, row.id, root=row.root, label=row.label or row.slug)
 
 
 def program_name(row: RowSnapshot | None) -> str:
@@ -306,7 +306,7 @@ def program_kind(row: RowSnapshot | None) -> str:
     return "shell" if program == "shell" else "agent" if program in {"", *catalog.BUILT_IN} else "command"
 
 
-def describe_how_row_ended(row: RowSnapshot | None) -> str:
+def describe_how_program_ended(row: RowSnapshot | None) -> str:
     """Describe how the program in a terminal (row) ended. Returns "" if it is not known to have ended."""
     if row is None or row.phase not in _ENDED_PHASES:
         return ""
@@ -326,7 +326,7 @@ def is_local(fleet: Fleet, agent: Agent) -> bool:
     return agent.host.lower() == fleet.host.lower()
 
 
-def is_remote_row(fleet: Fleet, agent: Agent) -> bool:
+def is_terminal_on_other_machine(fleet: Fleet, agent: Agent) -> bool:
     """Return whether the agent runs in one of our terminals on another machine, so that its screen can be requested."""
     return bool(agent.workspace_id) and not is_local(fleet, agent)
 
@@ -339,7 +339,7 @@ def is_done_on_other_machine(fleet: Fleet, handle: str) -> bool:
 
 def collect_state_evidence(fleet: Fleet, agent: Agent) -> StateEvidence:
     """Collect the evidence about an agent's state from its registry entry, terminal, session and pending requests."""
-    row, session = find_row(fleet, agent), find_session(fleet, agent)
+    row, session = find_terminal(fleet, agent), find_session(fleet, agent)
     link = fleet.links.get(agent.handle, NO_LINK) if is_local(fleet, agent) else NO_LINK
     session_report, usage = (NO_REPORT, NO_USAGE) if session is None else (session.report, session.usage)
     report = NO_REPORT if row is None else row.report
@@ -362,7 +362,7 @@ def collect_state_evidence(fleet: Fleet, agent: Agent) -> StateEvidence:
         )
     if session and session.unseen and _reports_finished_turns(row, session):
         session = session._replace(unseen=False)  # the terminal knows whether it was viewed
-    run = (describe_how_row_ended(row), row.running, row.since)
+    run = (describe_how_program_ended(row), row.running, row.since)
     return StateEvidence(
         agent, link, session_report, report, row.screen, *run, True, usage, row.interrupted, session or NO_SESSION
     )
@@ -385,7 +385,7 @@ def get_state_with_source(fleet: Fleet, agent: Agent, now: float) -> StateVerdic
         if (
             (questions := mailed_questions(fleet, agent))
             and not in_dialog
-            and not describe_how_row_ended(find_row(fleet, agent))
+            and not describe_how_program_ended(find_terminal(fleet, agent))
         ):
             return StateVerdict(State.BLOCKED, questions[0].title, MAIL, questions[0].since or None)
     return derived
@@ -393,7 +393,7 @@ def get_state_with_source(fleet: Fleet, agent: Agent, now: float) -> StateVerdic
 
 def _derive_state_from_evidence(fleet: Fleet, agent: Agent, now: float) -> StateVerdict:
     has_more = agent.handle in fleet.links or (fleet.sessions and find_session(fleet, agent))
-    if not has_more and (not fleet.rows or find_row(fleet, agent) is None):
+    if not has_more and (not fleet.rows or find_terminal(fleet, agent) is None):
         return _derive_state_from_entry(agent)
     if is_standalone_session(agent) and (session := find_session(fleet, agent)) is not None and session.elsewhere:
         report = session.report
@@ -411,16 +411,16 @@ def _derive_state_from_entry(agent: Agent) -> StateVerdict:
 
 def get_state(fleet: Fleet, agent: Agent, now: float) -> State:
     """Return the state by which an agent is displayed, counted and sorted, including STALE and YOU."""
-    return _state_from_verdict(fleet, agent, get_state_with_source(fleet, agent, now), now)
+    return _choose_displayed_state(fleet, agent, get_state_with_source(fleet, agent, now), now)
 
 
-def _state_from_verdict(fleet: Fleet, agent: Agent, derived: StateVerdict, now: float) -> State:
+def _choose_displayed_state(fleet: Fleet, agent: Agent, derived: StateVerdict, now: float) -> State:
     if agent.handle == fleet.operator:
         return State.YOU
     if agent.malformed:
         return State.SILENT
     remembered = derived.source in {REGISTRY, NONE, MAIL} or (
-        derived.state is State.ENDED and find_row(fleet, agent) is None
+        derived.state is State.ENDED and find_terminal(fleet, agent) is None
     )
     return State.STALE if remembered and not agent.label and not is_live(fleet, agent, now) else derived.state
 
@@ -428,7 +428,7 @@ def _state_from_verdict(fleet: Fleet, agent: Agent, derived: StateVerdict, now: 
 def display_status(fleet: Fleet, agent: Agent, now: float) -> DisplayStatus:
     """Return the state, summary and age that the list displays for an agent."""
     derived = get_state_with_source(fleet, agent, now)
-    state, summary = _state_from_verdict(fleet, agent, derived, now), derived.summary
+    state, summary = _choose_displayed_state(fleet, agent, derived, now), derived.summary
     if state is State.YOU:
         return _user_entry_status(fleet, agent)
     if agent.malformed:
@@ -450,7 +450,7 @@ def display_status(fleet: Fleet, agent: Agent, now: float) -> DisplayStatus:
             derived.since,
             doubtful=True,
         )
-    row = find_row(fleet, agent)
+    row = find_terminal(fleet, agent)
     if row is not None and state is not State.ENDED and row.phase not in {"starting", "ready"}:
         summary = " · ".join(filter(None, (row.phase, row.error, summary)))
     summary = " · ".join(filter(None, (describe_pull_request_news(fleet, agent, state), summary)))
@@ -494,7 +494,11 @@ def _stale_agent_status(fleet: Fleet, agent: Agent, now: float) -> DisplayStatus
 def get_attention_need(fleet: Fleet, agent: Agent, now: float) -> Need | None:
     """Return why an agent needs the user, or None if it does not or the user has snoozed it."""
     agent_need = get_need_ignoring_snooze(fleet, agent, now)
-    if agent_need and agent_need.why is NeedReason.LIMITED and get_state_with_source(fleet, agent, now).has_reset(now):
+    if (
+        agent_need
+        and agent_need.why is NeedReason.LIMITED
+        and get_state_with_source(fleet, agent, now).has_limit_reset(now)
+    ):
         return agent_need  # snoozing a limit only lasts until it resets
     return None if agent_need is None or is_snoozed(fleet, agent) else agent_need
 
@@ -533,14 +537,14 @@ def get_need_ignoring_snooze(fleet: Fleet, agent: Agent, now: float) -> Need | N
         return Need(agent.handle, NeedReason[derived.state.name], derived.since)
     if (
         derived.state is State.ENDED
-        and (row := find_row(fleet, agent)) is not None
+        and (row := find_terminal(fleet, agent)) is not None
         and (row.crashed or row.interrupted)
     ):
         return Need(agent.handle, NeedReason.CRASHED if row.crashed else NeedReason.INTERRUPTED, derived.since)
     if stuck := next((queue for queue in fleet.queues.values() if queue.stuck_line == agent.handle), None):
         return Need(agent.handle, NeedReason.UNDELIVERED, stuck.prompts[0].queued_at)
     if fleet.pull_requests and (
-        pull := _pull_request_with_feedback(fleet, agent, _state_from_verdict(fleet, agent, derived, now))
+        pull := _pull_request_with_feedback(fleet, agent, _choose_displayed_state(fleet, agent, derived, now))
     ):
         return Need(agent.handle, NeedReason.FEEDBACK, pull.feedback_at or None)
     if derived.state is State.DONE and has_unseen_result(fleet, agent, now) and is_local(fleet, agent):
@@ -569,14 +573,14 @@ def group_limited_agents_by_plan(fleet: Fleet, now: float) -> Mapping[UsagePlan,
         if (derived := get_state_with_source(fleet, agent, now)).state is State.LIMITED
     ]
     for agent, derived in sorted(
-        stopped, key=lambda pair: (pair[1].has_reset(now), pair[1].since or 0.0, pair[0].handle)
+        stopped, key=lambda pair: (pair[1].has_limit_reset(now), pair[1].since or 0.0, pair[0].handle)
     ):
         session, table = (
             find_session(fleet, agent),
             catalog.find_agent_by_app_name(collect_state_evidence(fleet, agent).report.app),
         )
         unknown = UsagePlan((table or catalog.DEFAULT).key, "", "" if is_local(fleet, agent) else agent.host or "?")
-        if _state_from_verdict(fleet, agent, derived, now) is State.LIMITED:
+        if _choose_displayed_state(fleet, agent, derived, now) is State.LIMITED:
             plans.setdefault(UsagePlan(session.agent, session.account) if session else unknown, []).append(
                 (agent, derived)
             )
@@ -593,7 +597,7 @@ def local_limited_agents(fleet: Fleet, now: float) -> list[tuple[Agent, StateVer
 
 def local_interrupted_agents(fleet: Fleet, now: float) -> list[tuple[Agent, StateVerdict]]:
     """Return the local agents whose turn was interrupted, whether or not they have been restarted."""
-    agents = (find_agent(fleet, row_key(row.id)) for row in fleet.rows.values() if row.interrupted)
+    agents = (find_agent(fleet, terminal_list_key(row.id)) for row in fleet.rows.values() if row.interrupted)
     verdicts = ((agent, get_state_with_source(fleet, agent, now)) for agent in agents if agent)
     return [(agent, derived) for agent, derived in verdicts if derived.state in {State.INTERRUPTED, State.ENDED}]
 
@@ -635,8 +639,8 @@ def sorted_agent_keys(fleet: Fleet, now: float) -> tuple[str, ...]:
     rest.sort(
         key=lambda agent: (
             _RANK[get_state(fleet, agent, now)],
-            label_or_handle(agent).lower(),
-            label_or_handle(agent),
+            label_or_address(agent).lower(),
+            label_or_address(agent),
             agent.handle,
         )
     )
@@ -649,7 +653,7 @@ def compute_fleet_counts(fleet: Fleet, now: float) -> FleetCounts:
     doubted = 0
     for agent in list_agents(fleet):
         derived = get_state_with_source(fleet, agent, now)
-        state = _state_from_verdict(fleet, agent, derived, now)
+        state = _choose_displayed_state(fleet, agent, derived, now)
         by_state[state] += 1
         doubted += state is State.WORKING and is_working_state_uncertain(fleet, derived, now)
     mail = fleet.get_mail(fleet.operator).unseen_count

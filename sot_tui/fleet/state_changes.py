@@ -110,7 +110,7 @@ class StateChangeTracker:
         changes, last, dates = [], self._last, self._signatures
         self._last, self._signatures = {}, {}
         for agent in rules.list_agents(fleet):
-            row, session = rules.find_row(fleet, agent), rules.find_session(fleet, agent)
+            row, session = rules.find_terminal(fleet, agent), rules.find_session(fleet, agent)
             if not rules.is_local(fleet, agent) or agent.handle == fleet.operator or (row and row.beside):
                 continue
             # An agent's key changes when it joins, but its row and session do not.
@@ -156,7 +156,7 @@ class StateChangeTracker:
         running = {key for session in fleet.sessions.values() for key in (session.id, session.pid) if key}
         for key, session in self._fleet.sessions.items():
             agent = None if session.id in running or session.pid in running else rules.find_agent(self._fleet, key)
-            if agent and agent.handle in last and not rules.find_row(self._fleet, agent):
+            if agent and agent.handle in last and not rules.find_terminal(self._fleet, agent):
                 self._ended_handles.add(agent.handle)
                 yield StateChange(agent, State.ENDED, last[agent.handle].state, self._fleet)
 

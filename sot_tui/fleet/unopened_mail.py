@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from typing import Any
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.comm.inbox import UnreadBatch
+    from sot_tui.comm.inbox import UnreadMessageBatch
     from sot_tui.fleet.values import Mail
 
 FILE = "waiting.json"
@@ -38,7 +38,7 @@ class UnopenedMessage(NamedTuple):
     """The sender's timestamp."""
 
 
-def read(home: CommHome, own_state: str) -> dict[str, tuple[UnopenedMessage, ...]]:
+def read_unopened_messages(home: CommHome, own_state: str) -> dict[str, tuple[UnopenedMessage, ...]]:
     """Read the messages that were listed but not opened, by recipient address and in inbox order."""
     stored = _unopened_file(home, own_state).fields_or_empty().get(home.disk.real_path(home.path))
     if not isinstance(stored, dict):
@@ -50,7 +50,7 @@ def read(home: CommHome, own_state: str) -> dict[str, tuple[UnopenedMessage, ...
     }
 
 
-def write(home: CommHome, own_state: str, by_handle: Mapping[str, Sequence[UnopenedMessage]]) -> None:
+def write_unopened_messages(home: CommHome, own_state: str, by_handle: Mapping[str, Sequence[UnopenedMessage]]) -> None:
     """Store the messages that were listed but not opened. Raises UnreadableError.
 
     Those stored for other mail folders (comm homes) are preserved.
@@ -63,16 +63,16 @@ def write(home: CommHome, own_state: str, by_handle: Mapping[str, Sequence[Unope
     file.save({home_path: rows for home_path, rows in by_home.items() if rows})
 
 
-def record_messages_as_unopened(home: CommHome, own_state: str, handle: str, batch: UnreadBatch) -> None:
+def record_messages_as_unopened(home: CommHome, own_state: str, handle: str, batch: UnreadMessageBatch) -> None:
     """Record the messages that `poll` has just listed for the user as unopened. Raises UnreadableError."""
-    unopened = read(home, own_state)
+    unopened = read_unopened_messages(home, own_state)
     fresh = {
         UnopenedMessage(number, cursor.line_hash(line), frame.ts)
         for number, line in enumerate(batch.lines, batch.start + 1)
         if frames.is_mail_for(line, handle) and (frame := frames.parse_line(line))
     }
     if fresh:
-        write(home, own_state, {**unopened, handle: sorted(fresh.union(unopened.get(handle, ())))})
+        write_unopened_messages(home, own_state, {**unopened, handle: sorted(fresh.union(unopened.get(handle, ())))})
 
 
 def add_unopened_count(mail: Mail, messages: Sequence[UnopenedMessage]) -> Mail:

@@ -26,7 +26,7 @@ REWRITE_SECS = 10.0
 """The interval between writes when nothing has changed."""
 
 
-def read(home: CommHome, environ: Mapping[str, str]) -> dict[str, WakeFailure]:
+def read_wake_failures(home: CommHome, environ: Mapping[str, str]) -> dict[str, WakeFailure]:
     """Return why each agent has not been notified of its mail, by address. Empty if the file is missing or stale."""
     contents = JsonFile(home.disk, paths.wakes_file(environ), FILE_LIMIT).fields_or_empty()
     stored, at = contents.get(home.path), contents.get("at")
@@ -35,7 +35,7 @@ def read(home: CommHome, environ: Mapping[str, str]) -> dict[str, WakeFailure]:
     return {handle: failure for handle, value in stored.items() if (failure := _parse_wake_failure(value)) is not None}
 
 
-def write(home: CommHome, environ: Mapping[str, str], by_handle: Mapping[str, WakeFailure]) -> None:
+def write_wake_failures(home: CommHome, environ: Mapping[str, str], by_handle: Mapping[str, WakeFailure]) -> None:
     """Store why each agent has not been notified of its unread mail. Raises UnreadableError."""
     contents = {"at": home.clock.now(), home.path: {handle: value._asdict() for handle, value in by_handle.items()}}
     JsonFile(home.disk, paths.wakes_file(environ)).save(contents)

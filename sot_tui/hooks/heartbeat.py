@@ -16,23 +16,23 @@ MIN_INTERVAL_SECS = 10.0
 """The minimum interval between registry checks (golden test `hook-heartbeat`)."""
 
 
-def is_due(home: CommHome, session: str) -> bool:
+def is_heartbeat_due(home: CommHome, session: str) -> bool:
     """Return whether this heartbeat should check the registry. Always True without a session key."""
-    age = scratch.age_seconds(home, _tick_file_name(session)) if session else None
+    age = scratch.age_seconds(home, _heartbeat_file_name(session)) if session else None
     return age is None or not 0 <= age < MIN_INTERVAL_SECS
 
 
-def record_check(home: CommHome, session: str) -> None:
+def record_heartbeat_check(home: CommHome, session: str) -> None:
     """Record that the session's heartbeat has just checked the registry."""
     if session:
-        scratch.write(home, _tick_file_name(session))
+        scratch.write(home, _heartbeat_file_name(session))
 
 
 def force_next_check(home: CommHome, session: str) -> None:
     """Make the session's next heartbeat skip the rate limit, so that it can record that a dialog has closed."""
     if session:
-        scratch.remove(home, _tick_file_name(session))
+        scratch.remove(home, _heartbeat_file_name(session))
 
 
-def _tick_file_name(session: str) -> str:
+def _heartbeat_file_name(session: str) -> str:
     return f"hb-{session}.tick"

@@ -38,7 +38,7 @@ _NOTIFY_COMMAND = re.compile(r"""(?:^|[\s/;&|])(?:steward|sot-tui)['"]?\s+notify
 """Matches a command that sends the same push: `steward notify`, or a `sot-tui notify` that the user wrote."""
 
 
-def desired_entries(settings: Settings, agent: str, *, notify: bool) -> tuple[HookSpec, ...]:
+def desired_hook_entries(settings: Settings, agent: str, *, notify: bool) -> tuple[HookSpec, ...]:
     """Return the hook entries to install, including those for push notifications if `notify` is set or one exists.
 
     Ours is omitted for an event at which another entry already pushes. Raises RefusedError for malformed settings.
@@ -53,16 +53,18 @@ def desired_entries(settings: Settings, agent: str, *, notify: bool) -> tuple[Ho
     return tuple(entry for entry in WITH_HOOKS[agent].hooks if entry.words not in replaced) + push_entries
 
 
-def required_entries(settings: Settings, agent: str, *, notify: bool) -> tuple[HookSpec, ...]:
-    """Return the hook entries that must be present: `desired_entries` minus optional ones that an install lacks."""
+def required_hook_entries(settings: Settings, agent: str, *, notify: bool) -> tuple[HookSpec, ...]:
+    """Return the hook entries that must be present: `desired_hook_entries` minus optional ones that an install lacks."""
     present = {entry.words for entry, _, _ in find_installed_entries(settings, agent)}
     excused = set(WITH_HOOKS[agent].optional_hooks) - present if present else set()
-    return tuple(entry for entry in desired_entries(settings, agent, notify=notify) if entry.words not in excused)
+    return tuple(entry for entry in desired_hook_entries(settings, agent, notify=notify) if entry.words not in excused)
 
 
 def is_fully_installed(settings: Settings, agent: str, program: str, *, notify: bool = False) -> bool:
     """Return whether an install would change nothing, apart from adding optional entries."""
-    return _with_hook_entries(settings, required_entries(settings, agent, notify=notify), agent, program) == settings
+    return (
+        _with_hook_entries(settings, required_hook_entries(settings, agent, notify=notify), agent, program) == settings
+    )
 
 
 def with_hooks_installed(settings: Settings, agent: str, program: str, *, notify: bool = False) -> Settings:
@@ -70,7 +72,7 @@ def with_hooks_installed(settings: Settings, agent: str, program: str, *, notify
 
     Existing entries keep their position. Raises RefusedError for malformed settings.
     """
-    return _with_hook_entries(settings, desired_entries(settings, agent, notify=notify), agent, program)
+    return _with_hook_entries(settings, desired_hook_entries(settings, agent, notify=notify), agent, program)
 
 
 def _with_hook_entries(settings: Settings, entries: Iterable[HookSpec], agent: str, program: str) -> Settings:
@@ -106,10 +108,11 @@ def with_hooks_removed(settings: Settings, *, only_notify: bool = False) -> Sett
     return result if "hooks" in settings else settings
 
 
-def missing_entries(settings: Settings, agent: str, program: str, *, notify: bool = False) -> list[HookSpec]:
+def find_missing_hook_entries(settings: Settings, agent: str, program: str, *, notify: bool = False) -> list[HookSpec]:
     """Return the required entries that are absent from the settings or differ from what an install would write."""
     remaining = {
-        entry: _build_hook_handler(entry, agent, program) for entry in required_entries(settings, agent, notify=notify)
+        entry: _build_hook_handler(entry, agent, program)
+        for entry in required_hook_entries(settings, agent, notify=notify)
     }
 
     def visit(event: str, matcher: str, handler: Settings) -> Settings:
@@ -130,7 +133,7 @@ def has_old_format_hooks(settings: Settings, agent: str, program: str, *, notify
     older = dict(WITH_HOOKS[agent].newer_hooks)
     old_entries = [
         entry._replace(words=older.get(entry.words, entry.words))
-        for entry in desired_entries(settings, agent, notify=notify)
+        for entry in desired_hook_entries(settings, agent, notify=notify)
     ]
     present: set[tuple[str, str]] = set()
     _transform_hook_handlers(settings, lambda event, _, handler: present.add((event, handler["command"])))

@@ -49,7 +49,7 @@ def prompt_origin(prompt: str) -> str:
     machine = (
         prompt.startswith(_MACHINE_PROMPT_PREFIXES)
         or _TASK_NOTIFICATION_TAG in prompt
-        or stop_feedback.is_notice(prompt)
+        or stop_feedback.is_recorded_notice(prompt)
     )
     return MACHINE if machine else USER
 
@@ -61,7 +61,7 @@ def begin_turn(home: CommHome, context: SessionIdentity, prompt: str, session: s
     """
     entry = entry_updates.get_own_entry(context)
     if (
-        stop_feedback.is_notice(prompt, stop_feedback.read_notices(home, session))
+        stop_feedback.is_recorded_notice(prompt, stop_feedback.read_notices(home, session))
         and entry
         and entry.get("floor") is not None
     ):
@@ -173,7 +173,7 @@ def record_heartbeat(home: CommHome, context: SessionIdentity, session: str, *, 
     if entry is None:
         return
     if entry.get("dialog") is None:
-        heartbeat.record_check(home, session)
+        heartbeat.record_heartbeat_check(home, session)
     if closes_dialog(entry) or _is_status_stale(entry, home.clock.now()):
         entry_updates.edit_entry(home, context.name, context.row, edit, RegistryTimeout.HEARTBEAT)
 

@@ -117,7 +117,7 @@ def lacks_hooks(home: CommHome, target: InstallTarget, *, notify: bool) -> bool:
     try:
         current = settings.read_settings(home, target.path).settings
         return bool(
-            hook_entries.missing_entries(
+            hook_entries.find_missing_hook_entries(
                 current, target.table.key, settings.quoted_executable(target.environ), notify=notify
             )
         )

@@ -38,7 +38,7 @@ def is_supported_by(table: AgentDefinition) -> bool:
 
 def is_installed(agent_folder: str) -> bool:
     """Return whether `setup` installed any version of the plugin in an account's folder."""
-    return any(skills.has_seal(f"{agent_folder}/{name}") for name in INSTALLED_FILES)
+    return any(skills.has_content_hash(f"{agent_folder}/{name}") for name in INSTALLED_FILES)
 
 
 def is_plugin_name_taken(agent_folder: str) -> bool:

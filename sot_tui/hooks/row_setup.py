@@ -86,10 +86,10 @@ def _build_launch_files(table: AgentDefinition, environ: Mapping[str, str]) -> d
     options = start_options.get_start_options(table)
     if not options.summary:
         return {}
-    files = {f"{_SKILLS_PLUGIN}/skills/{_SKILL}/SKILL.md": skills.render_file(_SKILL)}
+    files = {f"{_SKILLS_PLUGIN}/skills/{_SKILL}/SKILL.md": skills.render_skill_file(_SKILL)}
     files |= _build_plugin_manifest(_SKILLS_PLUGIN, "How to exchange messages with other agents")
     if plugin.is_supported_by(table):
-        files |= {f"{program.NAME}/{name}": skills.render_file(name) for name in plugin.FILES}
+        files |= {f"{program.NAME}/{name}": skills.render_skill_file(name) for name in plugin.FILES}
     if options.plugin:
         name = installed_hooks.plugin_name(table)
         files[f"{name}/{plugin.HOOKS_FILE}"] = json.dumps(_build_hook_settings(table, environ, table.hooks)).encode()

@@ -46,7 +46,7 @@ def install_path(environ: Mapping[str, str], agent: str, name: str) -> str:
     return f"{WITH_HOOKS[agent].config_folder(environ)}/{f'skills/{name}/SKILL.md' if name in SKILLS else name}"
 
 
-def render_file(name: str) -> bytes:
+def render_skill_file(name: str) -> bytes:
     """Return the contents to install for a skill or a file from `agents/files`, including the seal.
 
     In `agents/files`, `PATHS` is replaced by a list of this program's paths. JSON has no comments, so there the seal
@@ -56,18 +56,18 @@ def render_file(name: str) -> bytes:
 
     source = CONTENTS[os.path.basename(name)]
     if name in SKILLS:
-        return _add_content_hash_seal(source)
+        return _append_content_hash(source)
     executable = program.stable_executable_path(os.environ)
     if name.endswith(".json"):
         quoted = os.fsencode(json.dumps(program.shell_quote(executable), ensure_ascii=False)[1:-1])
         head, tail = (part.replace(b"PROGRAM", quoted) for part in source.split(b"SEAL"))
-        return _add_content_hash_seal(head, tail)
+        return _append_content_hash(head, tail)
     path_list = json.dumps(list(dict.fromkeys((executable, os.path.realpath(executable)))), ensure_ascii=False)
     comment = b"\n// " if name.endswith(".ts") else b" "  # the other files end in an open comment
-    return _add_content_hash_seal(source.rstrip().replace(b"PATHS", os.fsencode(path_list)) + comment)
+    return _append_content_hash(source.rstrip().replace(b"PATHS", os.fsencode(path_list)) + comment)
 
 
-def has_seal(path: str) -> bool:
+def has_content_hash(path: str) -> bool:
     """Return whether a file has our hash marker (seal), meaning that we wrote it, even if it was edited since."""
     with suppress(OSError):
         if os.path.isfile(path):
@@ -86,13 +86,13 @@ def check_skill_file_state(home: CommHome, path: str, name: str) -> SkillFileSta
         return SkillFileState.MISSING
     except OSError as error:
         raise UnreadableError(f"{path} could not be read: {error.strerror}") from error
-    expected = render_file(name)
+    expected = render_skill_file(name)
     if data == expected:
         return SkillFileState.OURS
     body, _, rest = data.rpartition(_SEAL_PREFIX)
     return (
         SkillFileState.OTHER
-        if _add_content_hash_seal(body, rest.partition(_SEAL_SUFFIX)[2]) == data
+        if _append_content_hash(body, rest.partition(_SEAL_SUFFIX)[2]) == data
         else SkillFileState.FOREIGN
     )
 
@@ -108,7 +108,10 @@ def install(home: CommHome, path: str, name: str) -> SkillFileState:
         try:
             paths.make_folder(home.disk, folder)
             home.disk.replace(
-                f"{folder}/.{home.procs.pid()}.{home.procs.next_serial()}.tmp", path, render_file(name), mode=0o644
+                f"{folder}/.{home.procs.pid()}.{home.procs.next_serial()}.tmp",
+                path,
+                render_skill_file(name),
+                mode=0o644,
             )
         except OSError as error:
             raise UnreadableError(f"{path} could not be written: {error.strerror}") from error
@@ -130,6 +133,6 @@ def uninstall(home: CommHome, path: str, name: str) -> SkillFileState:
     return state
 
 
-def _add_content_hash_seal(body: bytes, tail: bytes = b"\n") -> bytes:
+def _append_content_hash(body: bytes, tail: bytes = b"\n") -> bytes:
     hashed = body if tail == b"\n" else body + b"\0" + tail
     return body + _SEAL_PREFIX + sha256(hashed).hexdigest().encode() + _SEAL_SUFFIX + tail

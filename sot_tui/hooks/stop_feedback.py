@@ -45,7 +45,7 @@ def clear_notices(home: CommHome, session: str) -> None:
         scratch.remove(home, _notices_file_name(session))
 
 
-def is_notice(text: str, notices: Sequence[str] = ()) -> bool:
+def is_recorded_notice(text: str, notices: Sequence[str] = ()) -> bool:
     """Return whether a prompt is really Stop hook feedback: it has a known prefix or contains one of `notices`."""
     return text.startswith(_NOTICE_PREFIXES) or any(notice in text for notice in notices)
 

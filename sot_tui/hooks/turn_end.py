@@ -61,7 +61,7 @@ class TurnEndEvent(NamedTuple):
     """Whether the handle, and therefore the mail, belongs to another running agent."""
 
 
-class TurnHeld(NamedTuple):
+class TurnExtended(NamedTuple):
     """The decision to keep the turn going instead of letting it end."""
 
     reason: str
@@ -78,7 +78,7 @@ class TurnEndAllowed(NamedTuple):
     notes: tuple[str, ...] = ()
 
 
-class _HoldNotice(NamedTuple):
+class _TurnExtensionNotice(NamedTuple):
     """A possible reason to keep the agent's turn from ending: new mail, an inbox error or an open question."""
 
     reason: str
@@ -98,12 +98,14 @@ def read_turn_extension_limit(environ: Mapping[str, str]) -> int:
         return DEFAULT_HOLD_LIMIT
 
 
-def check_turn_end(home: CommHome, context: SessionIdentity, end: TurnEndEvent) -> TurnHeld | TurnEndAllowed:
+def check_turn_end(home: CommHome, context: SessionIdentity, end: TurnEndEvent) -> TurnExtended | TurnEndAllowed:
     """Decide whether a registered session's turn must continue or may end, and record the end if it does."""
     _record_stop_hook_start(home, context)
     scratch.remove(home, _registry_error_file_name(end))
     mail = (
-        _HoldNotice("") if end.is_other_agents_handle else _check_for_unannounced_mail(home, context.name, end.session)
+        _TurnExtensionNotice("")
+        if end.is_other_agents_handle
+        else _check_for_unannounced_mail(home, context.name, end.session)
     )
     notes: tuple[str, ...] = (mail.note,) if mail.note else ()
     earlier_notices = _notices_in_this_turn(home, end)
@@ -146,7 +148,9 @@ def _unanswered_questions(home: CommHome, handle: str) -> list[questions.MailQue
     return [question for question in received.values() if question.id not in replied]
 
 
-def _build_question_reminder(home: CommHome, handle: str, open_questions: list[questions.MailQuestion]) -> _HoldNotice:
+def _build_question_reminder(
+    home: CommHome, handle: str, open_questions: list[questions.MailQuestion]
+) -> _TurnExtensionNotice:
     """Build a one-time reminder for each question. It omits the text, because agents trust hooks more than mail."""
     ticks = {f"reminded-{handle}.{question.id}.tick": question for question in open_questions}
     new = {tick: question for tick, question in ticks.items() if not scratch.exists(home, tick)}
@@ -154,12 +158,12 @@ def _build_question_reminder(home: CommHome, handle: str, open_questions: list[q
         f"@{question.asker} is waiting for your answer to question {question.id}: {question.command}"
         for question in new.values()
     )
-    return _HoldNotice("\n".join(lines), tuple((tick, "") for tick in new))
+    return _TurnExtensionNotice("\n".join(lines), tuple((tick, "") for tick in new))
 
 
 def check_turn_end_without_registry(
     home: CommHome, context: SessionIdentity, end: TurnEndEvent
-) -> TurnHeld | TurnEndAllowed:
+) -> TurnExtended | TurnEndAllowed:
     """Decide whether a turn may end while the registry is unreadable.
 
     Unread mail keeps the turn going once, and is not marked as announced.
@@ -175,7 +179,7 @@ def check_turn_end_without_registry(
         "then end the turn."
     )
     return (
-        _prepare_to_extend_turn(home, end, _HoldNotice(reason, ((_registry_error_file_name(end), ""),)))
+        _prepare_to_extend_turn(home, end, _TurnExtensionNotice(reason, ((_registry_error_file_name(end), ""),)))
         or TurnEndAllowed()
     )
 
@@ -184,13 +188,13 @@ def _registry_error_file_name(end: TurnEndEvent) -> str:
     return f"registry-fault-{end.session}.tick"
 
 
-def commit_turn_extension(home: CommHome, hold: TurnHeld) -> None:
+def commit_turn_extension(home: CommHome, hold: TurnExtended) -> None:
     """Save the record that the turn was kept going, once the notice to the agent has been printed."""
     for staged in hold.staged_files:
         scratch.commit_staged_file(home, staged)
 
 
-def discard_turn_extension(home: CommHome, hold: TurnHeld) -> None:
+def discard_turn_extension(home: CommHome, hold: TurnExtended) -> None:
     """Discard the record that the turn was kept going, because the notice could not be printed."""
     for staged in hold.staged_files:
         scratch.discard_staged_file(home, staged)
@@ -205,12 +209,12 @@ def _record_stop_hook_start(home: CommHome, context: SessionIdentity) -> None:
     entry_updates.edit_entry(home, context.name, context.row, edit, RegistryTimeout.TOUCH)
 
 
-def _check_for_unannounced_mail(home: CommHome, handle: str, session: str) -> _HoldNotice:
+def _check_for_unannounced_mail(home: CommHome, handle: str, session: str) -> _TurnExtensionNotice:
     """Check the inbox for mail and errors that this session has not been told about."""
     error_file, mail_file = f"lock-fault-{handle}.{session}.tick", notice_file_name(session)
     count = inbox.count_unread(home, handle, limit=1)  # one unread line is enough to hold the turn
     if isinstance(count, inbox.InboxBusy):
-        return _HoldNotice(
+        return _TurnExtensionNotice(
             "",
             note=f"comm-status-idle: the inbox for @{handle} is being written; "
             "it will be checked again at the next turn end",
@@ -232,10 +236,12 @@ def _check_for_unannounced_mail(home: CommHome, handle: str, session: str) -> _H
             reasons.append(warning)
         reasons.append(f"New sot-comm mail for @{handle} — run comm-poll.sh now, act on it, then end the turn.")
         state_files.append((mail_file, total))
-    return _HoldNotice("\n".join(reasons), tuple(state_files), announced_up_to=0 if reasons else int(total or 0))
+    return _TurnExtensionNotice(
+        "\n".join(reasons), tuple(state_files), announced_up_to=0 if reasons else int(total or 0)
+    )
 
 
-def _prepare_to_extend_turn(home: CommHome, end: TurnEndEvent, notice: _HoldNotice) -> TurnHeld | None:
+def _prepare_to_extend_turn(home: CommHome, end: TurnEndEvent, notice: _TurnExtensionNotice) -> TurnExtended | None:
     """Prepare to keep the turn going.
 
     Returns None if that was already done once and cannot be recorded, to avoid an endless loop.
@@ -249,7 +255,7 @@ def _prepare_to_extend_turn(home: CommHome, end: TurnEndEvent, notice: _HoldNoti
     if end.session and end.transcript:
         # Recorded first, so that the transcript reader does not take the notice for the start of a turn.
         stop_feedback.record_notice(home, end.session, notice.reason)
-    return TurnHeld(notice.reason, staged_files)
+    return TurnExtended(notice.reason, staged_files)
 
 
 def _record_turn_end(
@@ -258,7 +264,7 @@ def _record_turn_end(
     """Record the end of the turn in one registry write. Returns lines for stderr."""
     turn = turns.get_running_turn(home, context.self_file, end.session)
     since = turn.since if turn else ""
-    marker = turn_report.find_turn_sitrep_marker(home, end.transcript, end.last_message, since, earlier_notices)
+    marker = turn_report.find_turn_report_marker(home, end.transcript, end.last_message, since, earlier_notices)
     updates = [StatusUpdate(marker.verb, marker.text)] if marker else []
     result = entry_updates.apply_status_updates(
         home, context.name, context.row, [*updates, StatusUpdate(StatusVerb.STOP)], RegistryTimeout.RULED

@@ -16,7 +16,7 @@ from sot_tui.base.jsonline import decode_like_jq
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import MAX_LINE_CHARS
 from sot_tui.comm.facts import StatusVerb
-from sot_tui.hooks.stop_feedback import is_notice
+from sot_tui.hooks.stop_feedback import is_recorded_notice
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -51,7 +51,7 @@ class _TranscriptMessage(NamedTuple):
     starts_turn: bool
 
 
-def find_last_sitrep_marker(text: str) -> TurnReportMarker | None:
+def find_last_report_marker(text: str) -> TurnReportMarker | None:
     """Return the last `SITREP` marker in a message.
 
     A marker may be formatted as a heading or in bold. If it has no text, the next non-empty line is used.
@@ -70,7 +70,7 @@ def find_last_sitrep_marker(text: str) -> TurnReportMarker | None:
     return TurnReportMarker(_VERBS[last[1]], summary or None)
 
 
-def find_turn_sitrep_marker(
+def find_turn_report_marker(
     home: CommHome, transcript: str, last_message: str, since: str, notices: Sequence[str]
 ) -> TurnReportMarker | None:
     """Return the last `SITREP` marker of the turn that is about to end.
@@ -78,7 +78,7 @@ def find_turn_sitrep_marker(
     `last_message` is the agent's final message, which may not be in the transcript yet. `since` is the timestamp of the
     turn's start, if known. `notices` are the notices that have held this turn.
     """
-    marker = find_last_sitrep_marker(last_message)
+    marker = find_last_report_marker(last_message)
     if marker is not None or not transcript:
         return marker
     for line in _read_lines_reversed(home, transcript):
@@ -91,7 +91,7 @@ def find_turn_sitrep_marker(
             return None
         if entry.starts_turn:
             return None
-        if entry.role == "assistant" and (marker := find_last_sitrep_marker(entry.text)) is not None:
+        if entry.role == "assistant" and (marker := find_last_report_marker(entry.text)) is not None:
             return marker
     return None
 
@@ -121,7 +121,9 @@ def _parse_transcript_line(line: bytes, notices: Sequence[str]) -> _TranscriptMe
         return None
     time = record.get("timestamp")
     # Claude Code flags generated messages and compaction summaries, which can also appear in the middle of a turn.
-    is_generated = record.get("isMeta") is True or record.get("isCompactSummary") is True or is_notice(text, notices)
+    is_generated = (
+        record.get("isMeta") is True or record.get("isCompactSummary") is True or is_recorded_notice(text, notices)
+    )
     return _TranscriptMessage(
         role, text, f"{time[:19]}Z" if isinstance(time, str) else "", role == "user" and not is_generated
     )

@@ -30,7 +30,7 @@ class CompletionKey(NamedTuple):
     completion_id: str
 
 
-class _Claim(NamedTuple):
+class _CompletionClaim(NamedTuple):
     since: float
     token: int
 
@@ -39,7 +39,7 @@ def completion_key(event: NotifyEvent) -> CompletionKey:
     return CompletionKey(event.harness, event.session_id, event.kind, event.completion_id)
 
 
-class CompletionClaims:
+class PushedTurnRegistry:
     """A thread-safe record of the finished turns that the notify server has already accepted."""
 
     def __init__(self, clock: Clock, capacity: int = CAPACITY) -> None:
@@ -48,7 +48,7 @@ class CompletionClaims:
         self._lock = Lock()
         self._last_token = 0
         # Insertion order is also age order, so the oldest claim is always first.
-        self._claims: dict[CompletionKey, _Claim] = {}
+        self._claims: dict[CompletionKey, _CompletionClaim] = {}
 
     def __len__(self) -> int:
         with self._lock:
@@ -65,7 +65,7 @@ class CompletionClaims:
             if len(self._claims) >= self._capacity:
                 del self._claims[next(iter(self._claims))]
             self._last_token += 1
-            self._claims[key] = _Claim(now, self._last_token)
+            self._claims[key] = _CompletionClaim(now, self._last_token)
             return self._last_token
 
     def release(self, key: CompletionKey, token: int) -> None:
@@ -76,7 +76,7 @@ class CompletionClaims:
                 del self._claims[key]
 
 
-def _expired_claim_keys(claims: dict[CompletionKey, _Claim], now: float) -> list[CompletionKey]:
+def _expired_claim_keys(claims: dict[CompletionKey, _CompletionClaim], now: float) -> list[CompletionKey]:
     """Return the keys of the expired claims, oldest first."""
     expired = []
     for key, claim in claims.items():

@@ -53,7 +53,7 @@ _KEYS = frozenset({"version", "ok", "body"})
 _SECRET_PREFIXES = ("STEWARD_NTFY_", "LISTEN_")
 
 
-class ComposerConfig(NamedTuple):
+class SummaryCommandConfig(NamedTuple):
     """Which external program summarises finished turns, and which language model it should use."""
 
     program: str
@@ -71,7 +71,7 @@ class SummaryResult(NamedTuple):
     error: str = ""
 
 
-def read_composer_config(environ: Mapping[str, str]) -> ComposerConfig | None:
+def read_summary_command_config(environ: Mapping[str, str]) -> SummaryCommandConfig | None:
     """Read the summary program's settings from the environment, with defaults. Return None if any is invalid."""
     program = environ.get("STEWARD_HELPER_BIN", "steward-pi-helper")
     provider = environ.get("STEWARD_MODEL_PROVIDER", "openai-codex")
@@ -85,11 +85,11 @@ def read_composer_config(environ: Mapping[str, str]) -> ComposerConfig | None:
         and thinking in THINKING_LEVELS
     ):
         return None
-    return ComposerConfig(program, provider, name, thinking)
+    return SummaryCommandConfig(program, provider, name, thinking)
 
 
 def encode_request(
-    model: ComposerConfig, event: NotifyEvent, label: str = "", *, refresh: bool = False
+    model: SummaryCommandConfig, event: NotifyEvent, label: str = "", *, refresh: bool = False
 ) -> bytes | None:
     """Encode the JSON line for the summary program's stdin. Return None if the text is invalid or too long.
 
@@ -144,7 +144,7 @@ def parse_response(data: bytes, status: int, label: str = "", *, refresh: bool =
 
 
 def make_push_text_generator(
-    composer: SummaryComposer | None, labels: SessionLabelStore
+    composer: SummaryCommandRunner | None, labels: SessionLabelStore
 ) -> Callable[[NotifyEvent], GeneratedPushText]:
     """Return a function that gives an event's push its title (the session label) and a generated summary.
 
@@ -175,11 +175,11 @@ def make_push_text_generator(
     return generate_text
 
 
-class SummaryComposer:
+class SummaryCommandRunner:
     """Runs the helper program that summarises a finished turn. May be called from several threads."""
 
     def __init__(
-        self, model: ComposerConfig, environ: Mapping[str, str], clock: Clock, timeout: float = COMPOSE_SECS
+        self, model: SummaryCommandConfig, environ: Mapping[str, str], clock: Clock, timeout: float = COMPOSE_SECS
     ) -> None:
         self._model = model
         self._environ = {name: value for name, value in environ.items() if not name.startswith(_SECRET_PREFIXES)}

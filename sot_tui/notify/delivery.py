@@ -72,8 +72,8 @@ def create_push_delivery_setup(
     """Set up push delivery for `notifyd` or the engine, including generated summaries and session labels."""
     from sot_tui.notify import composer, labels  # noqa: PLC0415  (a hook's fallback needs neither)
 
-    model = composer.read_composer_config(environ)
-    summary_composer = None if model is None else composer.SummaryComposer(model, environ, home.clock)
+    model = composer.read_summary_command_config(environ)
+    summary_composer = None if model is None else composer.SummaryCommandRunner(model, environ, home.clock)
     generate_text = composer.make_push_text_generator(summary_composer, labels.SessionLabelStore(home, state_dir))
     channel = DeliveryContext(home, state_dir, host, send, say, warn, generate_text)
     return ServerDeliverySetup(channel, summary_composer.cancel if summary_composer else None)

@@ -61,7 +61,7 @@ HARNESS = "sot-tui"
 _HELD_PHASES = frozenset({LockPhase.HELD, LockPhase.OLDER_VERSION, LockPhase.UNPARSABLE, LockPhase.UNREADABLE})
 
 
-class InboxLineMark(NamedTuple):
+class InboxLineFingerprint(NamedTuple):
     """Identifies an inbox line by number and checksum, since line numbers can be reused."""
 
     line: int
@@ -72,7 +72,7 @@ class InboxLineMark(NamedTuple):
 class ScannedInboxLine(NamedTuple):
     """A line read from the user's inbox."""
 
-    at: InboxLineMark
+    at: InboxLineFingerprint
     line: bytes
     read: bool
     """Whether the user's cursor has passed it."""
@@ -99,10 +99,10 @@ class QueuedPush(NamedTuple):
         return PushNotification(self.title, self.body, {NEED: BLOCKED, FINISHED: DONE}.get(self.about, INFO))
 
 
-class PushLedger(NamedTuple):
+class PushQueueState(NamedTuple):
     """The engine's stored record of what it has pushed, and its send queue."""
 
-    mail: Mapping[str, tuple[InboxLineMark, ...]] = {}
+    mail: Mapping[str, tuple[InboxLineFingerprint, ...]] = {}
     """The newest lines seen in each handle's inbox. A missing handle has never been scanned."""
     lock: str = ""
     """The key of the stuck lock that was pushed, until the lock is released."""
@@ -112,7 +112,7 @@ class PushLedger(NamedTuple):
 
 
 def find_new_inbox_lines(
-    seen: Sequence[InboxLineMark], lines: Sequence[ScannedInboxLine]
+    seen: Sequence[InboxLineFingerprint], lines: Sequence[ScannedInboxLine]
 ) -> list[ScannedInboxLine] | None:
     """Return the inbox lines added since the last read, or None if no previously read line is still present."""
     present = {line.at for line in lines}
@@ -123,13 +123,13 @@ def find_new_inbox_lines(
 
 
 def queue_mail_pushes(
-    ledger: PushLedger,
+    ledger: PushQueueState,
     handle: str,
     new: Sequence[ScannedInboxLine],
-    marks: Sequence[InboxLineMark],
+    marks: Sequence[InboxLineFingerprint],
     host: str,
     now: float,
-) -> PushLedger:
+) -> PushQueueState:
     """Return the ledger with a push queued for new unread mail.
 
     Mail that is already there when an inbox is read for the first time is not pushed.
@@ -144,8 +144,8 @@ def queue_mail_pushes(
 
 
 def queue_stuck_lock_push(
-    ledger: PushLedger, lock: LockState, host: str, now: float, wedged_s: float = WEDGED_SECS
-) -> PushLedger:
+    ledger: PushQueueState, lock: LockState, host: str, now: float, wedged_s: float = WEDGED_SECS
+) -> PushQueueState:
     """Return the ledger with a push queued if the agent registry's lock is stuck. Each stuck lock is pushed once."""
     if lock.phase is LockPhase.FREE:
         return ledger._replace(lock="")
@@ -168,7 +168,7 @@ def queue_stuck_lock_push(
     return ledger._replace(lock=key, waiting=(*ledger.waiting, push)[-MAX_QUEUED:])
 
 
-def queue_attention_pushes(ledger: PushLedger, pushes: Iterable[QueuedPush], closed: set[str]) -> PushLedger:
+def queue_attention_pushes(ledger: PushQueueState, pushes: Iterable[QueuedPush], closed: set[str]) -> PushQueueState:
     """Return the ledger with pushes about waiting agents queued, skipping any that were queued before.
 
     The keys in `closed` are forgotten, so that they can be pushed again.
@@ -179,8 +179,8 @@ def queue_attention_pushes(ledger: PushLedger, pushes: Iterable[QueuedPush], clo
 
 
 def record_pushed_dialogs(
-    ledger: PushLedger, dialogs: Iterable[tuple[str, str, bool]], *, has_buttons: bool
-) -> PushLedger:
+    ledger: PushQueueState, dialogs: Iterable[tuple[str, str, bool]], *, has_buttons: bool
+) -> PushQueueState:
     """Return the ledger with already pushed dialogs recorded, so that none is pushed twice.
 
     A dialog has two keys. Both are recorded if either is known, or if the dialog is due and is pushed with buttons.
@@ -192,22 +192,22 @@ def record_pushed_dialogs(
     return ledger._replace(needs=known[-MAX_NEEDS:])
 
 
-def next_due_push(ledger: PushLedger, now: float) -> QueuedPush | None:
+def next_due_push(ledger: PushQueueState, now: float) -> QueuedPush | None:
     """Return the next queued push that is ready to send, if any."""
     return next((push for push in ledger.waiting if not push.begun and push.after <= now), None)
 
 
-def mark_push_as_sending(ledger: PushLedger, push: QueuedPush) -> PushLedger:
+def mark_push_as_sending(ledger: PushQueueState, push: QueuedPush) -> PushQueueState:
     """Return the ledger with `push` marked as being sent."""
     return _replace_queued_push(ledger, push.key, push._replace(begun=True))
 
 
-def remove_push(ledger: PushLedger, push: QueuedPush) -> PushLedger:
+def remove_push(ledger: PushQueueState, push: QueuedPush) -> PushQueueState:
     """Return the ledger without `push`, once it was delivered, held back or abandoned."""
     return _replace_queued_push(ledger, push.key, None)
 
 
-def schedule_retry(ledger: PushLedger, push: QueuedPush, now: float) -> PushLedger:
+def schedule_retry(ledger: PushQueueState, push: QueuedPush, now: float) -> PushQueueState:
     """Return the ledger with a failed push scheduled for retry, or dropped if it is too old."""
     if now - push.made >= MAX_AGE_SECS:
         return remove_push(ledger, push)
@@ -220,7 +220,7 @@ def retry_delay(tries: int) -> float:
     return min(LONGEST_PAUSE, FIRST_PAUSE * float(1 << min(tries, 10)))
 
 
-def drop_interrupted_pushes(ledger: PushLedger) -> tuple[PushLedger, int]:
+def drop_interrupted_pushes(ledger: PushQueueState) -> tuple[PushQueueState, int]:
     """Drop the pushes that were being sent when an engine exited. Return the new ledger and their count."""
     remaining = tuple(push for push in ledger.waiting if not push.begun)
     return ledger._replace(waiting=remaining), len(ledger.waiting) - len(remaining)
@@ -234,7 +234,7 @@ def make_placeholder_event(about: str, key: str) -> NotifyEvent:
 # Storage
 
 
-def encode_push_ledger(ledger: PushLedger) -> dict[str, Any]:
+def encode_push_ledger(ledger: PushQueueState) -> dict[str, Any]:
     """Convert the ledger to JSON data."""
     mail = {handle: [list(mark) for mark in marks] for handle, marks in ledger.mail.items()}
     return {
@@ -245,11 +245,13 @@ def encode_push_ledger(ledger: PushLedger) -> dict[str, Any]:
     }
 
 
-def decode_push_ledger(data: Any) -> PushLedger:
+def decode_push_ledger(data: Any) -> PushQueueState:
     """Rebuild the ledger from JSON data. Raises StrictJsonError if the data is invalid."""
     try:
-        mail = {str(handle): tuple(InboxLineMark(*mark) for mark in marks) for handle, marks in data["mail"].items()}
-        ledger = PushLedger(
+        mail = {
+            str(handle): tuple(InboxLineFingerprint(*mark) for mark in marks) for handle, marks in data["mail"].items()
+        }
+        ledger = PushQueueState(
             mail,
             data["lock"],
             tuple(QueuedPush(**push) for push in data["waiting"]),
@@ -306,6 +308,6 @@ def _mail_sender_name(line: ScannedInboxLine) -> str:
     return text.truncate_end(text.strip_markdown(message.sender if message else ""), 64) or "?"
 
 
-def _replace_queued_push(ledger: PushLedger, key: str, replacement: QueuedPush | None) -> PushLedger:
+def _replace_queued_push(ledger: PushQueueState, key: str, replacement: QueuedPush | None) -> PushQueueState:
     pushes = (replacement if push.key == key else push for push in ledger.waiting)
     return ledger._replace(waiting=tuple(push for push in pushes if push is not None))

@@ -63,7 +63,7 @@ class NotifyHookPayload(NamedTuple):
     """The id and type of each running background task."""
 
 
-def validate_harness(name: str) -> str:
+def validate_agent_name(name: str) -> str:
     """Return the name of the agent program (harness) given on the command line, which may be empty.
 
     Raises InvalidHookPayload if the name is unknown.
@@ -78,7 +78,7 @@ def parse_payload(data: bytes, harness: str = "") -> NotifyHookPayload:
     fields = _parse_first_json_object(data)
     is_canonical = "schema_version" in fields or "harness" in fields
     error_message = "invalid canonical payload" if is_canonical else "invalid Claude payload"
-    source_harness = _read_harness_from_payload(fields, harness) if is_canonical else events.CLAUDE
+    source_harness = _read_agent_name_from_payload(fields, harness) if is_canonical else events.CLAUDE
     if not is_canonical and harness == events.PI:
         raise InvalidHookPayload("Pi payload must be canonical")
     payload = NotifyHookPayload._make(
@@ -183,7 +183,7 @@ def _reject_json_constant(constant: str) -> NoReturn:
     raise ValueError(constant)
 
 
-def _read_harness_from_payload(fields: dict[str, Any], expected: str) -> str:
+def _read_agent_name_from_payload(fields: dict[str, Any], expected: str) -> str:
     version, harness = fields.get("schema_version"), fields.get("harness")
     if type(version) is not int or version != SCHEMA_VERSION or harness not in HARNESSES:
         raise InvalidHookPayload("unsupported canonical schema")

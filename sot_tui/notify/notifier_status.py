@@ -86,7 +86,7 @@ def read_notifier_status(home: CommHome, environ: Mapping[str, str], config: Con
         path,
         server.read_socket_owner(home, path),
         quiet.format_hours(hours) if hours else "",
-        hours is not None and quiet.is_quiet(hours, quiet.minute_of_day(home.clock.now())),
+        hours is not None and quiet.is_quiet_time(hours, quiet.minute_of_day(home.clock.now())),
         held.HeldPushQueue(home, state_dir, hours).count(),
         _read_last_push_result(home, f"{state_dir}/{decision_log.FILE_NAME}"),
         serving.list_running_push_senders(home, environ),

@@ -40,7 +40,7 @@ def read_quiet_hours(settings: Config) -> QuietHours | None:
     return QuietHours(*span, settings.get_bool("quiet_blocked")) if span else None
 
 
-def is_quiet(hours: QuietHours | None, minute: int) -> bool:
+def is_quiet_time(hours: QuietHours | None, minute: int) -> bool:
     """Return whether a minute of the day is within quiet hours. The start is inclusive and the end exclusive."""
     if hours is None:
         return False
@@ -49,10 +49,10 @@ def is_quiet(hours: QuietHours | None, minute: int) -> bool:
     return minute >= hours.start or minute < hours.end
 
 
-def should_hold(hours: QuietHours | None, urgency: str, minute: int) -> bool:
+def should_hold_for_quiet_hours(hours: QuietHours | None, urgency: str, minute: int) -> bool:
     """Return whether quiet hours hold back a push of this urgency at this minute of the day."""
     passes = hours is not None and hours.blocked_passes and urgency == BLOCKED
-    return is_quiet(hours, minute) and not passes
+    return is_quiet_time(hours, minute) and not passes
 
 
 def minute_of_day(seconds: float) -> int:

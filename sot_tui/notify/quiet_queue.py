@@ -56,7 +56,7 @@ class HeldPushQueue:
         return self._hours
 
     def is_quiet(self) -> bool:
-        return quiet.is_quiet(self.hours(), quiet.minute_of_day(self._home.clock.now()))
+        return quiet.is_quiet_time(self.hours(), quiet.minute_of_day(self._home.clock.now()))
 
     def send(self, post: Callable[[PushNotification], SendResult], notice: PushNotification) -> SendResult:
         """Send a push through `post`, or queue it for the digest during quiet hours."""
@@ -65,7 +65,7 @@ class HeldPushQueue:
 
     def should_hold(self, urgency: str) -> bool:
         """Return whether pushes of this urgency are being held back now."""
-        return quiet.should_hold(self.hours(), urgency, quiet.minute_of_day(self._home.clock.now()))
+        return quiet.should_hold_for_quiet_hours(self.hours(), urgency, quiet.minute_of_day(self._home.clock.now()))
 
     def hold(self, notice: PushNotification) -> bool:
         """Queue a push for the digest. Return whether that succeeded."""

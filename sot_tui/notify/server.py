@@ -253,7 +253,7 @@ class NotifyServer:
         self._log = log
         self._cancel = cancel
         self._read_secs, self._drain_secs = read_secs, drain_secs
-        self._claims = all_claims.CompletionClaims(self._clock)
+        self._claims = all_claims.PushedTurnRegistry(self._clock)
         self._poll = select.poll()
         self._incoming: dict[int, _IncomingRequest] = {}
         """Keyed by descriptor, in order of acceptance and therefore of deadline."""
@@ -291,7 +291,7 @@ class NotifyServer:
             error_message = f"accept failed: {error.strerror}"
         if self._is_listening:
             self._poll.unregister(listener)
-        self._drain()
+        self._finish_pending_requests()
         if self._handles_signals:
             signal.set_wakeup_fd(-1)
         self._wakeup_reader.close()
@@ -361,7 +361,7 @@ class NotifyServer:
         with suppress(OSError):  # full: a wakeup is already pending; closed: the server has stopped
             self._wakeup_writer.send(b"x")
 
-    def _drain(self) -> None:
+    def _finish_pending_requests(self) -> None:
         """Stop generating summaries, then wait for accepted events to be pushed, up to the shutdown timeout."""
         self._stopping = True
         if self._cancel is not None:

@@ -58,13 +58,13 @@ def has_control_chars(text: str) -> bool:
     return any(char < " " or "\x7f" <= char < "\xa0" for char in text)
 
 
-def last_bytes(text: str, limit: int) -> str:
+def keep_last_utf8_bytes(text: str, limit: int) -> str:
     """Return the last `limit` bytes of `text`, dropping a character that the cut would split."""
     data = text.encode("utf-8")
     return text if len(data) <= limit else data[len(data) - limit :].decode("utf-8", "ignore") if limit else ""
 
 
-def first_bytes(text: str, limit: int) -> str:
+def keep_first_utf8_bytes(text: str, limit: int) -> str:
     """Return the first `limit` bytes of `text`, dropping a character that the cut would split."""
     data = text.encode("utf-8")
     return text if len(data) <= limit else data[:limit].decode("utf-8", "ignore")
@@ -77,7 +77,7 @@ def trim_texts_to_byte_limit(user: str, assistant: str) -> tuple[str, str]:
     """
     for_user = BUDGET_BYTES - min(utf8_size(assistant), RESERVED_BYTES)
     for_assistant = BUDGET_BYTES - min(utf8_size(user), RESERVED_BYTES)
-    return last_bytes(user, for_user), last_bytes(assistant, for_assistant)
+    return keep_last_utf8_bytes(user, for_user), keep_last_utf8_bytes(assistant, for_assistant)
 
 
 def truncate_end(text: str, limit: int) -> str:
@@ -98,13 +98,13 @@ def _truncate(text: str, limit: int, cut: Callable[[str, int], str]) -> str:
 
 
 def _keep_first_words(text: str, available: int) -> str:
-    cut = first_bytes(text, available)
+    cut = keep_first_utf8_bytes(text, available)
     space = cut.rfind(" ")
     return (cut[:space] if space > 0 else cut).rstrip(" ") + ELLIPSIS
 
 
 def _keep_last_words(text: str, available: int) -> str:
-    cut = last_bytes(text, available)
+    cut = keep_last_utf8_bytes(text, available)
     space = cut.find(" ")
     return ELLIPSIS + (cut[space + 1 :] if 0 <= space < len(cut) - 1 else cut).lstrip(" ")
 
@@ -141,7 +141,7 @@ def _cap_markdown_input_size(text: str) -> str:
     text = text.encode("utf-8", "ignore").decode("utf-8")
     if utf8_size(text) <= _READ_BYTES:
         return text
-    return "" if _is_json(text) else first_bytes(text, _READ_BYTES)
+    return "" if _is_json(text) else keep_first_utf8_bytes(text, _READ_BYTES)
 
 
 def _strip_markdown_once(text: str) -> str:

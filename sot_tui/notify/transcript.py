@@ -147,7 +147,7 @@ class _TranscriptScanState:
             self.uuid = _valid_id_or_empty(record.get("uuid")) if is_whole else ""
             self.message_id = _valid_id_or_empty(message.get("id")) if is_whole else ""
             self.reliable = bool(self.uuid or self.message_id)
-            self.assistant = text.last_bytes(_join_text_blocks(content), ASSISTANT_BYTES) or self.assistant
+            self.assistant = text.keep_last_utf8_bytes(_join_text_blocks(content), ASSISTANT_BYTES) or self.assistant
         elif role == "user":
             self.reliable = False
             if not is_meta:
@@ -194,4 +194,4 @@ def _extract_user_text(content: object) -> str:
     else:
         typed = _join_text_blocks(content)
     typed = _REMINDER.sub("", typed).strip(text.WHITESPACE)
-    return "" if typed.startswith("<") else text.last_bytes(typed, USER_BYTES)
+    return "" if typed.startswith("<") else text.keep_last_utf8_bytes(typed, USER_BYTES)

@@ -45,7 +45,7 @@ def build_attention_pushes(
     If `dialogs` is false, answerable dialogs are left to the pushes with buttons. Dialogs are also delayed after the
     engine has `started`: only a dialog's request, which arrives later than its state, shows that it was already pushed.
     """
-    for key in dict.fromkeys((*map(rules.row_key, fleet.rows), *fleet.sessions)):
+    for key in dict.fromkeys((*map(rules.terminal_list_key, fleet.rows), *fleet.sessions)):
         agent = rules.find_agent(fleet, key)
         need = agent and rules.get_attention_need(fleet, agent, now)
         if (
@@ -73,7 +73,7 @@ def codex_dialog_push_keys(fleet: Fleet, now: float) -> Iterator[tuple[str, str,
     Each item is the push key, a key that survives restarts, and whether the push is due. Two keys are needed because
     the server does not report when a dialog opened, so each engine gives it a new time.
     """
-    for key in dict.fromkeys((*map(rules.row_key, fleet.rows), *fleet.sessions)) if fleet.requests else ():
+    for key in dict.fromkeys((*map(rules.terminal_list_key, fleet.rows), *fleet.sessions)) if fleet.requests else ():
         agent = rules.find_agent(fleet, key)
         if (
             agent
@@ -97,7 +97,7 @@ def _push_deduplication_key(fleet: Fleet, agent_key: str, agent: Agent, need: Ne
     )
 
 
-def shows_dialog(fleet: Fleet, agent: Agent) -> bool:
+def is_showing_dialog(fleet: Fleet, agent: Agent) -> bool:
     """Return whether the agent runs in one of our terminals (rows) and has a dialog open there."""
     evidence = rules.collect_state_evidence(fleet, agent)
     return evidence.in_row and not evidence.ended and (evidence.best_report.is_blocked or evidence.screen.is_blocked)
@@ -110,7 +110,7 @@ def sessions_with_phone_buttons(fleet: Fleet) -> list[str]:
 
 
 def _is_answerable_from_phone(fleet: Fleet, agent: Agent) -> bool:
-    return bool(rules.pending_requests(fleet, agent)) or shows_dialog(fleet, agent)
+    return bool(rules.pending_requests(fleet, agent)) or is_showing_dialog(fleet, agent)
 
 
 def closed_dialog_push_keys(fleet: Fleet) -> set[str]:
@@ -121,7 +121,7 @@ def closed_dialog_push_keys(fleet: Fleet) -> set[str]:
         if row.ended or row.screen.source or row.running == "" or row.report.source == REPORT
     )
     return {
-        _open_dialog_push_key(rules.row_key(row.id))
+        _open_dialog_push_key(rules.terminal_list_key(row.id))
         for row in inspected
         if not (row.screen.is_blocked or row.report.is_blocked)
     }
@@ -134,7 +134,11 @@ def _open_dialog_push_key(key: str) -> str:
 def _should_push_without_hook(
     fleet: Fleet, agent: Agent, need: Need, now: float, hooks_push: Callable[[str], bool]
 ) -> bool:
-    evidence, row, since = rules.collect_state_evidence(fleet, agent), rules.find_row(fleet, agent), need.since or now
+    evidence, row, since = (
+        rules.collect_state_evidence(fleet, agent),
+        rules.find_terminal(fleet, agent),
+        need.since or now,
+    )
     session, is_old_enough = evidence.session, now - since >= DIALOG_DELAY_SECS
     table = catalog.find_agent_by_app_name(evidence.report.app) or catalog.get_agent_definition(
         session.agent or (row.agent if row else "")

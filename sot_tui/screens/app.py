@@ -121,7 +121,7 @@ class SotApp(App[None]):
             client, editor, on_outcome=self._refresh_status_lines, on_marks=self.post_fleet_changed
         )
         self.window_state.open = opener.ScreenOpener(self, self.window_state)
-        self._keys = KeyQueue(self, self._deliver_input, lambda: self.nav.router.blockers())  # noqa: PLW0108  (no nav yet)
+        self._keys = KeyQueue(self, self._deliver_input, lambda: self.nav.router.tasks_delaying_keys())  # noqa: PLW0108  (no nav yet)
         self._drafts_loaded_as: EngineRole | None = None
         """The role that this dashboard had when it last loaded the drafts."""
         for custom_theme in themes.CUSTOM_THEMES:
@@ -255,7 +255,9 @@ class SotApp(App[None]):
         if not isinstance(event, InputEvent | Paste) or event.is_forwarded:
             await super().on_event(event)
         elif self.screen_stack:  # else it was typed while the dashboard closed
-            at_once = isinstance(event, MouseEvent) or (self.nav.keys_go_to_agent and not self.nav.router.blockers())
+            at_once = isinstance(event, MouseEvent) or (
+                self.nav.keys_go_to_agent and not self.nav.router.tasks_delaying_keys()
+            )
             if at_once and self._keys.is_empty:
                 await self._deliver_input(event)
             else:

@@ -21,7 +21,7 @@ from sot_tui.screens import actions, show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.widgets.filter import FILTER_INPUT_ID, FilterLine
 from sot_tui.screens.widgets.lines import LineList
-from sot_tui.screens.widgets.status_lines import KeyLine, LockBanner, MessageLine, labelled_actions
+from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine, StuckLockBanner, labelled_actions
 from sot_tui.screens.widgets.top_bar import TopBar
 
 if TYPE_CHECKING:
@@ -276,7 +276,7 @@ class BaseScreen(Screen[T]):
         # A dialog has only the top bar, and an unmounted screen has none of them.
         for line in (
             self.query_one_optional(TopBar),
-            self.query_one_optional(LockBanner),
+            self.query_one_optional(StuckLockBanner),
             self.query_one_optional(MessageLine),
         ):
             if line is not None:

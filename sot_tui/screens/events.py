@@ -20,7 +20,7 @@ from sot_tui.screens.base_screen import MEDIUM_FROM, BaseScreen
 from sot_tui.screens.event_reader import EventLogReader
 from sot_tui.screens.widgets.filter import FilterLine
 from sot_tui.screens.widgets.lines import LineList, LineSpan
-from sot_tui.screens.widgets.status_lines import KeyLine, LockBanner, MessageLine
+from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine, StuckLockBanner
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -49,7 +49,7 @@ class EventsScreen(BaseScreen[None]):
 
     def compose(self) -> ComposeResult:
         yield show.SafeText(id="events-title")
-        yield LockBanner(self.window_state)
+        yield StuckLockBanner(self.window_state)
         yield FilterLine("events", id="filter")
         yield LineList(self._paint_event, id="events")
         yield show.SafeText(id="events-detail")
@@ -131,7 +131,7 @@ class EventsScreen(BaseScreen[None]):
     def show_push_inline(self, words: str, *, good: bool) -> bool:
         """Show a push notification as a status message, unless it is the selected event. A toast would hide the log."""
         if not self._is_at_end() or self._filter.text:
-            self.window_state.show_outcome(CommandOutcome(good, words))
+            self.window_state.show_command_result(CommandOutcome(good, words))
         return True
 
     def _paint_event(self, key: str, width: int, is_selected: bool) -> tuple[LineSpan, ...]:
@@ -174,7 +174,9 @@ class EventsScreen(BaseScreen[None]):
         event = self._selected_event()
         if event is not None:
             self.app.copy_to_clipboard(show.sanitize(event.text))
-            self.window_state.show_outcome(CommandOutcome(good=True, sentence=show.format_clipboard_notice("the line")))
+            self.window_state.show_command_result(
+                CommandOutcome(good=True, sentence=show.format_clipboard_notice("the line"))
+            )
 
     def symbol_legend(self) -> tuple[tuple[str, str], ...]:
         return (("!", "Something failed or was refused."),)

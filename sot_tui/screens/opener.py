@@ -32,7 +32,7 @@ def deferred_stylesheets() -> list[Path]:
 
 async def import_screens_and_engine() -> None:
     """Import every screen and the whole engine now, so that an upgrade cannot mix two versions in a dashboard."""
-    steps = preload.import_incrementally("sot_tui.screens.app")
+    steps = preload.import_modules_one_by_one("sot_tui.screens.app")
     while await asyncio.to_thread(next, steps, None):  # in a thread, so that keys do not wait for imports
         pass
 

@@ -129,7 +129,7 @@ class WindowState(_PerMachineState):
     def __post_init__(self) -> None:
         self._bind_to_machine("", self.client)
         self.machines = {"": self}
-        self.drafts = DraftStore(self.client, self.show_outcome, self.record_answer, self._reachable_clients)
+        self.drafts = DraftStore(self.client, self.show_command_result, self.record_answer, self._reachable_clients)
         self.prompts = PromptSender(self)
 
     def add_machine(self, name: str, client: EngineClient) -> WindowState:
@@ -298,7 +298,7 @@ class WindowState(_PerMachineState):
             else None
         )
 
-    def show_outcome(self, outcome: CommandOutcome) -> None:
+    def show_command_result(self, outcome: CommandOutcome) -> None:
         """Show a command's result as the status message of the open screen."""
         if outcome.sentence:
             self.last_outcome, self.last_outcome_at = outcome, self.clock()
@@ -307,11 +307,11 @@ class WindowState(_PerMachineState):
 
     def show_success(self, text: str) -> None:
         """Show a success message on the message line."""
-        self.show_outcome(CommandOutcome(good=True, sentence=text))
+        self.show_command_result(CommandOutcome(good=True, sentence=text))
 
-    def report_outcome(self, outcome: CommandOutcome, success_text: str) -> None:
+    def show_success_or_error(self, outcome: CommandOutcome, success_text: str) -> None:
         """Show `success_text` if the outcome is good, and otherwise the outcome's own message."""
-        self.show_outcome(CommandOutcome(good=True, sentence=success_text) if outcome.good else outcome)
+        self.show_command_result(CommandOutcome(good=True, sentence=success_text) if outcome.good else outcome)
 
     async def wait_until_listed(self, row: str) -> bool:
         """Wait until a newly started agent terminal (row) is in the list, so that the next key press goes to it."""
@@ -327,7 +327,7 @@ class WindowState(_PerMachineState):
 
     def show_error(self, reason: str) -> None:
         """Show on the message line why an action did nothing."""
-        self.show_outcome(CommandOutcome(good=False, sentence=reason))
+        self.show_command_result(CommandOutcome(good=False, sentence=reason))
 
     def current_status_message(self, *, in_list: bool) -> CommandOutcome | None:
         """Return the status message to show: a recent result, an engine error, the merge queue or a setup hint."""

@@ -11,7 +11,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import facts, registry
 from sot_tui.comm.registry import Registry, RegistryWriteFailed
 from sot_tui.session import identity
-from sot_tui.session.identity import RowBinding
+from sot_tui.session.identity import TerminalMembership
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -84,8 +84,8 @@ def edit_entry(
             discarded = f"no registry row for @{handle}; stamp discarded"
             return False
         if row is not None:
-            binding, other_row = identity.row_binding(snapshot, handle, row)
-            if binding is RowBinding.OTHER:
+            binding, other_row = identity.find_terminal_membership(snapshot, handle, row)
+            if binding is TerminalMembership.OTHER:
                 discarded = f"@{handle} belongs to row {other_row}; stamp discarded"
                 return False
         updated = edit(entry, format_timestamp(home.clock.now()))

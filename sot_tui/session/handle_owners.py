@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 UNKNOWN_PROJECT = "an unknown project"
 
 
-class HandleOwners:
+class AddressOwnership:
     """Looks up which project owns an address (handle), for one project. Create it before locking the registry."""
 
     def __init__(self, home: CommHome, environ: Mapping[str, str], project: Project, own_slot: str = "") -> None:

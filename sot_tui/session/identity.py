@@ -83,7 +83,7 @@ class SelfFile(NamedTuple):
         return self.repo not in {"", project.repo}
 
 
-class RowBinding(Enum):
+class TerminalMembership(Enum):
     """Whether the registry assigns an address to this process's agent terminal (row), to another, or to none."""
 
     OWNER = "owner"
@@ -155,17 +155,19 @@ def resolve_identity(
     return _resolve_handle(home, environ, context._replace(self_file=slot), rebind=rebind)
 
 
-def row_binding(snapshot: Registry | RegistryReadFailed, handle: str, row: str) -> tuple[RowBinding, str]:
+def find_terminal_membership(
+    snapshot: Registry | RegistryReadFailed, handle: str, row: str
+) -> tuple[TerminalMembership, str]:
     """Return whether the registry assigns an address to the agent terminal `row` or another, and that terminal's id.
 
     An empty `row` means outside any terminal.
     """
     if isinstance(snapshot, RegistryReadFailed):
-        return RowBinding.UNREADABLE, ""
+        return TerminalMembership.UNREADABLE, ""
     bound_row = get_str(snapshot.entry(handle) or {}, "workspace_id")
     if not bound_row:
-        return RowBinding.UNBOUND, ""
-    return (RowBinding.OWNER if bound_row == row else RowBinding.OTHER), bound_row
+        return TerminalMembership.UNBOUND, ""
+    return (TerminalMembership.OWNER if bound_row == row else TerminalMembership.OTHER), bound_row
 
 
 def registered_project_root(snapshot: Registry, handle: str) -> str:
@@ -287,7 +289,7 @@ def _locate_self_file(home: CommHome, environ: Mapping[str, str], cwd: str, host
     if pinned_path:
         return SelfFile(
             os.path.join(cwd, pinned_path),
-            _parse_row_from_file_name(os.path.basename(pinned_path), host),
+            _parse_terminal_id_from_file_name(os.path.basename(pinned_path), host),
             shared=False,
             pinned=True,
         )
@@ -318,7 +320,7 @@ def shared_self_file_path(home: CommHome, environ: Mapping[str, str], host: str,
     return project_file if is_displaced else shared
 
 
-def _parse_row_from_file_name(file: str, host: str) -> str:
+def _parse_terminal_id_from_file_name(file: str, host: str) -> str:
     """Return the terminal (row) id in an identity file's name, `<host>__<id>.txt`. `nopane` means none (ROW-02).
 
     A name with another host counts too: any process that claims a row must be verified to run in it.
@@ -399,14 +401,14 @@ def _resolve_handle(
     is_lost = owner not in {"", context.project.root}
     if not slot.root and not is_lost:
         context = _upgrade_legacy_self_file(home, context)
-    binding, row = row_binding(context.registry_snapshot, slot.handle, context.row)
-    if binding is RowBinding.OTHER and not (rebind and context.row):
+    binding, row = find_terminal_membership(context.registry_snapshot, slot.handle, context.row)
+    if binding is TerminalMembership.OTHER and not (rebind and context.row):
         carried = context.row or "no row id"
         return _add_stderr_note(
             context._replace(held_by_row=row),
             f"@{slot.handle} belongs to row {row}; this process carries {carried}, so it is not this row's inbox",
         )
-    if is_lost and binding is not RowBinding.OTHER:
+    if is_lost and binding is not TerminalMembership.OTHER:
         return _add_stderr_note(
             context._replace(taken_by_project=owner), f"@{slot.handle} was taken by {owner} — discarding; join again"
         )

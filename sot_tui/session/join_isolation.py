@@ -15,7 +15,7 @@ from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names, registry
 from sot_tui.session import identity, terminal_self_files
-from sot_tui.session.handle_owners import HandleOwners
+from sot_tui.session.handle_owners import AddressOwnership
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -72,7 +72,7 @@ def find_free_handle(home: CommHome, environ: Mapping[str, str], context: Sessio
     snapshot = registry.read(home)
     if not isinstance(snapshot, registry.Registry):
         return ""
-    owners = HandleOwners(home, environ, context.project, context.self_file.path)
+    owners = AddressOwnership(home, environ, context.project, context.self_file.path)
     project, host = names.sanitize_name(context.project.repo, names.BASE_LIMIT), names.host_suffix(context.handle_host)
     numbered = (f"{project}-term{number if number > 1 else ''}-{host}" for number in range(1, _MAX_SESSIONS + 1))
     for name in filter(names.is_file_safe_handle, (environ.get("SOT_COMM_NAME", ""), *numbered)):
@@ -121,7 +121,7 @@ def _isolate_identity(
         project_file = terminal_self_files.project_self_file(home, environ, context.host, slot.root)
         identity.write_self_file(home, project_file, slot.handle, identity.Project(slot.root, slot.root, slot.repo))
         identity.remove_self_file(home, slot.path)
-    default = context.name or HandleOwners(home, environ, context.project, slot.path).first_free_handle(
+    default = context.name or AddressOwnership(home, environ, context.project, slot.path).first_free_handle(
         snapshot, context.handle_host
     )
     if snapshot.entry(default) is None or not _is_handle_in_use(home, environ, context, default):

@@ -21,9 +21,9 @@ from sot_tui.comm.home import PROTOCOL_VERSION
 from sot_tui.comm.registry import Registry, RegistryWriteFailed
 from sot_tui.comm.registry_lock import RegistryTimeout
 from sot_tui.session import handle_spelling, identity, operators, row_claims, scratch, self_files, turns
-from sot_tui.session.handle_owners import UNKNOWN_PROJECT, HandleOwners
-from sot_tui.session.identity import RowBinding, SessionIdentity
-from sot_tui.session.row_claims import NO_RULINGS, DaemonRulings
+from sot_tui.session.handle_owners import UNKNOWN_PROJECT, AddressOwnership
+from sot_tui.session.identity import SessionIdentity, TerminalMembership
+from sot_tui.session.row_claims import NO_RULINGS, DaemonAddressAnswers
 from sot_tui.session.rows import SIDE_SHELL_HAS_NO_HANDLE, SIDE_SHELL_SUFFIX
 
 if TYPE_CHECKING:
@@ -61,7 +61,7 @@ class JoinSuccess(NamedTuple):
     skipped_live_handle: bool = False
     """Whether the join skipped a handle that is still live and may have been this session's own."""
 
-    def output_lines(self) -> tuple[str, ...]:
+    def format_join_output(self) -> tuple[str, ...]:
         """Return the lines that a successful join prints on stdout."""
         context = self.context
         return (
@@ -132,7 +132,7 @@ def _register_handle(
         return refused._replace(notes=(*earlier_notes, *refused.notes))
     choice = _HandleChoice("")
     clearance = NO_RULINGS
-    owners = HandleOwners(home, environ, context.project, context.self_file.path)
+    owners = AddressOwnership(home, environ, context.project, context.self_file.path)
 
     def take(snapshot: Registry) -> bool:
         nonlocal choice
@@ -262,8 +262,8 @@ class _HandleChoiceInputs(NamedTuple):
     """The state that is needed to choose a session's address (handle)."""
 
     snapshot: Registry
-    owners: HandleOwners
-    clearance: DaemonRulings
+    owners: AddressOwnership
+    clearance: DaemonAddressAnswers
     now: float
 
 
@@ -274,9 +274,9 @@ def _choose_handle(state: _HandleChoiceInputs, context: SessionIdentity, request
         if other := state.owners.find_inbox_sharer(snapshot, request.name):
             reason = letter_case.format_shared_inbox_error(request.name, other)
             return _HandleChoice("", (f"comm-join.sh: REFUSING to join: {reason}; choose another name",))
-        row = _find_row_holding_handle(snapshot, request.name, context, clearance)
+        row = _find_terminal_holding_address(snapshot, request.name, context, clearance)
         return (
-            _HandleChoice("", (_format_held_by_row_error(request.name, row),))
+            _HandleChoice("", (_format_address_in_use_error(request.name, row),))
             if row
             else _HandleChoice(request.name, _handle_takeover_warning(state, request.name))
         )
@@ -284,8 +284,8 @@ def _choose_handle(state: _HandleChoiceInputs, context: SessionIdentity, request
     if not previous:
         return _choose_derived_handle(state, context)
     # A handle known only from the self file is not pinned, so it is skipped like a derived one (HLD-11).
-    if _find_row_holding_handle(snapshot, previous, context, clearance):
-        skip = _SkippedHandleNote(
+    if _find_terminal_holding_address(snapshot, previous, context, clearance):
+        skip = _SkippedAddressNote(
             f"comm: @{previous} (named by this session's self file) is held by a row; {_FROM_OUTSIDE}"
         )
     elif (
@@ -314,17 +314,17 @@ def _choose_derived_handle(state: _HandleChoiceInputs, context: SessionIdentity)
     The address of an agent terminal (row) is skipped by processes outside rows. Another project's is always skipped.
     """
     handle = row = ""
-    first_skip: _SkippedHandleNote | None = None
+    first_skip: _SkippedAddressNote | None = None
     for handle in state.owners.candidate_handles(state.snapshot, context.handle_host):
-        row = _find_row_holding_handle(state.snapshot, handle, context, state.clearance)
+        row = _find_terminal_holding_address(state.snapshot, handle, context, state.clearance)
         if row:
-            first_skip = first_skip or _SkippedHandleNote(f"comm: @{handle} is held by a row; {_FROM_OUTSIDE}")
+            first_skip = first_skip or _SkippedAddressNote(f"comm: @{handle} is held by a row; {_FROM_OUTSIDE}")
         elif state.owners.other_owning_project(state.snapshot, handle):
             first_skip = first_skip or _describe_handle_collision(state, handle)
         else:
             return first_skip.to_choice(handle) if first_skip else _HandleChoice(handle)
     if row:
-        return _HandleChoice("", (_format_held_by_row_error(handle, row),))
+        return _HandleChoice("", (_format_address_in_use_error(handle, row),))
     return _HandleChoice(
         "", (f"comm: every derived handle is held by another project, @{handle} too; give one with --name",)
     )
@@ -333,7 +333,7 @@ def _choose_derived_handle(state: _HandleChoiceInputs, context: SessionIdentity)
 _FROM_OUTSIDE = "a session outside any row joins as @"
 
 
-class _SkippedHandleNote(NamedTuple):
+class _SkippedAddressNote(NamedTuple):
     """A message that an address was unavailable, split into the text before and after its replacement."""
 
     before: str
@@ -350,10 +350,10 @@ class _SkippedHandleNote(NamedTuple):
         )
 
 
-def _describe_handle_collision(state: _HandleChoiceInputs, handle: str) -> _SkippedHandleNote:
+def _describe_handle_collision(state: _HandleChoiceInputs, handle: str) -> _SkippedAddressNote:
     holder = state.owners.other_owning_project(state.snapshot, handle)
     live = handle if registry.is_live(state.snapshot.entry(handle), state.now) else ""
-    return _SkippedHandleNote(f"comm: '@{handle}' is already held by {holder} — joining as '@", "' instead", live)
+    return _SkippedAddressNote(f"comm: '@{handle}' is already held by {holder} — joining as '@", "' instead", live)
 
 
 def _format_live_handle_warning(live: str, taken: str) -> str:
@@ -368,17 +368,17 @@ def _belongs_to_other_project(snapshot: Registry, handle: str, context: SessionI
     return identity.registered_project_root(snapshot, handle) not in {"", context.project.root}
 
 
-def _find_row_holding_handle(
-    snapshot: Registry, handle: str, context: SessionIdentity, clearance: DaemonRulings
+def _find_terminal_holding_address(
+    snapshot: Registry, handle: str, context: SessionIdentity, clearance: DaemonAddressAnswers
 ) -> str:
     """Return the id of the agent terminal (row) that keeps this process from taking `handle`; empty if none.
 
     A join from inside a row may take an address (handle) back from any row.
     """
-    return "" if context.row else row_claims.find_holding_row(snapshot, handle, context, clearance)
+    return "" if context.row else row_claims.find_terminal_holding_address(snapshot, handle, context, clearance)
 
 
-def _format_held_by_row_error(handle: str, row: str) -> str:
+def _format_address_in_use_error(handle: str, row: str) -> str:
     return (
         f"comm-join.sh: REFUSING to join: @{handle} is held by a row (row {row}); "
         "a session outside any row cannot join as it"
@@ -466,7 +466,9 @@ def leave(home: CommHome, context: SessionIdentity) -> LeaveSuccess | LeaveFailu
     _record_handle_owner(home, os.environ, context.registry_snapshot, context.name)
 
     def drop(snapshot: Registry) -> bool:
-        other_row = identity.row_binding(snapshot, context.name, context.row)[0] is RowBinding.OTHER
+        other_row = (
+            identity.find_terminal_membership(snapshot, context.name, context.row)[0] is TerminalMembership.OTHER
+        )
         if other_row or _belongs_to_other_project(snapshot, context.name, context):
             return False
         return snapshot.agents.pop(context.name, None) is not None
@@ -496,7 +498,7 @@ def remove_entry(
 
     def drop(snapshot: Registry) -> bool:
         nonlocal row, existed
-        row = row_claims.find_holding_row(snapshot, handle, context, clearance)
+        row = row_claims.find_terminal_holding_address(snapshot, handle, context, clearance)
         existed = handle in snapshot.agents
         return not row and snapshot.agents.pop(handle, None) is not None
 
@@ -506,7 +508,7 @@ def remove_entry(
     if reason := operators.operator_refusal_reason(home, handle, home.procs.pid()):
         return LeaveFailure(f"comm-leave.sh: REFUSING: {reason}")
     _record_handle_owner(home, environ, snapshot, handle)
-    if identity.row_binding(snapshot, handle, context.row)[0] is RowBinding.OTHER:
+    if identity.find_terminal_membership(snapshot, handle, context.row)[0] is TerminalMembership.OTHER:
         clearance = row_claims.ask_daemon_about_handles(home, environ, context, (handle,))
     written = registry.update(home, drop, RegistryTimeout.RULED)
     if isinstance(written, RegistryWriteFailed):

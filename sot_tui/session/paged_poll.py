@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.comm.poll_pages import PollPage
+    from sot_tui.comm.poll_pages import MessageOutputPage
 
 
 def is_run_by_agent(home: CommHome, environ: Mapping[str, str]) -> bool:
@@ -29,21 +29,26 @@ def is_run_by_agent(home: CommHome, environ: Mapping[str, str]) -> bool:
     return False
 
 
-def next_page(
+def next_poll_page(
     home: CommHome, environ: Mapping[str, str], handle: str, start: int, entries: Sequence[bytes], page_size: int
-) -> PollPage:
+) -> MessageOutputPage:
     """Return the next page of `entries`, which begin at inbox line `start`. A new session restarts a long message."""
     position, _, offset = scratch.read(home, _position_file_name(handle)).rpartition(" ")
     is_continuation = (
         position == _read_position_key(environ, start, entries[0]) and offset.isascii() and offset.isdecimal()
     )
-    return poll_pages.next_page(
+    return poll_pages.build_next_page(
         entries, int(offset[:12]) if is_continuation and int(offset[:12]) < len(entries[0]) else 0, page_size
     )
 
 
 def save_read_position(
-    home: CommHome, environ: Mapping[str, str], handle: str, start: int, entries: Sequence[bytes], page: PollPage
+    home: CommHome,
+    environ: Mapping[str, str],
+    handle: str,
+    start: int,
+    entries: Sequence[bytes],
+    page: MessageOutputPage,
 ) -> bool:
     """Save the position within a message after showing a page. Returns whether it was saved.
 

@@ -13,8 +13,8 @@ from sot_tui.base.clock import read_env_seconds
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names
 from sot_tui.session import rows, spawning
-from sot_tui.session.rows import RowRequestFailure
-from sot_tui.session.spawning import RowCommandFailure, RowCommandSuccess
+from sot_tui.session.rows import TerminalRequestFailure
+from sot_tui.session.spawning import TerminalCommandFailure, TerminalCommandSuccess
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -30,7 +30,7 @@ ORIGIN = "comm-probe"
 
 def run_probe(
     home: CommHome, environ: Mapping[str, str], context: SessionIdentity, name: str, line: str, endpoint: str = ""
-) -> RowCommandSuccess | RowCommandFailure:
+) -> TerminalCommandSuccess | TerminalCommandFailure:
     """Find or create the scratch shell (probe) `name`, wait until it is ready, and type `line` into it if given.
 
     Raises UsageError if a timeout environment variable is invalid.
@@ -38,24 +38,24 @@ def run_probe(
     timeout = read_env_seconds(environ, spawning.START_TIMEOUT_VARIABLE, spawning.DEFAULT_START_SECS)
     refused = spawning.missing_identity_error("comm-probe.sh", context)
     if refused:
-        return RowCommandFailure(refused)
+        return TerminalCommandFailure(refused)
     handle = f"probe-{name}-{names.host_suffix(context.handle_host)}"
     if not names.is_file_safe_handle(handle):
-        return RowCommandFailure(f"comm-probe.sh: {names.format_invalid_handle_error(handle)}")
+        return TerminalCommandFailure(f"comm-probe.sh: {names.format_invalid_handle_error(handle)}")
     daemon = rows.find_daemon(home, environ, context, endpoint)
-    if isinstance(daemon, RowRequestFailure):
+    if isinstance(daemon, TerminalRequestFailure):
         return _probe_failure(daemon)
-    row = _find_or_create_probe_row(home, daemon, handle)
-    not_ready = row if isinstance(row, RowRequestFailure) else rows.wait_until_ready(daemon, row, timeout)
-    if isinstance(row, RowRequestFailure) or not_ready is not None:
-        return _probe_failure(not_ready or RowRequestFailure(""), daemon.notes)
+    row = _find_or_create_probe_terminal(home, daemon, handle)
+    not_ready = row if isinstance(row, TerminalRequestFailure) else rows.wait_until_ready(daemon, row, timeout)
+    if isinstance(row, TerminalRequestFailure) or not_ready is not None:
+        return _probe_failure(not_ready or TerminalRequestFailure(""), daemon.notes)
     message = f"Probe row {row} (@{handle}) at {probe_folder(home, handle)}."
     if not line:
-        return RowCommandSuccess(message, daemon.notes)
+        return TerminalCommandSuccess(message, daemon.notes)
     typed = rows.type_line(daemon, row, line, ORIGIN)
-    if isinstance(typed, RowRequestFailure):
+    if isinstance(typed, TerminalRequestFailure):
         return _probe_failure(typed, daemon.notes)
-    return RowCommandSuccess(f"{message} Typed; Enter: {typed or 'unknown'}.", daemon.notes)
+    return TerminalCommandSuccess(f"{message} Typed; Enter: {typed or 'unknown'}.", daemon.notes)
 
 
 def probe_folder(home: CommHome, handle: str) -> str:
@@ -63,10 +63,10 @@ def probe_folder(home: CommHome, handle: str) -> str:
     return f"{home.path}/probe/{handle}"
 
 
-def _find_or_create_probe_row(home: CommHome, daemon: DaemonTarget, handle: str) -> str | RowRequestFailure:
+def _find_or_create_probe_terminal(home: CommHome, daemon: DaemonTarget, handle: str) -> str | TerminalRequestFailure:
     """Return the id of the terminal (row) that runs a scratch shell (probe), creating it if needed."""
     existing_rows = rows.list_rows(daemon)
-    if isinstance(existing_rows, RowRequestFailure):
+    if isinstance(existing_rows, TerminalRequestFailure):
         return existing_rows._replace(outcome_unknown=False)
     folder = probe_folder(home, handle)
     real = os.path.realpath(folder)
@@ -78,7 +78,7 @@ def _find_or_create_probe_row(home: CommHome, daemon: DaemonTarget, handle: str)
             with suppress(FileExistsError):
                 home.disk.mkdir(path)
     except OSError as error:
-        return RowRequestFailure(f"{folder} could not be made: {error.strerror}")
+        return TerminalRequestFailure(f"{folder} could not be made: {error.strerror}")
     request: dict[str, Any] = {
         "label": handle,
         "project_root": folder,
@@ -91,6 +91,6 @@ def _find_or_create_probe_row(home: CommHome, daemon: DaemonTarget, handle: str)
     return rows.create_row(daemon, request)
 
 
-def _probe_failure(failure: RowRequestFailure, notes: tuple[str, ...] = ()) -> RowCommandFailure:
+def _probe_failure(failure: TerminalRequestFailure, notes: tuple[str, ...] = ()) -> TerminalCommandFailure:
     consequence = "what came of it is not known" if failure.outcome_unknown else "nothing was typed"
-    return RowCommandFailure(f"FAILED: {failure.reason}; {consequence}", notes)
+    return TerminalCommandFailure(f"FAILED: {failure.reason}; {consequence}", notes)

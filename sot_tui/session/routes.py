@@ -94,7 +94,7 @@ def send(
     line = frames.encode_frame(sender, "" if broadcast else to, repo, msg, format_timestamp(home.clock.now()))
     outcome = inbox.append_lines(home, to, line, manager)
     note = inbox.format_partial_line_note(to, outcome)
-    if isinstance(outcome, inbox.NotFiled):
+    if isinstance(outcome, inbox.AppendFailed):
         return _send_failure(to, outcome.reason, note)
     return SendSuccess(f"filed -> @{to}", note)
 

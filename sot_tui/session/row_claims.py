@@ -12,7 +12,7 @@ from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import registry
 from sot_tui.session import identity
-from sot_tui.session.identity import RowBinding
+from sot_tui.session.identity import TerminalMembership
 from sot_tui.wire import client as wire, endpoints
 
 if TYPE_CHECKING:
@@ -26,7 +26,7 @@ _UNKNOWN_ROW = "unknown"
 """The placeholder row id for when the daemon reports a handle as held without naming the row."""
 
 
-class HandleRuling(NamedTuple):
+class AddressAvailability(NamedTuple):
     """The daemon's answer to whether an agent terminal (row) holds an address (handle)."""
 
     held: bool
@@ -36,28 +36,28 @@ class HandleRuling(NamedTuple):
     """The handle's registry binding just before the daemon was asked; None if it could not be read."""
 
 
-class DaemonRulings(NamedTuple):
+class DaemonAddressAnswers(NamedTuple):
     """The daemon's answers on which addresses are held by agent terminals. Unanswered addresses are absent."""
 
-    rulings: Mapping[str, HandleRuling]
+    rulings: Mapping[str, AddressAvailability]
     notes: tuple[str, ...] = ()
     """Lines for stderr."""
 
 
-NO_RULINGS = DaemonRulings({})
+NO_RULINGS = DaemonAddressAnswers({})
 """The empty result, for when the daemon was not asked."""
 
 
 def ask_daemon_about_handles(
     home: CommHome, environ: Mapping[str, str], context: SessionIdentity, handles: Iterable[str]
-) -> DaemonRulings:
+) -> DaemonAddressAnswers:
     """Ask the local daemon whether an agent terminal holds each address. Stops at the first unanswered request."""
     lookup = endpoints.find_local_daemon(home, environ)
     if not lookup.endpoint:
-        return DaemonRulings({}, lookup.warnings)
+        return DaemonAddressAnswers({}, lookup.warnings)
     caller = wire.client_identity(environ, context.host, context.name, home.path)
     snapshot = registry.read(home)
-    rulings: dict[str, HandleRuling] = {}
+    rulings: dict[str, AddressAvailability] = {}
     for handle in dict.fromkeys(handles):
         request = {"workspace_id": "", "handle": handle}
         answer = wire.send_request(
@@ -67,21 +67,23 @@ def ask_daemon_about_handles(
             break
         if answer.code == "held_by_row":
             row_ids = (get_str(answer.payload, key) for key in ("held_by_row", "row", "workspace_id"))
-            rulings[handle] = HandleRuling(held=True, row=next(filter(None, row_ids), ""), prior_binding=None)
+            rulings[handle] = AddressAvailability(held=True, row=next(filter(None, row_ids), ""), prior_binding=None)
         elif answer.payload.get("ok") is True and not answer.error:
-            rulings[handle] = HandleRuling(
+            rulings[handle] = AddressAvailability(
                 held=False, row="", prior_binding=_registration_fingerprint(snapshot, handle)
             )
-    return DaemonRulings(rulings, lookup.warnings)
+    return DaemonAddressAnswers(rulings, lookup.warnings)
 
 
-def find_holding_row(snapshot: Registry, handle: str, context: SessionIdentity, clearance: DaemonRulings) -> str:
+def find_terminal_holding_address(
+    snapshot: Registry, handle: str, context: SessionIdentity, clearance: DaemonAddressAnswers
+) -> str:
     """Return the id of the agent terminal (row) whose claim to `handle` blocks this process; empty if none."""
     ruling = clearance.rulings.get(handle)
-    binding, row = identity.row_binding(snapshot, handle, context.row)
+    binding, row = identity.find_terminal_membership(snapshot, handle, context.row)
     if ruling is not None and ruling.held:
         return ruling.row or row or _UNKNOWN_ROW
-    if binding is not RowBinding.OTHER:
+    if binding is not TerminalMembership.OTHER:
         return ""
     if (
         ruling is None

@@ -49,7 +49,7 @@ class DaemonTarget(NamedTuple):
     """Lines for stderr."""
 
 
-class ListedRow(NamedTuple):
+class ListedTerminal(NamedTuple):
     id: str
     slug: str
     label: str
@@ -61,7 +61,7 @@ class ListedRow(NamedTuple):
     """The daemon's name for the agent in the row."""
 
 
-class RowRequestFailure(NamedTuple):
+class TerminalRequestFailure(NamedTuple):
     """A daemon request that failed, or whose outcome is unknown."""
 
     reason: str
@@ -71,23 +71,27 @@ class RowRequestFailure(NamedTuple):
 
 def find_daemon(
     home: CommHome, environ: Mapping[str, str], context: SessionIdentity, explicit: str = ""
-) -> DaemonTarget | RowRequestFailure:
+) -> DaemonTarget | TerminalRequestFailure:
     """Locate this machine's daemon, or the one at an explicit endpoint."""
     lookup = endpoints.find_local_daemon(home, environ, explicit)
     if not lookup.endpoint:
-        return RowRequestFailure("; ".join((*lookup.warnings, NO_DAEMON)))
+        return TerminalRequestFailure("; ".join((*lookup.warnings, NO_DAEMON)))
     asker = wire.client_identity(environ, context.host, context.name, home.path)
     return DaemonTarget(home, lookup.endpoint, asker, wire.response_timeout(environ), lookup.warnings)
 
 
-def query_daemon_host(daemon: DaemonTarget) -> str | RowRequestFailure:
+def query_daemon_host(daemon: DaemonTarget) -> str | TerminalRequestFailure:
     """Return the host name that the daemon declares."""
     response = _send_daemon_request(daemon, "version.query", {})
-    if isinstance(response, RowRequestFailure):
+    if isinstance(response, TerminalRequestFailure):
         return response
     daemon_info = response.get("daemon")
     host = daemon_info.get("host") if isinstance(daemon_info, dict) else None
-    return host if isinstance(host, str) and host else RowRequestFailure("the daemon does not say which box it runs on")
+    return (
+        host
+        if isinstance(host, str) and host
+        else TerminalRequestFailure("the daemon does not say which box it runs on")
+    )
 
 
 class RemoteProject(NamedTuple):
@@ -100,10 +104,10 @@ class RemoteProject(NamedTuple):
     comm_home: str
 
 
-def describe_project(daemon: DaemonTarget, folder: str) -> RemoteProject | RowRequestFailure | None:
+def describe_project(daemon: DaemonTarget, folder: str) -> RemoteProject | TerminalRequestFailure | None:
     """Ask a daemon which project a folder belongs to. Return None if it does not know that request."""
     response = _send_daemon_request(daemon, "tui.project", {"folder": folder})
-    if isinstance(response, RowRequestFailure):
+    if isinstance(response, TerminalRequestFailure):
         return None if "unknown op" in response.reason else response
     project = RemoteProject(*(get_str(response, key).replace("\0", "") for key in RemoteProject._fields))
     return project if project.root.startswith("/") and project.repo else None
@@ -112,19 +116,19 @@ def describe_project(daemon: DaemonTarget, folder: str) -> RemoteProject | RowRe
 def supports_agent_arguments(daemon: DaemonTarget) -> bool:
     """Return whether the daemon passes extra arguments to an agent. An older one would silently ignore them."""
     response = _send_daemon_request(daemon, "version.query", {})
-    daemon_info = None if isinstance(response, RowRequestFailure) else response.get("daemon")
+    daemon_info = None if isinstance(response, TerminalRequestFailure) else response.get("daemon")
     return isinstance(daemon_info, dict) and daemon_info.get("row_arguments") is True
 
 
-def list_rows(daemon: DaemonTarget) -> list[ListedRow] | RowRequestFailure:
+def list_rows(daemon: DaemonTarget) -> list[ListedTerminal] | TerminalRequestFailure:
     response = _send_daemon_request(daemon, "workspace.list", {})
-    if isinstance(response, RowRequestFailure):
+    if isinstance(response, TerminalRequestFailure):
         return response
     rows = response.get("workspaces")
     if not isinstance(rows, list) or not all(isinstance(row, dict) and get_str(row, "workspace_id") for row in rows):
-        return RowRequestFailure("the daemon's list of rows could not be read")
+        return TerminalRequestFailure("the daemon's list of rows could not be read")
     return [
-        ListedRow(
+        ListedTerminal(
             get_str(row, "workspace_id"),
             get_str(row, "slug"),
             get_str(row, "label"),
@@ -137,82 +141,82 @@ def list_rows(daemon: DaemonTarget) -> list[ListedRow] | RowRequestFailure:
     ]
 
 
-def create_row(daemon: DaemonTarget, request: Mapping[str, Any]) -> str | RowRequestFailure:
+def create_row(daemon: DaemonTarget, request: Mapping[str, Any]) -> str | TerminalRequestFailure:
     """Ask the daemon to create an agent terminal (row), and return its id."""
     timeout = max(daemon.timeout, DESTROY_SECS) if request.get("replace_ended") else daemon.timeout
-    return _request_row_change(daemon._replace(timeout=timeout), "workspace.create", request)
+    return _request_terminal_change(daemon._replace(timeout=timeout), "workspace.create", request)
 
 
-def destroy_row(daemon: DaemonTarget, row: str) -> str | RowRequestFailure:
+def destroy_row(daemon: DaemonTarget, row: str) -> str | TerminalRequestFailure:
     """Ask the daemon to stop an agent and remove its terminal (row). Returns the row's id."""
     with_long_timeout = daemon._replace(timeout=max(daemon.timeout, DESTROY_SECS))
-    return _request_row_change(with_long_timeout, "workspace.destroy", {"workspace_id": row})
+    return _request_terminal_change(with_long_timeout, "workspace.destroy", {"workspace_id": row})
 
 
-def wait_until_ready(daemon: DaemonTarget, row: str, timeout: float) -> RowRequestFailure | None:
+def wait_until_ready(daemon: DaemonTarget, row: str, timeout: float) -> TerminalRequestFailure | None:
     """Wait until an agent terminal (row) is ready. Returns None on success, or the failure."""
     clock = daemon.home.clock
     deadline = clock.monotonic() + timeout
     while True:
         rows = list_rows(daemon)
-        if isinstance(rows, RowRequestFailure):
+        if isinstance(rows, TerminalRequestFailure):
             return rows
         phase = next((candidate.phase for candidate in rows if candidate.id == row), None)
         if phase == READY:
             return None
         if phase is None:
-            return RowRequestFailure("the daemon does not list it any more")
+            return TerminalRequestFailure("the daemon does not list it any more")
         if phase in FINAL_PHASES:
-            return RowRequestFailure(f"it will not become ready (phase: {phase})")
+            return TerminalRequestFailure(f"it will not become ready (phase: {phase})")
         remaining = deadline - clock.monotonic()
         if remaining <= 0:
-            return RowRequestFailure(f"it was not ready within {timeout:g}s (phase: {phase or 'not said'})")
+            return TerminalRequestFailure(f"it was not ready within {timeout:g}s (phase: {phase or 'not said'})")
         clock.sleep(min(POLL_SECS, remaining))
 
 
-def type_line(daemon: DaemonTarget, row: str, line: str, origin: str) -> str | RowRequestFailure:
+def type_line(daemon: DaemonTarget, row: str, line: str, origin: str) -> str | TerminalRequestFailure:
     """Type a line into an agent terminal (row) and press Enter. Returns whether the daemon says Enter was sent."""
     import base64  # noqa: PLC0415  (only needed here)
 
     data = base64.b64encode(line.encode("utf-8", "replace")).decode()
     request = {"workspace_id": row, "data_b64": data, "enter": True, "origin": origin}
     response = _send_daemon_request(daemon._replace(timeout=max(daemon.timeout, INPUT_SECS)), "pty.input", request)
-    if isinstance(response, RowRequestFailure):
+    if isinstance(response, TerminalRequestFailure):
         return response
     return (
         get_str(response, "enter")
         if response.get("ok") is True
-        else RowRequestFailure(wire.unexpected_response_message(response), outcome_unknown=True)
+        else TerminalRequestFailure(wire.unexpected_response_message(response), outcome_unknown=True)
     )
 
 
-def send_prompt(daemon: DaemonTarget, row: str, text: str, prompt_id: str) -> RowRequestFailure | None:
+def send_prompt(daemon: DaemonTarget, row: str, text: str, prompt_id: str) -> TerminalRequestFailure | None:
     """Queue the user's first task for a new agent. Returns None on success, or the failure."""
     fields = {"to": f"row:{row}", "text": text, "id": prompt_id, "first_task": True}
     request = {"command": "send_prompt", "fields": fields}
     response = _send_daemon_request(daemon._replace(timeout=max(daemon.timeout, INPUT_SECS)), "tui.do", request)
-    if isinstance(response, RowRequestFailure):
+    if isinstance(response, TerminalRequestFailure):
         return response
     outcome = response.get("outcome")
     if not isinstance(outcome, dict):
-        return RowRequestFailure(wire.unexpected_response_message(response), outcome_unknown=True)
-    return None if outcome.get("good") is True else RowRequestFailure(get_str(outcome, "sentence"))
+        return TerminalRequestFailure(wire.unexpected_response_message(response), outcome_unknown=True)
+    return None if outcome.get("good") is True else TerminalRequestFailure(get_str(outcome, "sentence"))
 
 
-def _request_row_change(daemon: DaemonTarget, op: str, request: Mapping[str, Any]) -> str | RowRequestFailure:
+def _request_terminal_change(daemon: DaemonTarget, op: str, request: Mapping[str, Any]) -> str | TerminalRequestFailure:
     """Send the daemon a request that changes an agent terminal (row) and returns its id on success."""
     response = _send_daemon_request(daemon, op, request)
-    if isinstance(response, RowRequestFailure):
+    if isinstance(response, TerminalRequestFailure):
         return response
-    return get_str(response, "workspace_id") or RowRequestFailure(
+    return get_str(response, "workspace_id") or TerminalRequestFailure(
         wire.unexpected_response_message(response), outcome_unknown=True
     )
 
 
 def _send_daemon_request(
     daemon: DaemonTarget, op: str, request: Mapping[str, Any]
-) -> dict[str, Any] | RowRequestFailure:
+) -> dict[str, Any] | TerminalRequestFailure:
     answer = wire.send_request(daemon.home.clock, daemon.endpoint, daemon.caller, op, request, daemon.timeout)
     if isinstance(answer, wire.NoResponse):
-        return RowRequestFailure(answer.reason, outcome_unknown=not answer.unsent)
-    return RowRequestFailure(answer.error) if answer.error else answer.payload
+        return TerminalRequestFailure(answer.reason, outcome_unknown=not answer.unsent)
+    return TerminalRequestFailure(answer.error) if answer.error else answer.payload

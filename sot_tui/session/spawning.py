@@ -20,8 +20,8 @@ from sot_tui.base.text import sanitize
 from sot_tui.comm import letter_case, names, registry
 from sot_tui.comm.registry_lock import RegistryTimeout
 from sot_tui.session import first_task, identity, rows, self_files, start_defaults, user_check
-from sot_tui.session.handle_owners import HandleOwners, has_mail
-from sot_tui.session.rows import DaemonTarget, ListedRow, RowRequestFailure
+from sot_tui.session.handle_owners import AddressOwnership, has_mail
+from sot_tui.session.rows import DaemonTarget, ListedTerminal, TerminalRequestFailure
 from sot_tui.wire import links, topology
 
 if TYPE_CHECKING:
@@ -53,7 +53,7 @@ class SpawnRequest(NamedTuple):
     """Extra arguments for the agent. If None and the user is spawning, the project's remembered arguments are used."""
 
 
-class RowCommandSuccess(NamedTuple):
+class TerminalCommandSuccess(NamedTuple):
     """The result of a `spawn`, `despawn` or `probe` command that succeeded."""
 
     message: str
@@ -61,7 +61,7 @@ class RowCommandSuccess(NamedTuple):
     """Lines for stderr."""
 
 
-class RowCommandFailure(NamedTuple):
+class TerminalCommandFailure(NamedTuple):
     """A spawn, despawn or probe that failed completely or in part. The message describes the resulting state."""
 
     message: str
@@ -74,46 +74,49 @@ class RowCommandFailure(NamedTuple):
 
 def spawn(
     home: CommHome, environ: Mapping[str, str], context: SessionIdentity, request: SpawnRequest
-) -> RowCommandSuccess | RowCommandFailure:
+) -> TerminalCommandSuccess | TerminalCommandFailure:
     """Create an agent terminal (row) for the project in a folder, and wait until it is ready.
 
     Raises UsageError if a timeout environment variable is invalid.
     """
     timeout = read_env_seconds(environ, START_TIMEOUT_VARIABLE, DEFAULT_START_SECS)
     located = _locate_project(home, environ, context, request)
-    if isinstance(located, RowCommandFailure):
+    if isinstance(located, TerminalCommandFailure):
         return located
     project, request = located.project, request._replace(folder=located.subfolder)
     snapshot = registry.read(home)
     if isinstance(snapshot, registry.RegistryReadFailed):
-        return RowCommandFailure("FAILED: the registry could not be read; nothing was spawned")
+        return TerminalCommandFailure("FAILED: the registry could not be read; nothing was spawned")
     daemon = rows.find_daemon(home, environ, context, request.endpoint)
-    if isinstance(daemon, RowRequestFailure):
+    if isinstance(daemon, TerminalRequestFailure):
         return _spawn_failure(daemon)
     non_user_reason = user_check.user_refusal_reason(home, environ, home.procs.pid())
     with_arguments = _resolve_agent_arguments(daemon, environ, project, request, from_user=not non_user_reason)
-    if isinstance(with_arguments, RowCommandFailure):
+    if isinstance(with_arguments, TerminalCommandFailure):
         return with_arguments
     request, daemon = with_arguments
-    ended = ended_handles(home, environ, snapshot, project)
+    ended = addresses_of_ended_agents(home, environ, snapshot, project)
     attempts_left = len(names.TIERS)  # a concurrent spawn may take a handle first
     while True:
         attempts_left -= 1
-        plan = _choose_row_handle_and_label(
-            daemon, context, snapshot, HandleOwners(home, environ, project), request, ended
+        plan = _choose_address_and_label(
+            daemon, context, snapshot, AddressOwnership(home, environ, project), request, ended
         )
         if not isinstance(plan, SpawnPlan):
             return plan._replace(notes=daemon.notes)
-        row_id = rows.create_row(daemon, _build_create_row_request(plan, request))
+        row_id = rows.create_row(daemon, _build_create_terminal_request(plan, request))
         if (
             not attempts_left
-            or not isinstance(row_id, RowRequestFailure)
+            or not isinstance(row_id, TerminalRequestFailure)
             or not row_id.reason.endswith(HANDLE_TAKEN_SUFFIX)
         ):
             break
-    if isinstance(row_id, RowRequestFailure):
+    if isinstance(row_id, TerminalRequestFailure):
         return _spawn_failure(row_id, daemon.notes)
-    notes = (*daemon.notes, *(preregister_row(home, plan, row_id, request.agent) if located.shares_registry else ()))
+    notes = (
+        *daemon.notes,
+        *(preregister_agent_address(home, plan, row_id, request.agent) if located.shares_registry else ()),
+    )
     if context.name:
         registry.update_last_seen(home, context.name)
     return _wait_and_deliver_task(
@@ -130,7 +133,7 @@ def _wait_and_deliver_task(
     *,
     non_user_reason: str,
     timeout: float,
-) -> RowCommandSuccess | RowCommandFailure:
+) -> TerminalCommandSuccess | TerminalCommandFailure:
     """Wait for a new agent and deliver its task. `non_user_reason` is set if this process may not send prompts."""
     notes = daemon.notes
     has_task = bool(request.task.strip()) and request.agent != catalog.SHELL.key
@@ -154,36 +157,40 @@ def _wait_and_deliver_task(
             notes += ("note: a shell takes no prompt, so the task only describes it",)
     except SotError as error:
         undelivered = f"FAILED: its task was not delivered: {error.message}"
-        return RowCommandFailure(
+        return TerminalCommandFailure(
             undelivered, (*notes, message) if not_ready else notes, "" if not_ready else message, request.task
         )
-    return (RowCommandFailure if not_ready else RowCommandSuccess)(message, notes)
+    return (TerminalCommandFailure if not_ready else TerminalCommandSuccess)(message, notes)
 
 
 def _resolve_agent_arguments(
     daemon: DaemonTarget, environ: Mapping[str, str], project: Project, request: SpawnRequest, *, from_user: bool
-) -> tuple[SpawnRequest, DaemonTarget] | RowCommandFailure:
+) -> tuple[SpawnRequest, DaemonTarget] | TerminalCommandFailure:
     """Validate the agent's extra arguments. If the user gave none, use the remembered ones and add a note."""
     if request.arguments is None and from_user and not request.endpoint and request.agent != catalog.SHELL.key:
         try:
             remembered = start_defaults.read(daemon.home, environ, project.root).arguments.get(request.agent)
         except SotError as error:
-            return _spawn_failure(RowRequestFailure(f"{error.message} (or end the command with -- for no arguments)"))
+            return _spawn_failure(
+                TerminalRequestFailure(f"{error.message} (or end the command with -- for no arguments)")
+            )
         if remembered:
             note = f"note: using the remembered arguments {sanitize(' '.join(remembered))} (a bare -- clears them)"
             request, daemon = request._replace(arguments=remembered), daemon._replace(notes=(*daemon.notes, note))
     if reason := arguments.find_argument_error(
         catalog.get_agent_definition(request.agent), request.arguments or (), from_user=from_user
     ):
-        return _spawn_failure(RowRequestFailure(reason))
+        return _spawn_failure(TerminalRequestFailure(reason))
     if request.arguments and not rows.supports_agent_arguments(daemon):
         return _spawn_failure(
-            RowRequestFailure("the running daemon is too old to pass arguments to an agent; restart it")
+            TerminalRequestFailure("the running daemon is too old to pass arguments to an agent; restart it")
         )
     return request, daemon
 
 
-def ended_handles(home: CommHome, environ: Mapping[str, str], snapshot: Registry, project: Project) -> set[str]:
+def addresses_of_ended_agents(
+    home: CommHome, environ: Mapping[str, str], snapshot: Registry, project: Project
+) -> set[str]:
     """Return a project's addresses whose agent ran in another terminal and has exited. New agents do not reuse them."""
     links = handle_links.read_handle_links(home, environ, snapshot.agents)
     return {
@@ -199,26 +206,26 @@ def despawn(
     endpoint: str = "",
     *,
     listed_row: Callable[[], str] = str,
-) -> RowCommandSuccess | RowCommandFailure:
+) -> TerminalCommandSuccess | TerminalCommandFailure:
     """Stop the agent terminal (row) with the given address, id, slug or label, and remove its registry entry.
 
     If `target` matches none of those, `listed_row` supplies the id of the row that the dashboard lists by that name.
     """
-    refused = _row_permission_error("comm-despawn.sh", context)
+    refused = _terminal_permission_error("comm-despawn.sh", context)
     if refused:
-        return RowCommandFailure(refused)
+        return TerminalCommandFailure(refused)
     if isinstance(registry.read(home), registry.RegistryReadFailed):
-        return RowCommandFailure("FAILED: the registry could not be read; nothing was despawned")
+        return TerminalCommandFailure("FAILED: the registry could not be read; nothing was despawned")
     daemon = rows.find_daemon(home, environ, context, endpoint)
-    if isinstance(daemon, RowRequestFailure):
+    if isinstance(daemon, TerminalRequestFailure):
         return _despawn_failure(daemon)
     existing_rows = rows.list_rows(daemon)
-    row = _find_target_row(existing_rows, target) if isinstance(existing_rows, list) else existing_rows
-    if isinstance(row, RowRequestFailure) and isinstance(existing_rows, list) and (row_id := listed_row()):
-        row = _find_target_row(existing_rows, row_id)
-    ended = row if isinstance(row, RowRequestFailure) else rows.destroy_row(daemon, row.id)
-    if isinstance(row, RowRequestFailure) or isinstance(ended, RowRequestFailure):
-        assert isinstance(ended, RowRequestFailure)  # noqa: S101  (for the type checker)
+    row = _find_target_terminal(existing_rows, target) if isinstance(existing_rows, list) else existing_rows
+    if isinstance(row, TerminalRequestFailure) and isinstance(existing_rows, list) and (row_id := listed_row()):
+        row = _find_target_terminal(existing_rows, row_id)
+    ended = row if isinstance(row, TerminalRequestFailure) else rows.destroy_row(daemon, row.id)
+    if isinstance(row, TerminalRequestFailure) or isinstance(ended, TerminalRequestFailure):
+        assert isinstance(ended, TerminalRequestFailure)  # noqa: S101  (for the type checker)
         return _despawn_failure(ended, daemon.notes)
     description = f"@{row.handle} (row {row.id})" if row.handle else f"row {row.id}"
     # Remove anything that the daemon's own pruning left behind.
@@ -226,8 +233,8 @@ def despawn(
         home, lambda snapshot: registry.remove_row_entries(snapshot, row.id, row.handle, None), RegistryTimeout.RULED
     )
     if isinstance(written, registry.RegistryWriteFailed):
-        return RowCommandFailure(f"{description} has ended, but its entry stays. {written.message}", daemon.notes)
-    return RowCommandSuccess(f"Despawned {description}.", daemon.notes)
+        return TerminalCommandFailure(f"{description} has ended, but its entry stays. {written.message}", daemon.notes)
+    return TerminalCommandSuccess(f"Despawned {description}.", daemon.notes)
 
 
 def missing_identity_error(script: str, context: SessionIdentity) -> str:
@@ -239,13 +246,13 @@ def missing_identity_error(script: str, context: SessionIdentity) -> str:
     return f"{script}: your sot-comm identity did not resolve, so no row is touched. Join first: sot-tui join"
 
 
-def _row_permission_error(script: str, context: SessionIdentity) -> str:
+def _terminal_permission_error(script: str, context: SessionIdentity) -> str:
     """Return why this process may not start or stop agent terminals; empty if it may. Plain shells need no address."""
     needs_handle = context.row and not context.row.endswith(rows.SIDE_SHELL_SUFFIX)
     return missing_identity_error(script, context) if context.refusal or needs_handle else ""
 
 
-def row_label_error(label: str, repo: str) -> str:
+def terminal_label_error(label: str, repo: str) -> str:
     """Return why `label` is invalid for an agent terminal (row) of `repo`; empty if it is valid.
 
     An empty label means the repository's name. A label named after a task would not sort with the repository's other
@@ -256,7 +263,7 @@ def row_label_error(label: str, repo: str) -> str:
     return f"REFUSING the label '{label}': a row is named after its repository ('{repo}'), never after its task"
 
 
-def handle_reuse_error(snapshot: Registry, owners: HandleOwners, handle: str) -> str:
+def handle_reuse_error(snapshot: Registry, owners: AddressOwnership, handle: str) -> str:
     """Return why a new agent may not use the address `handle`; empty if it may. A registered one is never reused."""
     if not handle:
         return "REFUSING: every derived handle is held by another project; nothing was spawned"
@@ -301,37 +308,37 @@ class _LocatedProject(NamedTuple):
 
 def _locate_project(
     home: CommHome, environ: Mapping[str, str], context: SessionIdentity, request: SpawnRequest
-) -> _LocatedProject | RowCommandFailure:
+) -> _LocatedProject | TerminalCommandFailure:
     """Validate a spawn request and find its project, before anything is changed."""
-    refused = _row_permission_error("comm-spawn.sh", context)
+    refused = _terminal_permission_error("comm-spawn.sh", context)
     if refused:
-        return RowCommandFailure(refused)
+        return TerminalCommandFailure(refused)
     daemon = rows.find_daemon(home, environ, context, request.endpoint)
     if isinstance(daemon, DaemonTarget) and daemon.endpoint.startswith("ssh:"):
         located = _locate_remote_project(daemon, environ, context, request.folder)
     else:
         located = _locate_local_project(home, request.folder)
-    if isinstance(located, RowCommandFailure):
+    if isinstance(located, TerminalCommandFailure):
         return located
-    error = row_label_error(request.label, located.project.repo)
-    return RowCommandFailure(f"comm-spawn.sh: {error}; say the task with --task") if error else located
+    error = terminal_label_error(request.label, located.project.repo)
+    return TerminalCommandFailure(f"comm-spawn.sh: {error}; say the task with --task") if error else located
 
 
-def _locate_local_project(home: CommHome, typed: str) -> _LocatedProject | RowCommandFailure:
+def _locate_local_project(home: CommHome, typed: str) -> _LocatedProject | TerminalCommandFailure:
     folder = os.path.realpath(typed)
     if not os.path.isdir(folder):
-        return RowCommandFailure(f"comm-spawn.sh: {typed} is not a folder; nothing was spawned")
+        return TerminalCommandFailure(f"comm-spawn.sh: {typed} is not a folder; nothing was spawned")
     project = identity.find_project(home, {}, folder)
     return _LocatedProject(project, subfolder_or_empty(project, typed))
 
 
 def _locate_remote_project(
     daemon: DaemonTarget, environ: Mapping[str, str], context: SessionIdentity, typed: str
-) -> _LocatedProject | RowCommandFailure:
+) -> _LocatedProject | TerminalCommandFailure:
     """Let the daemon on another machine judge a folder. This machine's disk says nothing about it."""
     folder = typed if typed.startswith("~") else os.path.abspath(typed)
     described = rows.describe_project(daemon, folder)
-    if isinstance(described, RowRequestFailure):
+    if isinstance(described, TerminalRequestFailure):
         return _spawn_failure(described._replace(outcome_unknown=False))
     if described is None:  # a daemon that cannot be asked still judges the folder when it creates the row
         described = rows.RemoteProject(folder, os.path.basename(folder), "", daemon.home.path)
@@ -341,25 +348,25 @@ def _locate_remote_project(
     return _LocatedProject(project, described.subfolder, shares_registry)
 
 
-def _choose_row_handle_and_label(
+def _choose_address_and_label(
     daemon: DaemonTarget,
     context: SessionIdentity,
     snapshot: Registry,
-    owners: HandleOwners,
+    owners: AddressOwnership,
     request: SpawnRequest,
     ended: set[str],
-) -> SpawnPlan | RowCommandFailure:
+) -> SpawnPlan | TerminalCommandFailure:
     """Choose a new agent terminal's address and label, or fail if they clash with other terminals or the registry."""
     project = owners.project
     host = rows.query_daemon_host(daemon)
-    if isinstance(host, RowRequestFailure):
+    if isinstance(host, TerminalRequestFailure):
         return _spawn_failure(host._replace(outcome_unknown=False))
     existing_rows = rows.list_rows(daemon)
-    if isinstance(existing_rows, RowRequestFailure):
+    if isinstance(existing_rows, TerminalRequestFailure):
         return _spawn_failure(existing_rows._replace(outcome_unknown=False))
     existing = next((row for row in existing_rows if project.folder in {row.root, os.path.realpath(row.root)}), None)
     if existing and existing.phase not in rows.ENDED_PHASES:
-        return RowCommandFailure(_format_duplicate_row_error(project, existing))
+        return TerminalCommandFailure(_format_duplicate_terminal_error(project, existing))
     if existing:
         existing_rows.remove(existing)
         registry.remove_row_entries(
@@ -371,9 +378,9 @@ def _choose_row_handle_and_label(
     )
     if error := handle_reuse_error(snapshot, owners, handle):
         hint = f"If it is an orphan: comm-leave.sh --name {handle}" if handle else "Give one with --name"
-        return RowCommandFailure(f"comm-spawn.sh: {error}. {hint}")
+        return TerminalCommandFailure(f"comm-spawn.sh: {error}. {hint}")
     if any(row.handle == handle for row in existing_rows):
-        return RowCommandFailure(f"comm-spawn.sh: REFUSING: @{handle} {HANDLE_TAKEN_SUFFIX}; nothing was spawned")
+        return TerminalCommandFailure(f"comm-spawn.sh: REFUSING: @{handle} {HANDLE_TAKEN_SUFFIX}; nothing was spawned")
     return SpawnPlan(
         project,
         host,
@@ -384,7 +391,7 @@ def _choose_row_handle_and_label(
     )
 
 
-def _build_create_row_request(plan: SpawnPlan, request: SpawnRequest) -> dict[str, Any]:
+def _build_create_terminal_request(plan: SpawnPlan, request: SpawnRequest) -> dict[str, Any]:
     """Build the `workspace.create` request, with its fields in protocol order."""
     return {
         "label": plan.label,
@@ -401,7 +408,7 @@ def _build_create_row_request(plan: SpawnPlan, request: SpawnRequest) -> dict[st
     }
 
 
-def _format_duplicate_row_error(project: Project, row: ListedRow) -> str:
+def _format_duplicate_terminal_error(project: Project, row: ListedTerminal) -> str:
     handle_suffix = f", @{row.handle}" if row.handle else ""
     return (
         f"comm-spawn.sh: REFUSING: {project.root} already has the workspace '{row.label}' "
@@ -409,7 +416,7 @@ def _format_duplicate_row_error(project: Project, row: ListedRow) -> str:
     )
 
 
-def preregister_row(home: CommHome, plan: SpawnPlan, row: str, agent: str) -> tuple[str, ...]:
+def preregister_agent_address(home: CommHome, plan: SpawnPlan, row: str, agent: str) -> tuple[str, ...]:
     """Add a registry entry for a new agent before it registers itself. An existing entry is left alone.
 
     `last_seen` stays empty: the session is not live until it or its daemon says so.
@@ -451,15 +458,15 @@ def preregister_row(home: CommHome, plan: SpawnPlan, row: str, agent: str) -> tu
     return (*warnings, written.message) if isinstance(written, registry.RegistryWriteFailed) else warnings
 
 
-def _spawn_failure(failure: RowRequestFailure, notes: tuple[str, ...] = ()) -> RowCommandFailure:
+def _spawn_failure(failure: TerminalRequestFailure, notes: tuple[str, ...] = ()) -> TerminalCommandFailure:
     consequence = "whether a row was spawned is not known" if failure.outcome_unknown else "nothing was spawned"
-    return RowCommandFailure(f"FAILED: {failure.reason}; {consequence}", notes)
+    return TerminalCommandFailure(f"FAILED: {failure.reason}; {consequence}", notes)
 
 
 # -- Despawning --------------------------------------------------------------------------------------------------------
 
 
-def _find_target_row(existing_rows: list[ListedRow], target: str) -> ListedRow | RowRequestFailure:
+def _find_target_terminal(existing_rows: list[ListedTerminal], target: str) -> ListedTerminal | TerminalRequestFailure:
     """Find the one agent terminal (row) that `target` names: by address, then by id, then by slug or label."""
     handle = user_input.parse_handle(target)
     matches = [row for row in existing_rows if row.handle == handle]
@@ -472,11 +479,11 @@ def _find_target_row(existing_rows: list[ListedRow], target: str) -> ListedRow |
         return matches[0]
     if matches:
         listing = ", ".join(f"{row.id} ({row.root})" for row in matches)
-        return RowRequestFailure(f"more than one row is meant by '{target}': {listing}")
+        return TerminalRequestFailure(f"more than one row is meant by '{target}': {listing}")
     hint = f" (comm-leave.sh --name {handle} removes an orphan's entry)" if target.startswith("@") else ""
-    return RowRequestFailure(f"no agent started here is called {target}{hint}")
+    return TerminalRequestFailure(f"no agent started here is called {target}{hint}")
 
 
-def _despawn_failure(failure: RowRequestFailure, notes: tuple[str, ...] = ()) -> RowCommandFailure:
+def _despawn_failure(failure: TerminalRequestFailure, notes: tuple[str, ...] = ()) -> TerminalCommandFailure:
     consequence = "whether the row has ended is not known" if failure.outcome_unknown else "nothing was despawned"
-    return RowCommandFailure(f"FAILED: {failure.reason}; {consequence}", notes)
+    return TerminalCommandFailure(f"FAILED: {failure.reason}; {consequence}", notes)

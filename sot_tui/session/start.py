@@ -55,7 +55,7 @@ def _try_start_session(
     outcome = joining.join(home, environ, cwd, JoinRequest(pinned, expertise))
     if isinstance(outcome, joining.JoinFailure):
         return _start_failure(context.notes, (*moved_notice, *outcome.notes))._replace(locked_out=outcome.locked_out)
-    lines = (*moved_notice, *outcome.notes, *outcome.output_lines())
+    lines = (*moved_notice, *outcome.notes, *outcome.format_join_output())
     return SessionStartResult(
         outcome.handle,
         (*lines, _format_bootstrap_line(outcome.handle, stranded=outcome.skipped_live_handle)),

@@ -35,13 +35,13 @@ def main(argv: list[str]) -> int:
         return report_usage_error(USAGE, f"comm-despawn.sh: {error or 'one handle or row'}")
     home = current_home()
     endpoint = values.get("--endpoint", "")
-    listed_row = str if endpoint else partial(_find_row_id_by_name, home, user_input.parse_handle(operands[0]))
+    listed_row = str if endpoint else partial(_find_terminal_id_by_name, home, user_input.parse_handle(operands[0]))
     return report_outcome(
         spawning.despawn(home, os.environ, identify_caller(home), operands[0], endpoint, listed_row=listed_row)
     )
 
 
-def _find_row_id_by_name(home: CommHome, name: str) -> str:
+def _find_terminal_id_by_name(home: CommHome, name: str) -> str:
     """Return the id of the agent terminal (row) with this display name, or "".
 
     Only an exact match is safe for stopping an agent.
@@ -53,6 +53,8 @@ def _find_row_id_by_name(home: CommHome, name: str) -> str:
         return ""
     fleet = scan.read_agent_states(home, os.environ, config.load_config(os.environ, home.disk), snapshot)
     rows = (
-        rules.find_row(fleet, agent) for agent in rules.list_agents(fleet) if labels.display_name(fleet, agent) == name
+        rules.find_terminal(fleet, agent)
+        for agent in rules.list_agents(fleet)
+        if labels.display_name(fleet, agent) == name
     )
     return next((row.id for row in rows if row), "")

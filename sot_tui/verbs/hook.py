@@ -324,7 +324,7 @@ def _update_status_for_event(home: CommHome, call: _HookInvocation) -> bool:
     if event == "heartbeat" and payload.get_str("tool_name") != ASK_TOOL:
         from sot_tui.hooks import heartbeat  # noqa: PLC0415  (each event imports only what it needs)
 
-        if not heartbeat.is_due(home, call.session):
+        if not heartbeat.is_heartbeat_due(home, call.session):
             return False
     return _handle_session_event(home, call)
 
@@ -448,14 +448,14 @@ def _handle_turn_end(home: CommHome, caller: SessionIdentity, call: _HookInvocat
         home, caller, end
     )
     print_stderr(*outcome.notes)
-    if isinstance(outcome, turn_end.TurnHeld):
+    if isinstance(outcome, turn_end.TurnExtended):
         try:
             _print_json_line(_build_continue_response(call, outcome.reason))
         except StdoutWriteError:
             turn_end.discard_turn_extension(home, outcome)
             raise
         turn_end.commit_turn_extension(home, outcome)
-    return isinstance(outcome, turn_end.TurnHeld)
+    return isinstance(outcome, turn_end.TurnExtended)
 
 
 def _will_engine_queue_notice(home: CommHome, call: _HookInvocation) -> bool:

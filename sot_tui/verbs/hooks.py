@@ -137,7 +137,7 @@ def _install_hooks(
     outcome = hook_settings.edit_settings(
         home, path, partial(_settings_after_install, target=target, notify=notify, usage=usage)
     )
-    entries = hook_entries.desired_entries(hook_settings.read_settings(home, path).settings, agent, notify=notify)
+    entries = hook_entries.desired_hook_entries(hook_settings.read_settings(home, path).settings, agent, notify=notify)
     count = len(entries)
     if isinstance(outcome, SettingsChanged):
         print_result(f"{target.title}: {_format_hook_count(count)} installed in {path}{_format_backup_note(outcome)}")
@@ -220,8 +220,8 @@ def _uninstall_hooks(home: CommHome, target: InstallTarget, notify: bool, *, usa
 def _print_status(home: CommHome, target: InstallTarget, notify: bool, *, usage: bool) -> ExitCode:
     agent, path, program = target.table.key, target.path, hook_settings.quoted_executable(os.environ)
     current = hook_settings.read_settings(home, path).settings
-    missing = hook_entries.missing_entries(current, agent, program, notify=notify)
-    count = len(hook_entries.required_entries(current, agent, notify=notify))
+    missing = hook_entries.find_missing_hook_entries(current, agent, program, notify=notify)
+    count = len(hook_entries.required_hook_entries(current, agent, notify=notify))
     print_result(f"{target.title}: {count - len(missing)} of {_format_hook_count(count)} installed in {path}")
     for entry in missing:
         print_result(
@@ -250,10 +250,10 @@ def _print_status_json(home: CommHome, targets: list[InstallTarget], *, notify: 
         status: dict[str, object] = {"agent": agent, "file": path, "hooks": len(WITH_HOOKS[agent].hooks)}
         try:
             current = hook_settings.read_settings(home, path).settings
-            missing = hook_entries.missing_entries(
+            missing = hook_entries.find_missing_hook_entries(
                 current, agent, hook_settings.quoted_executable(os.environ), notify=notify
             )
-            status["hooks"] = len(hook_entries.required_entries(current, agent, notify=notify))
+            status["hooks"] = len(hook_entries.required_hook_entries(current, agent, notify=notify))
             status["missing"] = [entry._asdict() for entry in missing]
             status["usage"] = status_line.is_installed(current)
             code = ExitCode.FAILED if usage and _lacks_status_line(target, current) else code

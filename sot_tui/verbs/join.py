@@ -52,7 +52,7 @@ def main(argv: list[str]) -> int:
     if isinstance(outcome, joining.JoinFailure):
         print_stderr(*outcome.notes)
         return outcome.code
-    for line in outcome.output_lines():
+    for line in outcome.format_join_output():
         print_result(line)
     print_stderr(*outcome.notes)
     return ExitCode.OK

@@ -78,7 +78,7 @@ def push_hook_input(data: bytes, harness: str) -> None:
 def _notify_if_configured(options: NotifyOptions, data: bytes | None = None) -> None:
     home = current_home()
     target = None if options.dry_run else settings.read_push_target(home, os.environ)
-    if target is None and not options.dry_run and not _can_daemon_push_for_row():
+    if target is None and not options.dry_run and not _can_daemon_push_for_terminal():
         print_stderr(_NO_URL_MESSAGE)
     elif options.positionals:
         print_stderr(f"{_PREFIX}: does not accept positional arguments")
@@ -114,7 +114,7 @@ def _parse_input_and_send_push(
     from sot_tui.notify.socket_lines import NotifyFrame  # noqa: PLC0415  (not needed when pushes are not configured)
 
     try:
-        harness = hook.validate_harness(options.harness)
+        harness = hook.validate_agent_name(options.harness)
         payload = hook.parse_payload(_read_stdin() if data is None else data, harness)
     except hook.InvalidHookPayload as error:
         print_stderr(f"{_PREFIX}: parsing hook input: {error.message}")
@@ -140,7 +140,7 @@ def _parse_input_and_send_push(
     _send_push_without_daemon(home, options, target, frame)
 
 
-def _can_daemon_push_for_row() -> bool:
+def _can_daemon_push_for_terminal() -> bool:
     """Return whether a daemon may send the push notification for this agent terminal (row).
 
     Agent terminals are not given the ntfy topic, because it is a secret.

@@ -51,13 +51,13 @@ def main(argv: list[str]) -> int:
     return _run_push_server(home, options.state_base or settings.notify_state_dir(os.environ), target)
 
 
-def _is_dialog_pushed_by_engine(home: CommHome, target: PushTarget | None, session: str) -> bool:
+def _will_daemon_notify_about_dialog(home: CommHome, target: PushTarget | None, session: str) -> bool:
     """Return whether the engine already notifies the same ntfy topic of this session's dialog, with answer buttons."""
     from sot_tui.notify.phone import switch  # noqa: PLC0415  (only needed once the server runs)
     from sot_tui.wire.local_engine import LocalEngineClient  # noqa: PLC0415
 
     try:
-        is_on = bool(switch.read(home, os.environ, target))
+        is_on = bool(switch.read_phone_answer_settings(home, os.environ, target))
         return is_on and session in LocalEngineClient(home, os.environ).send_request("tui.person").get("pushes", ())
     except SotError:
         return False
@@ -84,7 +84,7 @@ def _run_push_server(home: CommHome, base: str, target: PushTarget | None) -> in
         warn=print_stderr,
     )
     channel = served.channel._replace(
-        has_buttons=lambda event: _is_dialog_pushed_by_engine(home, target, event.session_id)
+        has_buttons=lambda event: _will_daemon_notify_about_dialog(home, target, event.session_id)
     )
     push_server = server.NotifyServer(channel, print_stderr, cancel=served.cancel)
     push_server.stop_on_signals(signal.SIGTERM, signal.SIGINT)

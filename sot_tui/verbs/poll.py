@@ -70,7 +70,7 @@ def main(argv: list[str]) -> int:
     return code
 
 
-def _print_messages(home: CommHome, handle: str, batch: inbox.UnreadBatch, *, pages: bool) -> ExitCode:
+def _print_messages(home: CommHome, handle: str, batch: inbox.UnreadMessageBatch, *, pages: bool) -> ExitCode:
     """Print the messages, and advance the read cursor only past those that were fully written to stdout."""
     if batch.note:
         print_stderr(batch.note)
@@ -106,11 +106,11 @@ def _is_run_by_agent(home: CommHome) -> bool:
 
 
 def _print_next_page(
-    home: CommHome, handle: str, batch: inbox.UnreadBatch, entries: list[bytes], max_bytes: int
+    home: CommHome, handle: str, batch: inbox.UnreadMessageBatch, entries: list[bytes], max_bytes: int
 ) -> ExitCode:
     from sot_tui.session import paged_poll  # noqa: PLC0415  (as above)
 
-    page = paged_poll.next_page(home, os.environ, handle, batch.start, entries, max_bytes)
+    page = paged_poll.next_poll_page(home, os.environ, handle, batch.start, entries, max_bytes)
     write_stdout(page.text)
     if not paged_poll.save_read_position(home, os.environ, handle, batch.start, entries, page):
         return report_failure(
@@ -119,8 +119,8 @@ def _print_next_page(
     return _advance_read_cursor(home, handle, batch._replace(lines=batch.lines[: page.entries]))
 
 
-def _advance_read_cursor(home: CommHome, handle: str, batch: inbox.UnreadBatch) -> ExitCode:
+def _advance_read_cursor(home: CommHome, handle: str, batch: inbox.UnreadMessageBatch) -> ExitCode:
     moved = inbox.write_cursor(home, handle, batch)
-    if isinstance(moved, inbox.CursorNotSaved):
+    if isinstance(moved, inbox.ReadPositionNotSaved):
         return report_failure(moved.message)
     return ExitCode.OK

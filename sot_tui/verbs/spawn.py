@@ -78,10 +78,10 @@ def split_agent_arguments(argv: list[str], args: options.ParsedArgs) -> tuple[li
     return own_args, tuple(agent_args)
 
 
-def report_outcome(outcome: spawning.RowCommandSuccess | spawning.RowCommandFailure) -> ExitCode:
+def report_outcome(outcome: spawning.TerminalCommandSuccess | spawning.TerminalCommandFailure) -> ExitCode:
     """Print the result to stdout and any errors to stderr, and return the exit code."""
     print_stderr(*outcome.notes)
-    if isinstance(outcome, spawning.RowCommandFailure):
+    if isinstance(outcome, spawning.TerminalCommandFailure):
         if outcome.started_message:
             print_result(outcome.started_message)
         code = report_failure(outcome.message)

@@ -48,7 +48,7 @@ _VERBS = "|".join(verb.value for verb in StatusVerb)
 
 def main(argv: list[str]) -> int:
     """Write the status to the registry. Exit codes: 0, 1 (update discarded), 2 (usage)."""
-    _, operands, error = options.parse_args(argv, USAGE, text_after(argv))
+    _, operands, error = options.parse_args(argv, USAGE, join_arguments_after(argv))
     if error:
         print_stderr(f"comm-status.sh: {error}")
         return ExitCode.USAGE
@@ -65,10 +65,14 @@ def main(argv: list[str]) -> int:
         print_stderr(f"note: a status holds {facts.TEXT_LIMIT} characters; the rest was cut")
     home = current_home()
     row_handle = os.environ.get("SOT_COMM_ROW_HANDLE", "")
-    return _update_row_status(home, row_handle, verb, text) if row_handle else _update_session_status(home, verb, text)
+    return (
+        _update_terminal_status(home, row_handle, verb, text)
+        if row_handle
+        else _update_session_status(home, verb, text)
+    )
 
 
-def text_after(_argv: list[str]) -> int:
+def join_arguments_after(_argv: list[str]) -> int:
     """Return how many arguments precede the status text: one, the name of the status or event."""
     return 1
 
@@ -107,7 +111,7 @@ def _record_turn_boundary(home: CommHome, caller: SessionIdentity, verb: StatusV
         turns.record_turn_end(home, caller.self_file)
 
 
-def _update_row_status(home: CommHome, handle: str, verb: StatusVerb, text: str | None) -> ExitCode:
+def _update_terminal_status(home: CommHome, handle: str, verb: StatusVerb, text: str | None) -> ExitCode:
     """Record a dialog event that a daemon detected on the screen of an agent terminal (row)."""
     if verb not in ROW_EVENTS:
         print_stderr(f"comm-status.sh: SOT_COMM_ROW_HANDLE takes only dialog and resumed, not {verb.value}")

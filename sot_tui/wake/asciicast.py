@@ -24,7 +24,7 @@ _VALID_SIZES = range(1, 1001)
 _MAX_SECS = 1e12
 
 
-def parse(data: bytes) -> tuple[int, int, list[RecordedEvent]]:
+def parse_asciicast(data: bytes) -> tuple[int, int, list[RecordedEvent]]:
     """Return the columns, lines and events of an asciinema recording. Raises ValueError if it is invalid."""
     if text_encoding.detect_encoding(data) == "UTF-8":
         data = data.rstrip(bytes(range(0x80, 0x100)))  # it may be truncated in the middle of a character

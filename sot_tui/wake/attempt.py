@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
 from sot_tui.wake import policy, prompt
 from sot_tui.wake.policy import UNSEEN, ScreenStillnessTracker, WakeAction
-from sot_tui.wake.prompt import PromptVerdict
+from sot_tui.wake.prompt import InputBoxVerdict
 
 if TYPE_CHECKING:
     from sot_tui.wake.policy import TerminalObservation, TerminalWakeContext
@@ -54,7 +54,7 @@ class StopStep(NamedTuple):
 WakeStep: TypeAlias = WaitStep | TypeWakeLineStep | PressEnterStep | StopStep
 
 
-class WakeGoal(Enum):
+class WakeAttemptGoal(Enum):
     """Which input an attempt to wake an agent is allowed to send to its terminal."""
 
     WAKE = "wake"
@@ -73,7 +73,7 @@ class WakeAttempt:
     """One attempt to wake an agent by typing the new-mail notice into its terminal and pressing Enter."""
 
     def __init__(
-        self, goal: WakeGoal, row: TerminalWakeContext, now: float, rest: ScreenStillnessTracker = UNSEEN
+        self, goal: WakeAttemptGoal, row: TerminalWakeContext, now: float, rest: ScreenStillnessTracker = UNSEEN
     ) -> None:
         """Start an attempt. `rest` holds how long earlier attempts saw the screen stay unchanged."""
         self._goal, self._row = goal, row
@@ -109,7 +109,7 @@ class WakeAttempt:
             case WakeAction.ENTER:
                 self._stage, self._sent_at = _WakeStage.SENT, now
                 return PressEnterStep(observation.screen.revision)
-            case WakeAction.TYPE if self._goal is WakeGoal.COMPLETE:
+            case WakeAction.TYPE if self._goal is WakeAttemptGoal.COMPLETE:
                 self.found_free = True
                 return StopStep("the box does not hold the wake line")
             case WakeAction.TYPE:
@@ -121,7 +121,7 @@ class WakeAttempt:
         is_settled = not (observation.lag or observation.synchronizing or observation.queued)
         # If the user pressed a key after we typed, their text follows the line even if it is not visible yet.
         is_undisturbed = observation.user_idle_s is None or observation.user_idle_s > now - typed_at
-        if prompt_state.verdict is PromptVerdict.HOLDS and is_settled and is_undisturbed and not prompt_state.vim:
+        if prompt_state.verdict is InputBoxVerdict.HOLDS and is_settled and is_undisturbed and not prompt_state.vim:
             self._stage, self._sent_at, self.enter_pending = _WakeStage.SENT, now, False
             return PressEnterStep(observation.screen.revision)
         if now - typed_at < CONFIRM_SECS:
@@ -129,7 +129,7 @@ class WakeAttempt:
         return StopStep("the line was typed and is not alone in the box; Enter is owed")
 
     def _step_after_enter(self, observation: TerminalObservation, now: float) -> WakeStep:
-        if prompt.read_claude_prompt(observation.screen).verdict is not PromptVerdict.HOLDS:
+        if prompt.read_claude_prompt(observation.screen).verdict is not InputBoxVerdict.HOLDS:
             return StopStep("")
         if now - self._sent_at < SENT_SECS:
             return WaitStep("the line is still in the box")

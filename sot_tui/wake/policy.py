@@ -16,7 +16,7 @@ from sot_tui.agents import catalog, terminal_status
 from sot_tui.fleet.evidence import main_turn_state
 from sot_tui.fleet.values import State
 from sot_tui.wake import dialog, prompt
-from sot_tui.wake.prompt import PromptState, PromptVerdict
+from sot_tui.wake.prompt import InputBoxVerdict, PromptState
 
 if TYPE_CHECKING:
     from sot_tui.agents.report import StatusReport
@@ -69,7 +69,7 @@ class WakeDecision(NamedTuple):
 
     action: WakeAction
     reason: str = ""
-    prompt: PromptState = PromptState(PromptVerdict.REFUSED)
+    prompt: PromptState = PromptState(InputBoxVerdict.REFUSED)
     retry_soon: bool = False
     """Whether the same screen would be accepted after a short wait."""
 
@@ -219,7 +219,7 @@ def decide_wake(
         return refuse(VIM)
     if observation.lag or observation.synchronizing:
         return refuse(SCREEN_LAGGING, waits=True)
-    if prompt_state.verdict is PromptVerdict.REFUSED:
+    if prompt_state.verdict is InputBoxVerdict.REFUSED:
         is_open = prompt_state.box is None and (row.dialog or dialog.detect_dialog(observation.screen) is not None)
         return refuse(DIALOG_OPEN if is_open else prompt_state.reason)
     work = find_sign_of_running_turn(observation, row, prompt_state, max(still_s, rest_s))
@@ -232,7 +232,7 @@ def decide_wake(
     if still_s < STILL_SECS:
         return refuse(SCREEN_CHANGING, waits=True)
     return WakeDecision(
-        WakeAction.TYPE if prompt_state.verdict is PromptVerdict.FREE else WakeAction.ENTER, "", prompt_state
+        WakeAction.TYPE if prompt_state.verdict is InputBoxVerdict.FREE else WakeAction.ENTER, "", prompt_state
     )
 
 
@@ -252,7 +252,7 @@ class LastWake(NamedTuple):
     """The monotonic time before which Enter is not retried, since a hung agent may not have read the last one yet."""
 
 
-class DueWakeAction(Enum):
+class ScheduledWakeAction(Enum):
     """What the daemon should do next to wake an agent for its unread mail."""
 
     NOTHING = "nothing"
@@ -264,16 +264,16 @@ class DueWakeAction(Enum):
     """Only press Enter, once the input box contains exactly the wake line."""
 
 
-def next_wake_action(unread: int, newest: int, last_wake: LastWake | None, now: float) -> DueWakeAction:
+def next_wake_action(unread: int, newest: int, last_wake: LastWake | None, now: float) -> ScheduledWakeAction:
     """Return what to do next to wake an agent that has `unread` messages, the newest on inbox line `newest`.
 
     If the new-mail notice was typed but not submitted, pressing Enter takes priority, even if the mail has since been
     read (WAK-09). For ten minutes the notice is then not typed again, even if new mail arrives.
     """
     if last_wake is not None and last_wake.enter_pending and now - last_wake.at < REMIND_SECS:
-        return DueWakeAction.COMPLETE if now >= last_wake.not_before else DueWakeAction.NOTHING
+        return ScheduledWakeAction.COMPLETE if now >= last_wake.not_before else ScheduledWakeAction.NOTHING
     if not unread:
-        return DueWakeAction.FORGET if last_wake is not None else DueWakeAction.NOTHING
+        return ScheduledWakeAction.FORGET if last_wake is not None else ScheduledWakeAction.NOTHING
     if last_wake is None or newest > last_wake.newest or now - last_wake.at >= REMIND_SECS:
-        return DueWakeAction.WAKE
-    return DueWakeAction.NOTHING
+        return ScheduledWakeAction.WAKE
+    return ScheduledWakeAction.NOTHING

@@ -47,7 +47,7 @@ _OTHER_AGENT = re.compile(r"Message @\S")
 """The start of the hint in another agent's input box."""
 
 
-class PromptVerdict(Enum):
+class InputBoxVerdict(Enum):
     """Whether an agent's input box is empty, holds our new-mail notice (the wake line), or neither.
 
     The value is what `sot-tui screen` prints.
@@ -71,7 +71,7 @@ class PromptBoxPosition(NamedTuple):
 class PromptState(NamedTuple):
     """The state of an agent's prompt on one screen."""
 
-    verdict: PromptVerdict
+    verdict: InputBoxVerdict
     reason: str = ""
     """Why the prompt is not free. Empty if it is."""
     box: PromptBoxPosition | None = None
@@ -98,26 +98,26 @@ def read_claude_prompt(screen: ScreenSnapshot, wake_line: str = WAKE_LINE) -> Pr
     lines = screen_lines(screen)
     box = _find_claude_input_box(screen, lines)
     if box is None:
-        return PromptState(PromptVerdict.REFUSED, _explain_missing_input_box(screen, lines))
+        return PromptState(InputBoxVerdict.REFUSED, _explain_missing_input_box(screen, lines))
     vim = any(_VIM.search(line) for line in lines[box.lower + 1 :])
     refused = _why_box_layout_forbids_typing(screen, lines, box) or (VIM_MODE if vim else "")
     if refused:
-        return PromptState(PromptVerdict.REFUSED, refused, box, vim)
+        return PromptState(InputBoxVerdict.REFUSED, refused, box, vim)
     content = _read_input_box_text(screen, box)
     if content == wake_line:
         if not _is_cursor_at_end(screen, box):
-            return PromptState(PromptVerdict.REFUSED, NOT_AT_THE_END, box)
-        return PromptState(PromptVerdict.HOLDS, f"it holds {wake_line}", box)
+            return PromptState(InputBoxVerdict.REFUSED, NOT_AT_THE_END, box)
+        return PromptState(InputBoxVerdict.HOLDS, f"it holds {wake_line}", box)
     shown = "".join(cell.data for cell in screen.rows[box.upper + 1])
     if _PLACEHOLDER.search(shown):
-        return PromptState(PromptVerdict.REFUSED, PASTED, box)
+        return PromptState(InputBoxVerdict.REFUSED, PASTED, box)
     if _OTHER_AGENT.search(shown):
-        return PromptState(PromptVerdict.REFUSED, ANOTHER_AGENT, box)
+        return PromptState(InputBoxVerdict.REFUSED, ANOTHER_AGENT, box)
     if content:  # a multi-row box never reads as empty, so an empty first row is not a free prompt
-        return PromptState(PromptVerdict.REFUSED, DRAFT, box)
+        return PromptState(InputBoxVerdict.REFUSED, DRAFT, box)
     if not box.glyph + 1 <= screen.cursor_x <= box.glyph + 2:
-        return PromptState(PromptVerdict.REFUSED, CURSOR_ELSEWHERE, box)
-    return PromptState(PromptVerdict.FREE, "", box)
+        return PromptState(InputBoxVerdict.REFUSED, CURSOR_ELSEWHERE, box)
+    return PromptState(InputBoxVerdict.FREE, "", box)
 
 
 def read_codex_prompt(screen: ScreenSnapshot) -> PromptState:
@@ -126,16 +126,16 @@ def read_codex_prompt(screen: ScreenSnapshot) -> PromptState:
     cursor_row = screen.cursor_y
     line = lines[cursor_row]
     if not line.startswith(f"{CODEX_GLYPH} ") and line != CODEX_GLYPH:
-        return PromptState(PromptVerdict.REFUSED, NO_GLYPH)
+        return PromptState(InputBoxVerdict.REFUSED, NO_GLYPH)
     content = text_without_dim_chars(screen.rows[cursor_row][2:]).rstrip(" ")
     if content == WAKE_LINE and screen.cursor_x == 2 + len(WAKE_LINE):
-        return PromptState(PromptVerdict.HOLDS, f"it holds {WAKE_LINE}")
+        return PromptState(InputBoxVerdict.HOLDS, f"it holds {WAKE_LINE}")
     below = screen.rows[cursor_row + 1] if cursor_row + 1 < screen.lines else ()
     if content or text_without_dim_chars(below).strip(" "):
-        return PromptState(PromptVerdict.REFUSED, DRAFT)
+        return PromptState(InputBoxVerdict.REFUSED, DRAFT)
     if screen.cursor_x != 2 or not screen.cursor_visible:
-        return PromptState(PromptVerdict.REFUSED, CURSOR_ELSEWHERE)
-    return PromptState(PromptVerdict.FREE)
+        return PromptState(InputBoxVerdict.REFUSED, CURSOR_ELSEWHERE)
+    return PromptState(InputBoxVerdict.FREE)
 
 
 _line_cache: list[tuple[Sequence[Sequence[Cell]], tuple[str, ...]]] = [((), ())]

@@ -15,7 +15,7 @@ from sot_tui.agents.report import NO_REPORT
 from sot_tui.fleet import evidence
 from sot_tui.wake import dialog, policy, prompt
 from sot_tui.wake.policy import ScreenStillnessTracker, TerminalObservation, TerminalWakeContext
-from sot_tui.wake.prompt import PromptVerdict
+from sot_tui.wake.prompt import InputBoxVerdict
 from sot_tui.wake.terminal import TerminalEmulator
 
 if TYPE_CHECKING:
@@ -124,7 +124,7 @@ def snapshot_as_json(snapshot: ReplaySnapshot) -> dict[str, object]:
     """Return a replay snapshot as the JSON that `sot-tui screen` prints."""
     screen = snapshot.screen
     waiting = snapshot.waiting
-    reason = snapshot.prompt.reason if snapshot.prompt.verdict is PromptVerdict.REFUSED else snapshot.decision.reason
+    reason = snapshot.prompt.reason if snapshot.prompt.verdict is InputBoxVerdict.REFUSED else snapshot.decision.reason
     return {
         "at": round(snapshot.at, 6),
         "state": snapshot.verdict.state.value,

@@ -35,7 +35,7 @@ MAX_MESSAGE_CHARS = 8192
 # Responses from linked machines
 
 
-class LinkFiled(NamedTuple):
+class DeliveredOverLink(NamedTuple):
     """A linked machine stored the message in the recipient's inbox and flushed it to disk."""
 
 
@@ -53,19 +53,19 @@ class LinkTimeout(NamedTuple):
     host: str
 
 
-def parse_link_response(payload: object) -> LinkFiled | LinkRefusal | None:
+def parse_link_response(payload: object) -> DeliveredOverLink | LinkRefusal | None:
     """Parse a linked machine's response to a delivery request. Return None if it is neither a success nor a refusal."""
     if not isinstance(payload, dict):
         return None
     answer = wire.DaemonResponse(payload)
     if answer.error:
         return LinkRefusal(answer.code or "file_failed", answer.error[:MAX_MESSAGE_CHARS])
-    return LinkFiled() if payload.get("ok") is True else None
+    return DeliveredOverLink() if payload.get("ok") is True else None
 
 
 def combine_link_responses(
-    to: str, answers: Iterable[LinkFiled | LinkRefusal | LinkTimeout], timeout: float, missing: Sequence[str]
-) -> LinkFiled | LinkRefusal:
+    to: str, answers: Iterable[DeliveredOverLink | LinkRefusal | LinkTimeout], timeout: float, missing: Sequence[str]
+) -> DeliveredOverLink | LinkRefusal:
     """Combine the responses of all linked machines into one result, ranked as in RT2-03.
 
     `answers` are in order of arrival. `missing` names the machines that should be linked but are not.
@@ -73,7 +73,7 @@ def combine_link_responses(
     refusal: LinkRefusal | None = None
     timed_out: LinkTimeout | None = None
     for answer in answers:
-        if isinstance(answer, LinkFiled):
+        if isinstance(answer, DeliveredOverLink):
             return answer
         if isinstance(answer, LinkTimeout):
             timed_out = timed_out or answer

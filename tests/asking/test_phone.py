@@ -236,8 +236,8 @@ def test_switch_when_an_agent_asks_or_the_server_is_closed_then_it_stays_off(mac
     assert "your ntfy login" in machine.run("notify", "answers", "on", "--share-login")
     Phone(server.url).tap(server.cache[-1], "Try it")
     target = settings.PushTarget(server.url, "")
-    assert switch.read(current_home(), os.environ, target)
-    assert not switch.read(current_home(), os.environ, target._replace(url=f"{server.url}2"))
+    assert switch.read_phone_answer_settings(current_home(), os.environ, target)
+    assert not switch.read_phone_answer_settings(current_home(), os.environ, target._replace(url=f"{server.url}2"))
 
 
 @pytest.mark.torture

@@ -14,7 +14,7 @@ pytestmark = pytest.mark.daemon
 
 class World:
     def __init__(self, seed):
-        self.random, self.now, self.book = random.Random(seed), 0, offers.ButtonOfferLedger({})
+        self.random, self.now, self.book = random.Random(seed), 0, offers.PushedButtonRegistry({})
         self.waiting, self.pushes, self.topic = set(), [], []
         self.given, self.expected, self.judged, self.spent = [], [], 0, set()
         self.save()
@@ -23,7 +23,7 @@ class World:
         self.disk = json.dumps(self.book.to_json())
 
     def restart(self):
-        self.book = offers.ButtonOfferLedger(json.loads(self.disk))
+        self.book = offers.PushedButtonRegistry(json.loads(self.disk))
 
     def ask(self):
         self.waiting.add(self.random.choice("abc"))  # the same need may come back, as after a refusal

@@ -59,7 +59,7 @@ for number in range(count):
     assert manager and manager.startswith("nfs4 "), manager
     line = frames.encode_frame(name, "reader", "r", f"{name} {number}", "2026-05-29T18:04:00Z")
     filed = inbox.append_lines(home, "reader", line, manager, wait)
-    assert filed == inbox.Filed(0), filed
+    assert filed == inbox.MessagesAppended(0), filed
 """
 
 _READING = """
@@ -74,11 +74,11 @@ with open(shown, "wb") as out:
     while seen < count:
         assert mounts.lock_manager_for_append(home)
         batch = inbox.read_unread_batch(home, "reader", None, wait)
-        assert isinstance(batch, inbox.UnreadBatch), batch
+        assert isinstance(batch, inbox.UnreadMessageBatch), batch
         assert not batch.note and not batch.warning, batch
         assert batch.start == seen, (batch.start, seen)
         moved = inbox.write_cursor(home, "reader", batch)
-        assert moved == inbox.CursorSaved(), moved
+        assert moved == inbox.ReadPositionSaved(), moved
         out.writelines(line + b"\\n" for line in batch.lines)
         seen += len(batch.lines)
         time.sleep(0.1)

@@ -36,7 +36,7 @@ from sot_tui.base.disk import Disk
 from sot_tui.engine.rows.agent_process import AgentProcess
 from sot_tui.engine.rows.emulation import QueuedEmulator
 from sot_tui.engine.rows.capsule_loop import AgentRun
-from sot_tui.engine.rows.run_folder import RunRecord, RunWriter
+from sot_tui.engine.rows.run_folder import RunRecord, RunFolderWriter
 from sot_tui.wake.terminal import TerminalEmulator
 
 class Broken(TerminalEmulator):
@@ -49,7 +49,7 @@ row, run_id = sys.argv[1:]
 os.mkdir(row, 0o700)
 agent = "trap 'echo drawn anew' WINCH; echo BOOM; while :; do sleep 0.02; done"
 child = AgentProcess(["/bin/sh", "-c", agent], dict(os.environ), 80, 24)
-kept = RunWriter(Disk(), row, run_id)
+kept = RunFolderWriter(Disk(), row, run_id)
 kept.open()
 record = RunRecord(run_id, ("sh",), "/", time.time())
 emulation = QueuedEmulator(80, 24, Broken)
@@ -103,7 +103,7 @@ from sot_tui.engine.rows.capsule_requests import CapsuleIdentity
 from sot_tui.engine.rows.agent_process import AgentProcess
 from sot_tui.engine.rows.emulation import QueuedEmulator
 from sot_tui.engine.rows.capsule_loop import CapsuleLoop, AgentRun
-from sot_tui.engine.rows.run_folder import RunRecord, RunWriter
+from sot_tui.engine.rows.run_folder import RunRecord, RunFolderWriter
 
 class Faulty(AgentRun):
     def read_output(self, **how):
@@ -113,7 +113,7 @@ class Faulty(AgentRun):
 
 row, run_id = sys.argv[1:]
 os.mkdir(row, 0o700)
-kept = RunWriter(Disk(), row, run_id)
+kept = RunFolderWriter(Disk(), row, run_id)
 kept.open()
 listener, path = capsule_server.listen(Disk(), row)
 child = AgentProcess(["/bin/sh", "-c", "echo up; sleep 0.3; echo more; exit 9"], dict(os.environ), 80, 24)

@@ -476,7 +476,7 @@ def test_screen_when_the_agent_has_ended_then_its_last_one_lies_in_the_runs_fold
     wire.shows("the last words")
     wire.type("\n")
     record = row.ended()
-    screen = last_screen.read(Disk(), run_folder.run_path(str(row.folder), record.run))
+    screen = last_screen.read_last_screen(Disk(), run_folder.run_path(str(row.folder), record.run))
     assert screen is not None
     assert (screen.columns, screen.lines) == (40, 5)
     text = "\n".join("".join(cell.data for cell in line).rstrip() for line in screen.rows)

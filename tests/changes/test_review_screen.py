@@ -135,12 +135,12 @@ async def test_screen_when_the_agent_is_on_another_machine_then_it_works_and_sur
         await sees(opened, "value_1 = 1")
         await opened.pilot.press("o")
         await sees(opened, "That file is on atlas")
-        await screen.comments.flush()
+        await screen.comments.save_pending_comments()
         client.is_lost = True
         await opened.pilot.press("R")
         await sees(opened, "could not be read: atlas is offline", "twenty()")
         await opened.pilot.press("c", *"Why", "enter")
         await sees(opened, "Not saved: atlas is offline")
         client.is_lost = False
-        await screen.comments.flush()
+        await screen.comments.save_pending_comments()
         assert [comment.text for comment in (await client.run_command(LoadReview(str(repo)))).comments] == ["Why"]

@@ -22,7 +22,7 @@ from sot_tui.engine.hosting import HostLock
 from sot_tui.engine.ops import fleet_deltas, json_values
 from sot_tui.engine.rows import run_folder
 from sot_tui.engine.rows.row import Row
-from sot_tui.engine.rows.store import RowStore
+from sot_tui.engine.rows.store import TerminalRecordStore
 from sot_tui.engine.service import Engine
 from sot_tui.engine.window_state_store import WindowStateStore
 from sot_tui.fleet import snoozes, unopened_mail
@@ -39,7 +39,7 @@ from tests.unit.engine.test_clients import environ, until
 def kinds(home):
     """Return a writer and a reader for each kind of file."""
     env, state = os.environ, paths.tui_state_folder(os.environ)
-    desk, rows = WindowStateStore(home, state), RowStore(home, env, "box")
+    desk, rows = WindowStateStore(home, state), TerminalRecordStore(home, env, "box")
     paths.make_folder(home.disk, run_folder.run_path(state, "r"))
 
     def hosts():
@@ -49,10 +49,13 @@ def kinds(home):
         return stance is EngineRole.HOST
 
     return {
-        "aside": (lambda: snoozes.write(home, env, {"a": Snooze()}), lambda: snoozes.read(home, env).by_handle),
+        "aside": (
+            lambda: snoozes.write_snoozes(home, env, {"a": Snooze()}),
+            lambda: snoozes.read_snoozes(home, env).by_handle,
+        ),
         "waiting": (
-            lambda: unopened_mail.write(home, state, {"a": [(1, "m", "")]}),
-            lambda: unopened_mail.read(home, state),
+            lambda: unopened_mail.write_unopened_messages(home, state, {"a": [(1, "m", "")]}),
+            lambda: unopened_mail.read_unopened_messages(home, state),
         ),
         "draft": (
             lambda: (desk.delete_draft("a"), desk.save_draft(SavedDraft("a", "a", "x"))),
@@ -60,7 +63,9 @@ def kinds(home):
         ),
         "row": (lambda: rows.has_file("a") or rows.save(Row("ws-a", "a", "a", "/", 1)), lambda: rows.load()[0]),
         "run": (
-            lambda: run_folder.RunWriter(home.disk, state, "r").write_record(run_folder.RunRecord("r", (), "/", 1)),
+            lambda: run_folder.RunFolderWriter(home.disk, state, "r").write_record(
+                run_folder.RunRecord("r", (), "/", 1)
+            ),
             lambda: run_folder.read_record(home.disk, state, "r"),
         ),
         "session": (

@@ -18,8 +18,8 @@ from sot_tui.base.clock import SystemClock, format_timestamp
 from sot_tui.comm import inbox_lock, mounts
 from sot_tui.comm.inbox_lock import HeldInboxLock, LockMode
 from sot_tui.engine.control import admission
-from sot_tui.engine.mail.filer import FilingFailure, FilingRequest, FilingSuccess, MessageFiler
-from sot_tui.engine.rows.row import RowPhase, RowRefusal
+from sot_tui.engine.mail.filer import DeliveryRequest, InboxDeliverer, InboxDeliveryFailure, InboxDeliverySuccess
+from sot_tui.engine.rows.row import TerminalPhase, TerminalRequestRefused
 from sot_tui.wire import client as wire
 from sot_tui.wire.client import NOT_LISTENING
 from tests.caller import Caller, burst, hello, request
@@ -223,11 +223,15 @@ async def test_file_when_the_links_are_asked_then_their_verdict_is_passed_on_and
     comm_home: Path,
 ) -> None:
     """RT2-08: the hub does not pass a forwarded request on to its links."""
-    asked: list[FilingRequest] = []
+    asked: list[DeliveryRequest] = []
 
-    async def offers(request: FilingRequest) -> FilingSuccess | FilingFailure:
+    async def offers(request: DeliveryRequest) -> InboxDeliverySuccess | InboxDeliveryFailure:
         asked.append(request)
-        return FilingFailure("no_live_session", "no live session holds @far") if len(asked) > 1 else FilingSuccess()
+        return (
+            InboxDeliveryFailure("no_live_session", "no live session holds @far")
+            if len(asked) > 1
+            else InboxDeliverySuccess()
+        )
 
     async with daemon(home_at(comm_home), offers=offers) as one:
         assert await file(one, to="far") == {"ok": True}
@@ -236,7 +240,7 @@ async def test_file_when_the_links_are_asked_then_their_verdict_is_passed_on_and
             "error": "no box knows that handle: far",
             "code": "not_here",
         }
-    assert asked == [FilingRequest("web-desk", "far", "build is green")] * 2
+    assert asked == [DeliveryRequest("web-desk", "far", "build is green")] * 2
 
 
 @pytest.mark.parametrize(
@@ -292,13 +296,13 @@ async def test_file_when_its_turn_comes_too_late_for_its_sender_then_nothing_is_
         home.clock.sleep(waits.pop())
         return function()
 
-    filer = MessageFiler(home, os.environ, "atlas", busy, lambda _words, _good: None)
+    filer = InboxDeliverer(home, os.environ, "atlas", busy, lambda _words, _good: None)
     waits.append(2.6)
-    late = FilingFailure("file_failed", "this daemon was busy for 2.5s — nothing was appended")
-    assert await filer.file(FilingRequest("a", "h", "x")) == late
+    late = InboxDeliveryFailure("file_failed", "this daemon was busy for 2.5s — nothing was appended")
+    assert await filer.deliver_message(DeliveryRequest("a", "h", "x")) == late
     assert not Path(home.inbox("h")).exists()
     waits.append(2.4)
-    assert await filer.file(FilingRequest("a", "h", "x")) == FilingSuccess()
+    assert await filer.deliver_message(DeliveryRequest("a", "h", "x")) == InboxDeliverySuccess()
 
 
 @pytest.mark.parametrize("offered", [False, True])
@@ -313,15 +317,15 @@ async def test_file_when_what_another_daemon_passed_on_comes_to_its_turn_after_a
         home.clock.sleep(waits.pop())
         return function()
 
-    filer = MessageFiler(home, os.environ, "atlas", busy, lambda _words, _good: None)
-    passed_on = FilingRequest("a", "h", "x", forwarded=True, offered=offered)
+    filer = InboxDeliverer(home, os.environ, "atlas", busy, lambda _words, _good: None)
+    passed_on = DeliveryRequest("a", "h", "x", forwarded=True, offered=offered)
     waits.append(1.1)
-    assert await filer.file(passed_on) == FilingFailure(
+    assert await filer.deliver_message(passed_on) == InboxDeliveryFailure(
         "file_failed", "this daemon was busy for 1s — nothing was appended"
     )
     assert not Path(home.inbox("h")).exists()
     waits.append(0.9)
-    assert await filer.file(passed_on) == FilingSuccess()
+    assert await filer.deliver_message(passed_on) == InboxDeliverySuccess()
 
 
 @pytest.mark.parametrize("guest", [False, True])
@@ -336,20 +340,20 @@ async def test_file_when_it_is_too_late_to_pass_a_message_on_then_no_other_daemo
         home = home_at(comm_home, disk=MountedDisk(STALE_MOUNT), procs=Machine("m9"), h=live())
         (comm_home / "inbox-lock-manager").write_text("nfs4 server:/export\nm2\n")
     home = home._replace(clock=JumpingClock(SystemClock().now()))
-    asked: list[FilingRequest] = []
+    asked: list[DeliveryRequest] = []
 
-    async def offers(request: FilingRequest) -> FilingSuccess:
+    async def offers(request: DeliveryRequest) -> InboxDeliverySuccess:
         asked.append(request)
-        return FilingSuccess()
+        return InboxDeliverySuccess()
 
     async def busy(function: Callable[[], T]) -> T:
         home.clock.sleep(1.1)
         return function()
 
-    filer = MessageFiler(home, os.environ, "atlas", busy, lambda _words, _good: None, offers)
+    filer = InboxDeliverer(home, os.environ, "atlas", busy, lambda _words, _good: None, offers)
     with ScriptedDaemon(comm_home.parent / "sot-relay.sock", {"comm.file": {"ok": True}}) as hub:
-        said = await filer.file(FilingRequest("a", "h" if guest else "far", "x"))
-    assert said == FilingFailure("file_failed", "this daemon was busy for 1s — nothing was appended")
+        said = await filer.deliver_message(DeliveryRequest("a", "h" if guest else "far", "x"))
+    assert said == InboxDeliveryFailure("file_failed", "this daemon was busy for 1s — nothing was appended")
     assert not asked
     assert not hub.asked
 
@@ -549,20 +553,20 @@ async def test_join_when_a_row_declares_then_it_alone_has_the_handle_and_all_are
     assert said == {"error": 'unknown workspace: "ws-x"', "code": "unknown_workspace"}
     said = await burst(one.path, "agent.join", {"workspace_id": new.id, "handle": "a b"})
     assert said == {"error": 'invalid handle: "a b"', "code": "bad_handle"}
-    one.rows.refuses = RowRefusal("persist_failed", "No space left on device")
+    one.rows.refuses = TerminalRequestRefused("persist_failed", "No space left on device")
     said = await burst(one.path, "agent.join", {"workspace_id": new.id, "handle": "web"})
     assert said == {"error": "No space left on device", "code": "persist_failed"}
 
 
-@pytest.mark.parametrize("phase", list(RowPhase))
+@pytest.mark.parametrize("phase", list(TerminalPhase))
 async def test_clearance_when_a_row_has_the_handle_then_held_unless_it_was_seen_to_end(
-    one: Daemon, phase: RowPhase
+    one: Daemon, phase: TerminalPhase
 ) -> None:
     """HLD-09: a row keeps its handle in every phase until the daemon has seen it end. Asking changes nothing."""
     row = one.rows.add("web", agent_handle="web-atlas", phase=phase)
     said = await burst(one.path, "agent.join", {"workspace_id": "", "handle": "web-atlas"})
     held = {"error": "@web-atlas is held by a row", "code": "held_by_row", "held_by_row": row.id, "row": row.id}
-    assert said == ({"ok": True} if phase in {RowPhase.TERMINAL, RowPhase.ENDED} else held)
+    assert said == ({"ok": True} if phase in {TerminalPhase.TERMINAL, TerminalPhase.ENDED} else held)
     assert await burst(one.path, "agent.join", {"workspace_id": "", "handle": "free"}) == {"ok": True}
     said = await burst(one.path, "agent.join", {"workspace_id": "", "handle": "../x"})
     assert said == {"error": 'invalid handle: "../x"', "code": "bad_handle"}
@@ -575,7 +579,7 @@ async def test_list_when_asked_then_each_row_with_what_the_registry_says_of_its_
     agents = {"web": live(**said, host="ATLAS"), "far": live(**said, host="desk")}
     Path(one.home.registry).write_text(json.dumps({"agents": agents}))
     row = one.rows.add("web", agent_name="stored", agent_handle="web", agent="claude", task="build")
-    one.rows.add("b", agent_name="far", phase=RowPhase.TERMINAL, activation_error="claude not found")
+    one.rows.add("b", agent_name="far", phase=TerminalPhase.TERMINAL, activation_error="claude not found")
     answer = await burst(one.path, "workspace.list", {})
     first, second = answer["workspaces"]
     assert first["slug"] == "b"
@@ -638,7 +642,9 @@ async def test_create_when_refused_then_no_id_at_the_top(one: Daemon) -> None:
     said = await burst(one.path, "workspace.create", wanted)
     assert said == {"error": "project_root does not exist: /nowhere", "code": "no_such_path"}
     existing = {"workspace_id": "ws-a-1", "slug": "a", "label": "a"}
-    one.rows.refuses = RowRefusal("duplicate_root", "project_root is already registered", (("existing", existing),))
+    one.rows.refuses = TerminalRequestRefused(
+        "duplicate_root", "project_root is already registered", (("existing", existing),)
+    )
     said = await burst(one.path, "workspace.create", wanted)
     assert said == {"error": "project_root is already registered", "code": "duplicate_root", "existing": existing}
 
@@ -661,7 +667,7 @@ async def test_destroy_when_done_then_its_id_and_what_was_removed(one: Daemon, k
 async def test_destroy_when_the_run_is_not_proved_ended_then_the_row_stays(one: Daemon) -> None:
     words = "capsule workspace could not be safely deleted: its capsule is there, and does not end"
     one.rows.add("web")
-    one.rows.refuses = RowRefusal("capsule_end_not_reached", words)
+    one.rows.refuses = TerminalRequestRefused("capsule_end_not_reached", words)
     said = await burst(one.path, "workspace.destroy", {"workspace_id": "web"})
     assert said == {"error": words, "code": "capsule_end_not_reached"}
     assert one.rows.find("web")
@@ -714,7 +720,7 @@ async def test_input_when_two_texts_are_for_one_row_then_never_into_each_other(o
 
 async def test_input_when_refused_then_each_reason_has_its_code(one: Daemon) -> None:
     """`pty.input` tells apart an unknown row, bad base64, a bad origin and a row that is not ready."""
-    row = one.rows.add("web", phase=RowPhase.ENDING)
+    row = one.rows.add("web", phase=TerminalPhase.ENDING)
     said = await burst(one.path, "pty.input", typing("other", b"x"))
     assert said == {"error": "unknown workspace: other", "code": "unknown_workspace"}
     for bad in ("a", "a b=", "é", "YQ==\n"):
@@ -731,26 +737,26 @@ async def test_input_when_refused_then_each_reason_has_its_code(one: Daemon) -> 
     assert said == {"ok": True, "runtime": "capsule", "bytes": 0, "enter": "not_sent"}
 
 
-@pytest.mark.parametrize("phase", [RowPhase.STOPPED, RowPhase.ENDED, RowPhase.TERMINAL])
+@pytest.mark.parametrize("phase", [TerminalPhase.STOPPED, TerminalPhase.ENDED, TerminalPhase.TERMINAL])
 async def test_input_when_the_row_does_not_run_then_a_stopped_one_is_started_and_an_ended_one_is_not(
-    one: Daemon, phase: RowPhase
+    one: Daemon, phase: TerminalPhase
 ) -> None:
     """Input resumes a row that has lost its capsule, but does not revive one that has ended."""
     one.rows.add("web", phase=phase)
     said = await burst(one.path, "pty.input", typing("web", b"x"))
-    assert said.get("ok", False) is (phase is RowPhase.STOPPED)
+    assert said.get("ok", False) is (phase is TerminalPhase.STOPPED)
     assert said.get("code", "capsule_not_ready") == "capsule_not_ready"
 
 
 async def test_input_when_the_row_was_not_looked_at_yet_then_waited_for_and_nothing_is_started(one: Daemon) -> None:
     """A daemon that has just started reports `stopped` even for a row whose capsule is alive."""
-    row = one.rows.add("web", phase=RowPhase.STOPPED)
-    one.rows.has_started, one.rows.refuses = False, RowRefusal("capsule_not_ready", "its capsule lives")
+    row = one.rows.add("web", phase=TerminalPhase.STOPPED)
+    one.rows.has_started, one.rows.refuses = False, TerminalRequestRefused("capsule_not_ready", "its capsule lives")
     async with Caller(one.path) as caller:
         await caller.greet()
         caller.say(request("pty.input", typing("web", b"x"), 2))
         assert await caller.ask("ping", {}, 3) == {"ok": True}
-        one.rows.rows[row.id] = replace(row, phase=RowPhase.READY)
+        one.rows.rows[row.id] = replace(row, phase=TerminalPhase.READY)
         one.rows.has_started = True
         assert (await caller.frame("pty.input"))["payload"]["ok"] is True
 

@@ -217,13 +217,13 @@ def test_join_when_nobody_is_there_then_its_inbox_is_made_and_nobody_else_is_nam
     """A join prints `Joined sot-comm as @H`, the inbox, and who else is registered."""
     joined = session.joined()
     assert Path(joined.inbox).read_bytes() == b""
-    assert joined.output_lines() == (
+    assert joined.format_join_output() == (
         "Joined sot-comm as @alpha-Box-A  (alpha on box-a).",
         f"  inbox: {session.home.inbox('alpha-Box-A')}",
         "Others registered: none",
     )
     session.book({"x": None, "alpha-Box-A": None, "b": None})
-    assert session.joined().output_lines()[-1] == "Others registered: x,b"
+    assert session.joined().format_join_output()[-1] == "Others registered: x,b"
 
 
 def test_join_and_leave_when_an_older_version_named_the_self_file_then_none_of_the_two_stays(session: Session) -> None:

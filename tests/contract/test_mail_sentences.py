@@ -12,7 +12,7 @@ import pytest
 from sot_tui.base.clock import SystemClock, format_timestamp
 from sot_tui.base.disk import Disk
 from sot_tui.comm import cursor, frames, inbox, inbox_lock, mounts
-from sot_tui.comm.inbox import Filed, InboxBusy, NotFiled, UnreadBatch, UnreadCount
+from sot_tui.comm.inbox import AppendFailed, InboxBusy, MessagesAppended, UnreadCount, UnreadMessageBatch
 from sot_tui.session import routes
 from tests.mailbox import TS, Machine, mail_home
 from tests.seams import JumpingClock
@@ -74,10 +74,10 @@ def test_cursor_when_two_frames_are_of_one_second_then_neither_is_lost(home: Com
     """FRM-02: the cursor counts lines, so messages that share a timestamp are never skipped."""
     put(home, LINE)
     first = inbox.read_unread_batch(home, "h")
-    assert isinstance(first, UnreadBatch)
+    assert isinstance(first, UnreadMessageBatch)
     inbox.write_cursor(home, "h", first)
     inbox.append_lines(home, "h", LINE)
-    assert inbox.read_unread_batch(home, "h") == UnreadBatch([LINE[:-1]], start=1, total=2)
+    assert inbox.read_unread_batch(home, "h") == UnreadMessageBatch([LINE[:-1]], start=1, total=2)
 
 
 def test_cursor_when_a_legacy_timestamp_then_lines_before_the_first_later_one(home: CommHome) -> None:
@@ -85,13 +85,13 @@ def test_cursor_when_a_legacy_timestamp_then_lines_before_the_first_later_one(ho
     lines = [frames.encode_frame("b", "h", "r", "x", f"2026-01-0{day}T00:00:00Z") for day in (1, 2, 3)]
     put(home, b"".join(lines[:2]), "2026-01-02T00:00:00Z")
     batch = inbox.read_unread_batch(home, "h")
-    assert isinstance(batch, UnreadBatch)
+    assert isinstance(batch, UnreadMessageBatch)
     assert batch.lines == []
     inbox.write_cursor(home, "h", batch)
     assert content(home.cursor("h")) == b"2026-01-02T00:00:00Z"
     inbox.append_lines(home, "h", lines[2])
     batch = inbox.read_unread_batch(home, "h")
-    assert isinstance(batch, UnreadBatch)
+    assert isinstance(batch, UnreadMessageBatch)
     assert batch.lines == [lines[2][:-1]]
     inbox.write_cursor(home, "h", batch)
     assert content(home.cursor("h")).decode() == cursor.format_cursor(3, lines[2])
@@ -101,7 +101,7 @@ def test_cursor_when_written_then_count_crc_and_len_of_the_last_line_without_nul
     """LAY-14, FRM-06: a cursor is `<count> <crc>-<len>`; it checksums the last line read, minus newline and NULs."""
     put(home, b'x\n{"from":"x","msg":"a\0b"}\n')
     batch = inbox.read_unread_batch(home, "h")
-    assert isinstance(batch, UnreadBatch)
+    assert isinstance(batch, UnreadMessageBatch)
     inbox.write_cursor(home, "h", batch)
     assert content(home.cursor("h")) == b"2 1102457470-23"
 
@@ -110,7 +110,7 @@ def test_cursor_when_its_line_no_longer_hashes_so_then_one_line_back_and_said(ho
     """FRM-07: a checksum mismatch means the line was cut, so the reader backs up by one and reports it."""
     put(home, LINE * 2 + frames.encode_frame("c", "h", "r", "new", TS), "3 1-1")
     batch = inbox.read_unread_batch(home, "h")
-    assert isinstance(batch, UnreadBatch)
+    assert isinstance(batch, UnreadMessageBatch)
     assert batch.start == 2
     assert batch.note == "note: the last line read from @h's inbox was cut back; reading from the line before it"
 
@@ -118,14 +118,14 @@ def test_cursor_when_its_line_no_longer_hashes_so_then_one_line_back_and_said(ho
 def test_cursor_when_count_only_then_it_still_works(home: CommHome) -> None:
     """FRM-08: a cursor without a checksum is accepted."""
     put(home, LINE * 3, "2")
-    assert inbox.read_unread_batch(home, "h") == UnreadBatch([LINE[:-1]], start=2, total=3)
+    assert inbox.read_unread_batch(home, "h") == UnreadMessageBatch([LINE[:-1]], start=2, total=3)
 
 
 def test_count_when_the_last_line_is_unterminated_then_it_does_not_count(home: CommHome) -> None:
     """FRM-10: an unfinished last line does not count."""
     put(home, LINE + LINE[:-1])
     assert inbox.count_unread(home, "h") == UnreadCount(1, 1, TS, newest=1)
-    assert inbox.read_unread_batch(home, "h") == UnreadBatch([LINE[:-1]], total=1)
+    assert inbox.read_unread_batch(home, "h") == UnreadMessageBatch([LINE[:-1]], total=1)
 
 
 @pytest.mark.parametrize(
@@ -148,7 +148,7 @@ def test_count_when_each_kind_of_line_then_directed_mail_alone_and_all_are_shown
     assert isinstance(found, UnreadCount)
     assert found.unread == unread
     assert frames.format_message_for_poll(line) is not None
-    assert inbox.read_unread_batch(home, "h") == UnreadBatch([line], total=1)
+    assert inbox.read_unread_batch(home, "h") == UnreadMessageBatch([line], total=1)
 
 
 @pytest.mark.parametrize(
@@ -174,10 +174,10 @@ def test_count_when_a_line_is_not_strict_json_then_not_counted_and_shown(home: C
 
 def test_filing_when_it_appends_then_under_flock_on_the_inboxs_own_lock_file(home: CommHome, held: int) -> None:
     """LAY-13, RT1-01: a writer holds `flock` on `inbox/<handle>.lock` while it appends."""
-    assert isinstance(inbox.append_lines(home, "h", LINE, wait_s=0), NotFiled)
-    assert isinstance(inbox.append_lines(home, "other", LINE, wait_s=0), Filed)
+    assert isinstance(inbox.append_lines(home, "h", LINE, wait_s=0), AppendFailed)
+    assert isinstance(inbox.append_lines(home, "other", LINE, wait_s=0), MessagesAppended)
     fcntl.flock(held, fcntl.LOCK_UN)
-    assert isinstance(inbox.append_lines(home, "h", LINE, wait_s=0), Filed)
+    assert isinstance(inbox.append_lines(home, "h", LINE, wait_s=0), MessagesAppended)
 
 
 def test_filing_when_answered_then_the_line_was_flushed_before(comm_home: Path) -> None:
@@ -190,7 +190,7 @@ def test_filing_when_answered_then_the_line_was_flushed_before(comm_home: Path) 
 
     home = mail_home(comm_home, disk=UnflushedDisk())
     put(home, LINE)
-    assert inbox.append_lines(home, "h", LINE) == NotFiled("the append failed: Input/output error")
+    assert inbox.append_lines(home, "h", LINE) == AppendFailed("the append failed: Input/output error")
     assert content(home.inbox("h")) == LINE
 
 
@@ -237,7 +237,7 @@ def test_wait_when_no_bound_is_set_then_2_seconds_for_a_writer_and_3_for_a_reade
     clock = JumpingClock()
     there = home._replace(clock=clock)
     began = clock.monotonic()
-    assert inbox.append_lines(there, "h", LINE, NFS) == NotFiled(
+    assert inbox.append_lines(there, "h", LINE, NFS) == AppendFailed(
         "the inbox lock for @h was held for 2s — nothing was appended"
     )
     assert clock.monotonic() - began == pytest.approx(2)
@@ -267,7 +267,7 @@ def test_wait_when_local_or_none_then_it_blocks_and_never_sleeps(home: CommHome,
     """WAI-04: with a `local` or `none@` manager, the wait is a blocking call with a timeout."""
     del held
     clock = JumpingClock()
-    assert isinstance(inbox.append_lines(home._replace(clock=clock), "h", LINE, manager, wait_s=0.05), NotFiled)
+    assert isinstance(inbox.append_lines(home._replace(clock=clock), "h", LINE, manager, wait_s=0.05), AppendFailed)
     assert clock.slept == []
 
 
@@ -286,7 +286,7 @@ def test_reader_when_the_lock_cannot_be_opened_then_named_and_read_unlocked(home
     """RDR-08: if the lock is broken rather than busy, the reader reports the fault and reads without it."""
     put(home, LINE)
     os.mkdir(home.inbox_lock("h"))
-    assert inbox.read_unread_batch(home, "h") == UnreadBatch(
+    assert inbox.read_unread_batch(home, "h") == UnreadMessageBatch(
         [LINE[:-1]],
         total=1,
         warning=(
@@ -307,7 +307,7 @@ def test_reader_when_flock_itself_fails_then_its_code_and_its_text(comm_home: Pa
     home = mail_home(comm_home, disk=NoLocks())
     put(home, LINE)
     batch = inbox.read_unread_batch(home, "h")
-    assert isinstance(batch, UnreadBatch)
+    assert isinstance(batch, UnreadMessageBatch)
     assert batch.warning == (
         "WARNING: the inbox lock for @h failed (flock 37: No locks available) — "
         "reading without it; a line may show twice, none is lost"
@@ -329,7 +329,7 @@ def test_reader_when_its_last_line_was_cut_back_then_one_line_back(home: CommHom
     """RDR-10: if the line read last has been cut, the checksum reveals it and the reader backs up by one."""
     put(home, now, cursor.format_cursor(2, b"the line that was cut back"))
     batch = inbox.read_unread_batch(home, "h")
-    assert isinstance(batch, UnreadBatch)
+    assert isinstance(batch, UnreadMessageBatch)
     assert batch.start == start
     assert batch.note
 

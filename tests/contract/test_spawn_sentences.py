@@ -15,7 +15,7 @@ import pytest
 from sot_tui import cli
 from sot_tui.base.errors import UsageError
 from sot_tui.session import probing, spawning
-from sot_tui.session.spawning import RowCommandFailure, RowCommandSuccess, SpawnRequest
+from sot_tui.session.spawning import SpawnRequest, TerminalCommandFailure, TerminalCommandSuccess
 from tests.peer import ScriptedDaemon
 from tests.seams import JumpingClock
 from tests.sessions import NOW, Session
@@ -89,15 +89,15 @@ def docs(session: Session) -> Path:
     return folder
 
 
-def spawn(session: Session, folder: Path, **wish: Any) -> RowCommandSuccess | RowCommandFailure:
+def spawn(session: Session, folder: Path, **wish: Any) -> TerminalCommandSuccess | TerminalCommandFailure:
     return spawning.spawn(session.home, session.environ, session.who_am_i(), SpawnRequest(str(folder), **wish))
 
 
-def despawn(session: Session, target: str) -> RowCommandSuccess | RowCommandFailure:
+def despawn(session: Session, target: str) -> TerminalCommandSuccess | TerminalCommandFailure:
     return spawning.despawn(session.home, session.environ, session.who_am_i(), target)
 
 
-def probe(session: Session, name: str, line: str = "") -> RowCommandSuccess | RowCommandFailure:
+def probe(session: Session, name: str, line: str = "") -> TerminalCommandSuccess | TerminalCommandFailure:
     return probing.run_probe(session.home, session.environ, session.who_am_i(), name, line)
 
 
@@ -117,7 +117,7 @@ def test_spawn_when_all_is_well_then_the_row_is_made_waited_for_and_written_down
 ) -> None:
     """REG-08, SUB-13, NAM-13: a new row is labelled after its repository; `status` is `spawning` or `idle`."""
     outcome = spawn(session, docs, account="work")
-    assert outcome == RowCommandSuccess(f"Spawned @Docs-Box-A (row ws-a-1, 'Docs') at {docs}.")
+    assert outcome == TerminalCommandSuccess(f"Spawned @Docs-Box-A (row ws-a-1, 'Docs') at {docs}.")
     assert list(daemon.asks("workspace.create")[-1].items()) == [
         ("label", "Docs"),
         ("project_root", str(docs)),
@@ -157,7 +157,7 @@ def test_spawn_when_it_is_done_then_the_spawner_is_seen(session: Session, daemon
     """The best-effort last_seen touch of a spawn."""
     session.book({"me": session.entry(last_seen="2020-01-01T00:00:00Z")})
     daemon.phases = ["ready"]
-    assert isinstance(spawn(session, docs), RowCommandSuccess)
+    assert isinstance(spawn(session, docs), TerminalCommandSuccess)
     assert session.agents()["me"]["last_seen"] == "2026-01-02T03:04:05Z"
 
 
@@ -168,12 +168,12 @@ def test_rows_when_the_registry_lock_is_held_then_ten_seconds_and_one_for_the_to
     daemon.phases = ["ready"]
     held_by_another_box(session)
     spawned = spawn(session, docs)
-    assert isinstance(spawned, RowCommandSuccess)
+    assert isinstance(spawned, TerminalCommandSuccess)
     assert len(spawned.notes) == 1
     assert spawned.notes[0].startswith("ERROR: registry lock ")
     assert waited(session) == pytest.approx(11.0, abs=0.2)
     ended = despawn(session, "@Docs-Box-A")
-    assert isinstance(ended, RowCommandFailure)
+    assert isinstance(ended, TerminalCommandFailure)
     assert ended.message.startswith("@Docs-Box-A (row ws-a-1) has ended, but its entry stays. ERROR: registry lock ")
     assert waited(session) == pytest.approx(21.0, abs=0.3)
 
@@ -182,7 +182,7 @@ def test_spawn_when_in_a_folder_below_then_the_row_is_the_project_s(
     session: Session, daemon: Daemon, docs: Path
 ) -> None:
     (docs / "deep").mkdir()
-    assert isinstance(spawn(session, docs / "deep", agent="codex", label="docs"), RowCommandSuccess)
+    assert isinstance(spawn(session, docs / "deep", agent="codex", label="docs"), TerminalCommandSuccess)
     said = daemon.asks("workspace.create")[0]
     assert (said["project_root"], said["label"], said["agent"], said["autostart_claude"]) == (
         str(docs), "docs", "codex", False,
@@ -194,7 +194,7 @@ def test_spawn_when_the_label_is_a_task_s_then_refused(
     session: Session, daemon: Daemon, docs: Path, label: str
 ) -> None:
     """NAM-02: a row cannot be labelled after its task."""
-    assert spawn(session, docs, label=label) == RowCommandFailure(
+    assert spawn(session, docs, label=label) == TerminalCommandFailure(
         f"comm-spawn.sh: REFUSING the label '{label}': a row is named after its repository ('Docs'), never after its "
         "task; say the task with --task"
     )
@@ -209,7 +209,7 @@ def test_spawn_when_the_root_has_a_workspace_then_refused(
     other = session.folder / "link"
     other.symlink_to(docs)
     daemon.has(other if link else docs, label="Docs", agent_handle="Docs-Box-A")
-    assert spawn(session, docs) == RowCommandFailure(
+    assert spawn(session, docs) == TerminalCommandFailure(
         f"comm-spawn.sh: REFUSING: {docs} already has the workspace 'Docs' (row ws-a-1, @Docs-Box-A); a second session "
         "on one repository works in a worktree: comm-worktree-new.sh"
     )
@@ -222,7 +222,7 @@ def test_spawn_when_the_handle_has_a_registry_row_then_it_is_never_reused(
     """NAM-17: a registered handle stays taken, however old its entry is."""
     session.book({"me": None, "Docs-Box-A": session.entry(root=str(docs), last_seen="")})
     for name, wanted in (("Docs-Box-A", ""), ("me", "me")):
-        assert spawn(session, docs, name=wanted) == RowCommandFailure(
+        assert spawn(session, docs, name=wanted) == TerminalCommandFailure(
             f"comm-spawn.sh: REFUSING: @{name} has a registry row, and its owner may be alive; nothing was spawned. "
             f"If it is an orphan: comm-leave.sh --name {name}"
         )
@@ -233,7 +233,7 @@ def test_spawn_when_another_project_has_the_first_tier_then_the_second(
     session: Session, daemon: Daemon, docs: Path
 ) -> None:
     session.book({"me": None, "Docs-Box-A": session.entry(root="/elsewhere/Docs")})
-    assert isinstance(spawn(session, docs), RowCommandSuccess)
+    assert isinstance(spawn(session, docs), TerminalCommandSuccess)
     assert daemon.asks("workspace.create")[0]["agent_name"] == "Docs-src-Box-A"
 
 
@@ -241,12 +241,12 @@ def test_spawn_when_the_daemon_runs_on_another_box_then_the_handle_and_the_entry
     session: Session, daemon: Daemon, docs: Path
 ) -> None:
     daemon.answers["version.query"] = {"daemon": {"host": "atlas"}}
-    assert isinstance(spawn(session, docs), RowCommandSuccess)
+    assert isinstance(spawn(session, docs), TerminalCommandSuccess)
     assert session.agents()["Docs-atlas"]["host"] == "atlas"
 
 
 def test_spawn_when_no_agent_runs_in_it_then_no_entry_is_written(session: Session, daemon: Daemon, docs: Path) -> None:
-    assert isinstance(spawn(session, docs, agent="none"), RowCommandSuccess)
+    assert isinstance(spawn(session, docs, agent="none"), TerminalCommandSuccess)
     assert set(session.agents()) == {"me"}
     assert daemon.asks("workspace.create")[0]["agent"] == "none"
 
@@ -257,7 +257,7 @@ def test_spawn_when_the_row_joined_meanwhile_then_its_entry_stays(session: Sessi
         return daemon._create(said)
 
     daemon.answers["workspace.create"] = create
-    assert isinstance(spawn(session, docs), RowCommandSuccess)
+    assert isinstance(spawn(session, docs), TerminalCommandSuccess)
     assert session.agents()["Docs-Box-A"]["status"] == "idle"
 
 
@@ -279,7 +279,7 @@ def test_rows_when_the_process_has_no_identity_then_none_is_touched(
     session.environ["SOT_WORKSPACE_ID"] = "ws-1"
     refused = session.who_am_i().refusal
     assert refused
-    assert acts[verb]() == RowCommandFailure(f"comm-{verb}.sh: {refused}")
+    assert acts[verb]() == TerminalCommandFailure(f"comm-{verb}.sh: {refused}")
     assert not daemon.asked
     assert session.agents() == before
 
@@ -291,15 +291,15 @@ def test_rows_when_the_registry_is_unreadable_then_nothing_is_asked(
     """WRI-19: with an unreadable registry, spawn and despawn fail and say that they did nothing."""
     session.registry("{}")
     outcome = spawn(session, docs) if verb == "spawn" else despawn(session, "@x")
-    assert outcome == RowCommandFailure(f"{GONE}{verb}ed")
+    assert outcome == TerminalCommandFailure(f"{GONE}{verb}ed")
     assert not daemon.asked
 
 
 def test_rows_when_there_is_no_daemon_then_nothing_is_done(session: Session, docs: Path) -> None:
     none = "FAILED: no sotd daemon found (`sotd run` is one, and so is an open dashboard)"
-    assert spawn(session, docs) == RowCommandFailure(f"{none}; nothing was spawned")
-    assert despawn(session, "@x") == RowCommandFailure(f"{none}; nothing was despawned")
-    assert probe(session, "net") == RowCommandFailure(f"{none}; nothing was typed")
+    assert spawn(session, docs) == TerminalCommandFailure(f"{none}; nothing was spawned")
+    assert despawn(session, "@x") == TerminalCommandFailure(f"{none}; nothing was despawned")
+    assert probe(session, "net") == TerminalCommandFailure(f"{none}; nothing was typed")
     session.environ["SOT_SPAWN_ENDPOINT"] = "tcp:x"
     assert spawn(session, docs).message.startswith("FAILED: comm-lib: discarding an endpoint this version cannot dial")
 
@@ -309,17 +309,19 @@ def test_spawn_when_the_daemon_refuses_or_is_silent_then_it_says_what_is_known(
     session: Session, daemon: Daemon, docs: Path, op: str
 ) -> None:
     daemon.answers[op] = {"error": "workspace 'Docs' (slug 'docs') is in use", "code": "label_in_use"}
-    assert spawn(session, docs) == RowCommandFailure(
+    assert spawn(session, docs) == TerminalCommandFailure(
         "FAILED: workspace 'Docs' (slug 'docs') is in use; nothing was spawned"
     )
     session.environ["SOT_SEND_TIMEOUT"] = "0.2"
     daemon.answers[op] = None
     known = "whether a row was spawned is not known" if op == "workspace.create" else "nothing was spawned"
-    assert spawn(session, docs) == RowCommandFailure(f"FAILED: the daemon did not answer at {daemon.endpoint}; {known}")
+    assert spawn(session, docs) == TerminalCommandFailure(
+        f"FAILED: the daemon did not answer at {daemon.endpoint}; {known}"
+    )
     session.environ["SOT_SEND_TIMEOUT"] = "10"
     daemon.answers[op] = {}
     outcome = spawn(session, docs)
-    assert isinstance(outcome, RowCommandFailure)
+    assert isinstance(outcome, TerminalCommandFailure)
     assert set(session.agents()) == {"me"}
 
 
@@ -338,7 +340,7 @@ def test_spawn_when_the_row_does_not_become_ready_then_it_says_so_and_keeps_it(
 ) -> None:
     session.environ["SOT_COMM_SPAWN_CAPSULE_WAIT"] = "5"
     daemon.phases = phases
-    assert spawn(session, docs) == RowCommandFailure(
+    assert spawn(session, docs) == TerminalCommandFailure(
         f"FAILED: row ws-a-1 of @Docs-Box-A was made, but {why}; it is not removed: comm-despawn.sh @Docs-Box-A does "
         "that"
     )
@@ -368,7 +370,7 @@ def test_despawn_when_a_row_is_named_then_it_ends_and_its_entries_go(
     daemon.has("/y", workspace_id="ws-b-2", slug="b", label="B", agent_name="other")
     kept = {"me": None, "other": session.entry(workspace_id="ws-b-2")}
     session.book({**kept, "h": session.entry(), "old": session.entry(workspace_id="ws-a-1")})
-    assert despawn(session, target) == RowCommandSuccess("Despawned @h (row ws-a-1).")
+    assert despawn(session, target) == TerminalCommandSuccess("Despawned @h (row ws-a-1).")
     assert daemon.asks("workspace.destroy") == [{"workspace_id": "ws-a-1"}]
     assert set(session.agents()) == set(kept)
 
@@ -376,21 +378,21 @@ def test_despawn_when_a_row_is_named_then_it_ends_and_its_entries_go(
 def test_despawn_when_the_handle_came_to_another_row_then_that_entry_stays(session: Session, daemon: Daemon) -> None:
     daemon.has("/x", agent_handle="h")
     session.book({"me": None, "h": session.entry(workspace_id="ws-9")})
-    assert isinstance(despawn(session, "@h"), RowCommandSuccess)
+    assert isinstance(despawn(session, "@h"), TerminalCommandSuccess)
     assert "h" in session.agents()
 
 
 def test_despawn_when_no_row_or_more_than_one_is_meant_then_nothing_ends(session: Session, daemon: Daemon) -> None:
     daemon.has("/x", slug="x", label="same")
     daemon.has("/y", slug="y", label="same", workspace_id="ws-b-2")
-    assert despawn(session, "@same") == RowCommandFailure(
+    assert despawn(session, "@same") == TerminalCommandFailure(
         "FAILED: no agent started here is called @same (comm-leave.sh --name same removes an orphan's entry); "
         "nothing was despawned"
     )
-    assert despawn(session, "z") == RowCommandFailure(
+    assert despawn(session, "z") == TerminalCommandFailure(
         "FAILED: no agent started here is called z; nothing was despawned"
     )
-    assert despawn(session, "same") == RowCommandFailure(
+    assert despawn(session, "same") == TerminalCommandFailure(
         "FAILED: more than one row is meant by 'same': ws-a-1 (/x), ws-b-2 (/y); nothing was despawned"
     )
     assert not daemon.asks("workspace.destroy")
@@ -408,7 +410,7 @@ def test_despawn_when_the_agent_takes_its_time_to_end_then_its_end_is_waited_for
 
     daemon.has("/x", agent_handle="h")
     daemon.answers["workspace.destroy"] = late
-    assert despawn(session, "@h") == RowCommandSuccess("Despawned @h (row ws-a-1).")
+    assert despawn(session, "@h") == TerminalCommandSuccess("Despawned @h (row ws-a-1).")
 
 
 def test_despawn_when_the_daemon_refuses_or_is_silent_then_the_entry_stays(session: Session, daemon: Daemon) -> None:
@@ -416,7 +418,7 @@ def test_despawn_when_the_daemon_refuses_or_is_silent_then_the_entry_stays(sessi
     daemon.has("/x", agent_handle="h")
     sentence = "capsule workspace could not be safely deleted: busy"
     daemon.answers["workspace.destroy"] = {"error": sentence, "code": "capsule_end_not_reached"}
-    assert despawn(session, "@h") == RowCommandFailure(f"FAILED: {sentence}; nothing was despawned")
+    assert despawn(session, "@h") == TerminalCommandFailure(f"FAILED: {sentence}; nothing was despawned")
 
     def gone(_: Any) -> object:
         daemon.keeps = 0
@@ -424,7 +426,7 @@ def test_despawn_when_the_daemon_refuses_or_is_silent_then_the_entry_stays(sessi
 
     daemon.answers["workspace.destroy"] = gone
     why = f"FAILED: the daemon did not answer at {daemon.endpoint}; whether the row has ended is not known"
-    assert despawn(session, "@h") == RowCommandFailure(why)
+    assert despawn(session, "@h") == TerminalCommandFailure(why)
     assert "h" in session.agents()
 
 
@@ -436,7 +438,7 @@ def test_probe_when_it_is_new_then_its_root_is_a_closed_folder_of_its_own_in_the
 ) -> None:
     """LAY-17: a probe row runs in `probe/<handle>/` under the comm home."""
     folder = Path(session.home.path, "probe", "probe-net-Box-A")
-    assert probe(session, "net", "echo é") == RowCommandSuccess(
+    assert probe(session, "net", "echo é") == TerminalCommandSuccess(
         f"Probe row ws-a-1 (@probe-net-Box-A) at {folder}. Typed; Enter: sent."
     )
     assert [path.stat().st_mode & 0o777 for path in (folder, folder.parent)] == [0o700, 0o700]
@@ -453,13 +455,13 @@ def test_probe_when_it_is_new_then_its_root_is_a_closed_folder_of_its_own_in_the
 
 
 def test_probe_when_it_is_there_then_it_is_used_again(session: Session, daemon: Daemon) -> None:
-    assert isinstance(probe(session, "net"), RowCommandSuccess)
+    assert isinstance(probe(session, "net"), TerminalCommandSuccess)
     daemon.answers["pty.input"] = {"ok": True, "enter": "not_sent"}
     again = probe(session, "net", "x")
     assert again.message.endswith("Typed; Enter: not_sent.")
     assert len(daemon.asks("workspace.create")) == 1
     daemon.answers["pty.input"] = {"error": "capsule row not ready (phase: ending)", "code": "capsule_not_ready"}
-    assert probe(session, "net", "x") == RowCommandFailure(
+    assert probe(session, "net", "x") == TerminalCommandFailure(
         "FAILED: capsule row not ready (phase: ending); nothing was typed"
     )
 

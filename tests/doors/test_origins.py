@@ -52,9 +52,10 @@ def test_agent_is_refused_and_logged_but_gets_through_with_tmux(machine, claude)
 
 def test_flood_of_refusals_is_counted_instead_of_logged():
     log, origin = RefusalLog(), CommandOrigin(CommandChannel.SOCKET, 7)
-    lines = [line for _ in range(5000) if (line := log.build_line("answer_need", origin, "an agent", 1.0))]
+    lines = [line for _ in range(5000) if (line := log.build_refusal_log_line("answer_need", origin, "an agent", 1.0))]
     assert len(lines) == BURST
     assert "only counted" in lines[-1].text
     assert (
-        f"{5000 - BURST:,} earlier refusals" in log.build_line("answer_need", origin, "an agent", 2 + REFILL_SECS).text
+        f"{5000 - BURST:,} earlier refusals"
+        in log.build_refusal_log_line("answer_need", origin, "an agent", 2 + REFILL_SECS).text
     )

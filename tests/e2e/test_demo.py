@@ -116,7 +116,7 @@ def test_lock_when_its_holder_died_then_the_others_rest_until_it_is_cleared(play
     assert record is not None
     assert record.name == "box"  # as its handle says, whatever this machine is called
     line = frames.encode_frame("operator-box", "website-box", "", "hello", "2026-07-01T10:00:09Z")
-    assert isinstance(inbox.append_lines(run.home, "website-box", line), inbox.Filed)
+    assert isinstance(inbox.append_lines(run.home, "website-box", line), inbox.MessagesAppended)
     age = lock_inspection.inspect_lock(run.home).age_s
     until(lambda: lock_inspection.inspect_lock(run.home).age_s > age + 2, "nobody clears it to read that")
     assert lock_inspection.inspect_lock(run.home).record == record

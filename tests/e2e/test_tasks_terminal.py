@@ -167,4 +167,4 @@ def test_lock_when_its_holder_died_then_is_recovered_and_the_next_write_goes_thr
 def cursor_of(home: CommHome, handle: str) -> int:
     """Return how many lines the cursor of a handle has passed."""
     batch = inbox.read_unread_batch(home, handle)
-    return batch.start if isinstance(batch, inbox.UnreadBatch) else -1
+    return batch.start if isinstance(batch, inbox.UnreadMessageBatch) else -1

@@ -60,7 +60,7 @@ def acts(session: JoinedSession) -> dict[str, Act]:
 
     def stop(home: CommHome) -> object:
         outcome = turn_end.check_turn_end(home, here, turn)
-        if isinstance(outcome, turn_end.TurnHeld):
+        if isinstance(outcome, turn_end.TurnExtended):
             turn_end.commit_turn_extension(home, outcome)
         return outcome
 
@@ -107,7 +107,7 @@ def test_hook_when_any_step_on_the_disk_fails_then_the_turn_goes_on(
         outcome = on(session, disk, act)
         disk.bury()
         check_whole(session)
-        if isinstance(outcome, turn_end.TurnHeld):
+        if isinstance(outcome, turn_end.TurnExtended):
             assert "run comm-poll.sh" in outcome.reason  # the mail, or that the count failed
         elif name == "stop":
             pytest.fail(f"the turn ended with unread mail: {disk.steps[at - 1]}: {outcome}")
@@ -133,7 +133,7 @@ def test_hook_when_its_process_dies_at_any_step_then_the_next_one_does_the_work(
         if name == "stop":
             told = (session.scratch(f"mail-{KEY}.tick") or "") == "1"
             assert told
-            assert isinstance(outcome, turn_end.TurnHeld) or "floor" not in entry
+            assert isinstance(outcome, turn_end.TurnExtended) or "floor" not in entry
         elif name == "prompt":
             assert entry["floor"] == "user"
             assert "dialog" not in entry
@@ -166,7 +166,7 @@ def test_stop_when_the_process_dies_between_telling_and_remembering_then_it_is_t
 ) -> None:
     prepare(session)
     turn = turn_end.TurnEndEvent(KEY, held_before=False, transcript=str(session.transcript), last_message="")
-    assert isinstance(session.check(turn), turn_end.TurnHeld)  # told, and never remembered
+    assert isinstance(session.check(turn), turn_end.TurnExtended)  # told, and never remembered
     assert session.held(held_before=True) == MAIL
     feedback = session.scratch(f"stop-feedback-{KEY}.jsonl") or ""
     assert [json.loads(line) for line in feedback.splitlines()] == [MAIL, MAIL]

@@ -14,7 +14,7 @@ import pytest
 
 from sot_tui.comm import cursor, frames, inbox, inbox_pages, mounts
 from sot_tui.comm.home import CommHome
-from sot_tui.comm.inbox import Filed, InboxReadFailed, NotFiled, UnreadBatch
+from sot_tui.comm.inbox import AppendFailed, InboxReadFailed, MessagesAppended, UnreadMessageBatch
 from tests.faults.disks import Dying, Failing, dies, steps_of
 from tests.mailbox import TS, Machine, mail_home
 from tests.seams import MountedDisk
@@ -58,7 +58,7 @@ def fresh(folder: Path, start: str) -> list[bytes]:
     return held.splitlines(keepends=True)[: held.count(b"\n")]
 
 
-def filing(folder: Path, disk: Disk) -> Filed | NotFiled:
+def filing(folder: Path, disk: Disk) -> MessagesAppended | AppendFailed:
     home = mail_home_here(folder, disk)
     return inbox.append_lines(home, "a", LINE, wait_s=0)
 
@@ -76,10 +76,10 @@ def lines_of(folder: Path) -> list[bytes]:
 
 def next_is_filed(folder: Path, before: list[bytes]) -> None:
     """The next writer files behind whole lines, and a poll shows them all."""
-    assert isinstance(inbox.append_lines(mail_home_here(folder, MountedDisk()), "a", NEXT, wait_s=0), Filed)
+    assert isinstance(inbox.append_lines(mail_home_here(folder, MountedDisk()), "a", NEXT, wait_s=0), MessagesAppended)
     assert (folder / "inbox" / "a.jsonl").read_bytes() == b"".join(before) + NEXT
     batch = inbox.read_unread_batch(mail_home_here(folder, MountedDisk()), "a", wait_s=0)
-    assert isinstance(batch, UnreadBatch)
+    assert isinstance(batch, UnreadMessageBatch)
     assert [line + b"\n" for line in batch.lines] == [*before, NEXT]
 
 
@@ -100,7 +100,7 @@ def test_file_line_when_any_one_step_fails_then_filed_and_there_or_refused_and_n
         disk = Failing(number, error)
         answer = filing(folder, disk)
         disk.bury()
-        after = [*before, LINE] if isinstance(answer, Filed) else before
+        after = [*before, LINE] if isinstance(answer, MessagesAppended) else before
         assert lines_of(folder) == after, f"{step}: {answer}"
         next_is_filed(folder, after)
 
@@ -112,7 +112,7 @@ def test_file_line_when_a_step_is_done_and_answered_with_an_error_then_the_same(
         disk = Failing(number, errno.ESTALE, lie=True)
         answer = filing(folder, disk)
         disk.bury()
-        after = [*before, LINE] if isinstance(answer, Filed) else before
+        after = [*before, LINE] if isinstance(answer, MessagesAppended) else before
         assert lines_of(folder) == after, f"{step}: {answer}"
         next_is_filed(folder, after)
 
@@ -128,7 +128,7 @@ def test_file_line_when_every_step_from_one_on_fails_then_never_filed_without_be
         answer = filing(folder, disk)
         disk.bury()
         left = lines_of(folder)
-        if isinstance(answer, Filed):
+        if isinstance(answer, MessagesAppended):
             assert left == [*before, LINE], step
         elif "could not be cut back" in answer.reason:
             assert left in (before, [*before, LINE]), step
@@ -168,7 +168,7 @@ def polled(folder: Path, disk: Disk) -> list[bytes]:
     """Poll as the verb does: show, then move the cursor; return what was shown."""
     home = mail_home_here(folder, disk)
     batch = inbox.read_unread_batch(home, "a", wait_s=0)
-    if not isinstance(batch, UnreadBatch):
+    if not isinstance(batch, UnreadMessageBatch):
         assert isinstance(batch, InboxReadFailed)
         return []
     shown = list(batch.lines)

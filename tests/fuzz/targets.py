@@ -173,7 +173,7 @@ def cursors(data: bytes) -> None:
     assert 0 <= place.lines <= place.total == len(lines)
     written = cursor.format_cursor(place.lines, lines[place.lines - 1]) if place.lines else "0"
     assert cursor.read_position(written.encode(), mail) == cursor.ReadPosition(place.lines, place.total)
-    assert mail[: cursor.line_start(mail, place.lines, place.total)] == b"".join(
+    assert mail[: cursor.find_line_start(mail, place.lines, place.total)] == b"".join(
         [text + b"\n" for text in lines[: place.lines]]
     )
 
@@ -213,13 +213,13 @@ def rows(data: bytes) -> None:
     """A row's file describes no row, or one that is still the same when it was written, beside the same tables."""
     try:
         text = data.decode()
-        row = store.parse_row(text, "api")
+        row = store.parse_terminal_record(text, "api")
     except ValueError:
         return
     assert names.is_file_safe_handle(row.id)
     foreign = store.extract_other_toml_tables(text)
-    written = store.format_row(row, foreign)
-    assert store.parse_row(written, "api") == row
+    written = store.format_terminal_record(row, foreign)
+    assert store.parse_terminal_record(written, "api") == row
     assert store.extract_other_toml_tables(written) == foreign
 
 
@@ -320,7 +320,9 @@ TARGETS = {
     "rows": Target(
         rows,
         (
-            store.format_row(ROW, '[kernel]\n  name = "julia"  # mine\n\n[[hooks.list]]\nat = 1\n').encode(),
+            store.format_terminal_record(
+                ROW, '[kernel]\n  name = "julia"  # mine\n\n[[hooks.list]]\nat = 1\n'
+            ).encode(),
             # Tables by names of ours: they were kept, and with them nobody could read what was written.
             b'workspace_id="w"\nslug="api"\nproject_root="/x"\n[label]\na=1\n[\'tui\']\ncommand=["x"]\n',
         ),

@@ -11,7 +11,7 @@ import pytest
 
 from sot_tui.engine.prompts import keyboard
 from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
-from sot_tui.engine.rows.row import FINAL_PHASES, RowRefusal, RowSpec
+from sot_tui.engine.rows.row import FINAL_PHASES, NewTerminalSpec, TerminalRequestRefused
 from sot_tui.wake import dialog, input_box
 from sot_tui.wake.prompt import screen_lines
 from tests.live.received import prompts_received
@@ -52,7 +52,9 @@ class Typed:
                     await asyncio.sleep(0.2)
         except TimeoutError:
             seen = await self.rows.screen(self.row)
-            pytest.fail(seen.sentence if isinstance(seen, RowRefusal) else "\n".join(screen_lines(seen.screen)))
+            pytest.fail(
+                seen.sentence if isinstance(seen, TerminalRequestRefused) else "\n".join(screen_lines(seen.screen))
+            )
         return found
 
     async def prompt(self, text):
@@ -93,7 +95,7 @@ async def typed(machine, set_up, supervised, agent, look):
     command = (shutil.which(agent), *without_shared_server(agent))
     size, colours = ((40, 18), {"NO_COLOR": "1"}) if look == "small" else ((110, 35), {})
     async with supervised(environ={**os.environ, **colours}) as rows:
-        row = await rows.create(RowSpec("api", str(machine.project), command=command, size=size))
+        row = await rows.create(NewTerminalSpec("api", str(machine.project), command=command, size=size))
         yield Typed(rows, row.id, agent, api)
 
 

@@ -53,8 +53,8 @@ def test_start_when_the_address_differs_only_in_case_then_it_is_skipped_or_refus
     run_in("work/Api", "join")
     (folder := comm_home.parent / "play/api").mkdir(parents=True)
     environ = {**os.environ, "SOT_COMM_TEST_HOST": "box", "SOT_SELF_HOST": "box"}
-    assert new_row.plan_new_row(current_home(), environ, CreateRow("", str(folder))).handle == "api-play-box"
-    refusal = new_row.plan_new_row(current_home(), environ, CreateRow("", str(folder), agent_name="api-box"))
+    assert new_row.plan_new_terminal(current_home(), environ, CreateRow("", str(folder))).handle == "api-play-box"
+    refusal = new_row.plan_new_terminal(current_home(), environ, CreateRow("", str(folder), agent_name="api-box"))
     assert "would share its inbox with @Api-box" in str(refusal)
 
 

@@ -6,7 +6,7 @@ import json
 import sys
 from typing import TYPE_CHECKING, Any
 
-from sot_tui.notify.composer import ComposerConfig
+from sot_tui.notify.composer import SummaryCommandConfig
 from sot_tui.notify.event import NotifyEvent
 
 if TYPE_CHECKING:
@@ -53,9 +53,9 @@ def line(said: object) -> bytes:
     return json.dumps(said, separators=(",", ":")).encode() + b"\n"
 
 
-def program(folder: Path, code: str) -> ComposerConfig:
+def program(folder: Path, code: str) -> SummaryCommandConfig:
     """Return a program that runs `code`, as one that composes."""
     path = folder / "composer"
     path.write_text(f"#!{sys.executable} -IS\nimport os, sys\n{code}\n")
     path.chmod(0o755)
-    return ComposerConfig(str(path), "p", "m", "low")
+    return SummaryCommandConfig(str(path), "p", "m", "low")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from threading import Barrier, Thread
 
-from sot_tui.notify.claims import CompletionClaims, CompletionKey, completion_key
+from sot_tui.notify.claims import CompletionKey, PushedTurnRegistry, completion_key
 from tests.notify.pieces import PI_TURN
 from tests.seams import JumpingClock
 
@@ -15,7 +15,7 @@ K = CompletionKey("pi", "s1", "completion", "x")
 def test_claim_when_a_day_has_passed_then_admitted_anew_and_a_duplicate_refreshes_nothing() -> None:
     """NCL-05, NCL-06: a claim lasts 24 hours, and duplicates do not extend it."""
     clock = JumpingClock()
-    claims = CompletionClaims(clock)
+    claims = PushedTurnRegistry(clock)
     first = claims.claim(K)
     assert first
     clock.pass_(23.9 * HOUR)
@@ -31,7 +31,7 @@ def test_claim_when_a_day_has_passed_then_admitted_anew_and_a_duplicate_refreshe
 def test_release_when_the_token_is_the_claims_own_then_the_key_is_free_with_a_new_time() -> None:
     """NCL-09: a job whose delivery fails for good can release its own claim and no other."""
     clock = JumpingClock()
-    claims = CompletionClaims(clock)
+    claims = PushedTurnRegistry(clock)
     first = claims.claim(K)
     assert first is not None
     claims.release(K, first)
@@ -49,7 +49,7 @@ def test_release_when_the_token_is_the_claims_own_then_the_key_is_free_with_a_ne
 def test_claim_when_full_then_the_oldest_goes_and_a_duplicate_made_nothing_younger() -> None:
     """NFY-01, NCL-06, NCL-07: beyond 10,000 claims, each new one displaces the oldest."""
     clock = JumpingClock()
-    claims = CompletionClaims(clock)
+    claims = PushedTurnRegistry(clock)
     keys = [K._replace(completion_id=str(number)) for number in range(10_001)]
     for key in keys[:2]:
         assert claims.claim(key)
@@ -65,7 +65,7 @@ def test_claim_when_full_then_the_oldest_goes_and_a_duplicate_made_nothing_young
 
 def test_claim_when_session_or_harness_differs_then_independent() -> None:
     """NCL-02, NCL-04: two events are duplicates only if harness, session and completion id all match."""
-    claims = CompletionClaims(JumpingClock())
+    claims = PushedTurnRegistry(JumpingClock())
     others = [K, K._replace(session_id="s2"), K._replace(harness="claude-code"), K._replace(completion_id="y")]
     assert all(claims.claim(key) for key in others)
 
@@ -76,7 +76,7 @@ def test_key_when_only_the_text_differs_then_the_same() -> None:
 
 
 def test_claim_when_many_race_on_one_key_then_exactly_one_wins() -> None:
-    claims = CompletionClaims(JumpingClock())
+    claims = PushedTurnRegistry(JumpingClock())
     start, won = Barrier(8), []
 
     def race() -> None:

@@ -13,13 +13,13 @@ from sot_tui.base.clock import SystemClock
 from sot_tui.comm.home import current_home
 from sot_tui.notify import composer as composers
 from sot_tui.notify.composer import (
-    ComposerConfig,
-    SummaryComposer,
+    SummaryCommandConfig,
+    SummaryCommandRunner,
     SummaryResult,
     encode_request,
     make_push_text_generator,
     parse_response,
-    read_composer_config,
+    read_summary_command_config,
 )
 from sot_tui.notify.generated_text import is_valid_push_body, is_valid_session_label
 from sot_tui.notify.labels import SessionLabelStore
@@ -32,24 +32,26 @@ if TYPE_CHECKING:
 GOOD = b'{"version":1,"ok":true,"body":"Tests pass."}\n'
 
 
-def composed(model: ComposerConfig, limit: float = 30) -> SummaryResult:
-    return SummaryComposer(model, os.environ, SystemClock(), limit).compose(PI_TURN)
+def composed(model: SummaryCommandConfig, limit: float = 30) -> SummaryResult:
+    return SummaryCommandRunner(model, os.environ, SystemClock(), limit).compose(PI_TURN)
 
 
 def test_configuration_when_variables_are_set_then_they_count_and_empty_ones_are_errors(tmp_path: Path) -> None:
-    assert read_composer_config({}) == ComposerConfig("steward-pi-helper", "openai-codex", "gpt-5.6-luna", "low")
-    legacy = {"STEWARD_PI_HELPER": "x", "STEWARD_PI_MODEL": "y", "ANTHROPIC_SMALL_FAST_MODEL": "z"}
-    assert read_composer_config(legacy) == read_composer_config({})
-    said = {"HELPER_BIN": "/h", "MODEL_PROVIDER": "p", "MODEL_ID": "m", "MODEL_THINKING": "max"}
-    assert read_composer_config({f"STEWARD_{name}": value for name, value in said.items()}) == ComposerConfig(
-        "/h", "p", "m", "max"
+    assert read_summary_command_config({}) == SummaryCommandConfig(
+        "steward-pi-helper", "openai-codex", "gpt-5.6-luna", "low"
     )
-    assert read_composer_config({"STEWARD_HELPER_BIN": "a\nb"}) is None
+    legacy = {"STEWARD_PI_HELPER": "x", "STEWARD_PI_MODEL": "y", "ANTHROPIC_SMALL_FAST_MODEL": "z"}
+    assert read_summary_command_config(legacy) == read_summary_command_config({})
+    said = {"HELPER_BIN": "/h", "MODEL_PROVIDER": "p", "MODEL_ID": "m", "MODEL_THINKING": "max"}
+    assert read_summary_command_config(
+        {f"STEWARD_{name}": value for name, value in said.items()}
+    ) == SummaryCommandConfig("/h", "p", "m", "max")
+    assert read_summary_command_config({"STEWARD_HELPER_BIN": "a\nb"}) is None
     for name in ("HELPER_BIN", "MODEL_PROVIDER", "MODEL_ID", "MODEL_THINKING"):
-        assert read_composer_config({f"STEWARD_{name}": ""}) is None
-    assert read_composer_config({"STEWARD_MODEL_THINKING": "most"}) is None
-    assert read_composer_config({"STEWARD_MODEL_ID": "月" * 85 + "x"})
-    assert read_composer_config({"STEWARD_MODEL_ID": "月" * 86}) is None
+        assert read_summary_command_config({f"STEWARD_{name}": ""}) is None
+    assert read_summary_command_config({"STEWARD_MODEL_THINKING": "most"}) is None
+    assert read_summary_command_config({"STEWARD_MODEL_ID": "月" * 85 + "x"})
+    assert read_summary_command_config({"STEWARD_MODEL_ID": "月" * 86}) is None
     words = make_push_text_generator(None, SessionLabelStore(current_home(), str(tmp_path / "base")))
     assert words(PI_TURN) == GeneratedPushText(error="invalid configuration")
     assert words(ASKED) == GeneratedPushText()
@@ -69,7 +71,7 @@ def test_request_when_a_program_reads_it_then_the_exact_line_and_no_argument(tmp
 def test_request_when_a_name_is_asked_for_then_the_one_so_far_goes_along(tmp_path: Path) -> None:
     code = f"open({str(tmp_path / 'got')!r}, 'ab').write(sys.stdin.buffer.read())\n"
     model = program(tmp_path, f"{code}sys.stdout.buffer.write({GOOD!r})")
-    got = SummaryComposer(model, os.environ, SystemClock(), 30).compose(PI_TURN, "Fix the parser", refresh=True)
+    got = SummaryCommandRunner(model, os.environ, SystemClock(), 30).compose(PI_TURN, "Fix the parser", refresh=True)
     assert got == SummaryResult("Tests pass.")
     assert (tmp_path / "got").read_bytes().endswith(b',"label":{"current":"Fix the parser","refresh":true}}\n')
 
@@ -78,16 +80,16 @@ def test_environment_when_the_program_looks_then_the_secrets_of_the_push_are_not
     code = "import json\nwords = '-'.join(name for name in os.environ if name.startswith(('STEWARD', 'LISTEN')))\n"
     model = program(tmp_path, code + "print(json.dumps({'version': 1, 'ok': True, 'body': words}))")
     secrets = {"STEWARD_NTFY_URL": "u", "STEWARD_NTFY_TOKEN_FILE": "t", "LISTEN_FDS": "1", "STEWARD_KEPT": "k"}
-    writer = SummaryComposer(model, {**os.environ, **secrets}, SystemClock(), 30)
+    writer = SummaryCommandRunner(model, {**os.environ, **secrets}, SystemClock(), 30)
     assert writer.compose(PI_TURN) == SummaryResult("STEWARD_KEPT")
 
 
 def test_request_when_a_text_is_none_then_the_program_is_not_started(tmp_path: Path) -> None:
-    assert encode_request(ComposerConfig("x", "p", "m", "low"), PI_TURN._replace(user="\ud800")) is None
+    assert encode_request(SummaryCommandConfig("x", "p", "m", "low"), PI_TURN._replace(user="\ud800")) is None
     model = program(tmp_path, f"open({str(tmp_path / 'ran')!r}, 'w')")
-    got = SummaryComposer(model, {}, SystemClock()).compose(PI_TURN._replace(user="\ud800"))
+    got = SummaryCommandRunner(model, {}, SystemClock()).compose(PI_TURN._replace(user="\ud800"))
     assert got == SummaryResult(error="invalid compose request")
-    assert SummaryComposer(model, {}, SystemClock()).compose(PI_TURN, "L" * 121).error == "invalid compose request"
+    assert SummaryCommandRunner(model, {}, SystemClock()).compose(PI_TURN, "L" * 121).error == "invalid compose request"
     assert encode_request(model, PI_TURN, "月" * 40)
     assert not (tmp_path / "ran").exists()
 
@@ -216,7 +218,7 @@ def test_body_when_it_has_markup_then_not_plain(body: str) -> None:
 
 
 def test_program_when_missing_then_unavailable() -> None:
-    assert composed(ComposerConfig("no-such-program-here", "p", "m", "low")) == SummaryResult(
+    assert composed(SummaryCommandConfig("no-such-program-here", "p", "m", "low")) == SummaryResult(
         error="helper unavailable"
     )
 
@@ -241,7 +243,7 @@ def test_composer_when_canceled_then_what_runs_ends_and_nothing_starts(tmp_path:
     os.mkfifo(tmp_path / "ran")
     code = f"open({str(tmp_path / 'ran')!r}, 'w').close()\nimport signal\nsignal.pause()"
     model = program(tmp_path, code)
-    writer = SummaryComposer(model, os.environ, SystemClock(), 30)
+    writer = SummaryCommandRunner(model, os.environ, SystemClock(), 30)
     got: list[SummaryResult] = []
     thread = Thread(target=lambda: got.append(writer.compose(PI_TURN)))
     thread.start()

@@ -109,7 +109,7 @@ async def asked(data: bytes) -> bytes:
 
 def mail(home: CommHome, text: str, to: str = OPERATOR) -> None:
     one = frames.encode_frame("anna", to, "r", text, format_timestamp(home.clock.now()))
-    assert isinstance(inbox.append_lines(home, OPERATOR, one), inbox.Filed)
+    assert isinstance(inbox.append_lines(home, OPERATOR, one), inbox.MessagesAppended)
 
 
 def book(home: CommHome) -> dict[str, Any]:

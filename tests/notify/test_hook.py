@@ -76,7 +76,7 @@ def test_native_when_neither_event_nor_session_then_unsupported() -> None:
 
 def test_harness_when_unknown_then_refused() -> None:
     with pytest.raises(hook.InvalidHookPayload, match="unknown harness"):
-        hook.validate_harness("codex")
+        hook.validate_agent_name("codex")
     assert refusal(json.dumps({**PI, "harness": "codex"}).encode()) == "unsupported canonical schema"
     assert refusal(json.dumps(PI).encode(), "claude-code") == "harness mismatch"
     assert refusal(json.dumps(STOP).encode(), "pi") == "Pi payload must be canonical"

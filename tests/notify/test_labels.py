@@ -15,7 +15,7 @@ import pytest
 from sot_tui.base.clock import SystemClock
 from sot_tui.comm.home import CommHome, current_home
 from sot_tui.notify import delivery, labels
-from sot_tui.notify.composer import SummaryComposer, make_push_text_generator
+from sot_tui.notify.composer import SummaryCommandRunner, make_push_text_generator
 from sot_tui.notify.decision_log import SendResult
 from sot_tui.notify.delivery import DeliveryContext
 from sot_tui.notify.labels import LabelsUnavailable, LabelUpdatePlan, SessionLabelStore, hash_string_pair
@@ -296,7 +296,7 @@ class Pushes:
         head += "import json\nasked = json.loads(line)['label']\n"
         self.base = base
         self.sent: list[PushNotification] = []
-        composer = SummaryComposer(program(folder, head + code), os.environ, SystemClock(), 30)
+        composer = SummaryCommandRunner(program(folder, head + code), os.environ, SystemClock(), 30)
         words = make_push_text_generator(composer, SessionLabelStore(current_home(), str(base)))
         self.channel = DeliveryContext(current_home(), str(base), "earth", self.send, print, print, words)
 

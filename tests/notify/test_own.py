@@ -12,7 +12,7 @@ from sot_tui.comm.cursor import line_hash
 from sot_tui.fleet.values import LockPhase, LockState
 from sot_tui.notify import engine_pushes
 from sot_tui.notify.decide import INFO
-from sot_tui.notify.engine_pushes import InboxLineMark, PushLedger, ScannedInboxLine
+from sot_tui.notify.engine_pushes import InboxLineFingerprint, PushQueueState, ScannedInboxLine
 
 NOW = 1_780_000_000.0
 DEAD = LockState(
@@ -31,10 +31,10 @@ def found(
     number: int, text: str = "hello", to: str = "me", sender: str = "anna", *, read: bool = False
 ) -> ScannedInboxLine:
     line = frames.encode_frame(sender, to, "r", f"{text} {number}", "2026-01-02T03:04:05Z").rstrip(b"\n")
-    return ScannedInboxLine(InboxLineMark(number, line_hash(line)), line, read)
+    return ScannedInboxLine(InboxLineFingerprint(number, line_hash(line)), line, read)
 
 
-def after(book: PushLedger, *lines: ScannedInboxLine) -> PushLedger:
+def after(book: PushQueueState, *lines: ScannedInboxLine) -> PushQueueState:
     """Return the book after a look that found an inbox with these lines."""
     seen = book.mail.get("me", ())
     new = engine_pushes.find_new_inbox_lines(seen, lines)
@@ -44,11 +44,11 @@ def after(book: PushLedger, *lines: ScannedInboxLine) -> PushLedger:
 
 
 def test_mail_when_it_was_there_at_the_first_look_then_nothing_is_pushed() -> None:
-    assert after(PushLedger(), *(found(number) for number in range(1, 500))).waiting == ()
+    assert after(PushQueueState(), *(found(number) for number in range(1, 500))).waiting == ()
 
 
 def test_mail_when_new_then_one_push_for_each_and_none_at_the_next_look() -> None:
-    book = after(after(PushLedger()), found(1), found(2, "ask\n# you"))
+    book = after(after(PushQueueState()), found(1), found(2, "ask\n# you"))
     assert [(push.title, push.body) for push in book.waiting] == [
         ("mail from @anna · box", "hello 1"),
         ("mail from @anna · box", "ask you 2"),
@@ -58,20 +58,20 @@ def test_mail_when_new_then_one_push_for_each_and_none_at_the_next_look() -> Non
 
 
 def test_mail_when_it_is_read_a_broadcast_ones_own_or_torn_then_no_push() -> None:
-    torn = ScannedInboxLine(InboxLineMark(4, "1-2"), b"{torn", read=False)
-    book = after(after(PushLedger()), found(1, read=True), found(2, to=""), found(3, sender="me"), torn)
+    torn = ScannedInboxLine(InboxLineFingerprint(4, "1-2"), b"{torn", read=False)
+    book = after(after(PushQueueState()), found(1, read=True), found(2, to=""), found(3, sender="me"), torn)
     assert book.waiting == ()
     assert len(book.mail["me"]) == 4
 
 
 def test_mail_when_many_come_at_once_then_one_push_tells_of_all() -> None:
-    book = after(after(PushLedger()), *(found(number, sender=f"s{number % 2}") for number in range(1, 9)))
+    book = after(after(PushQueueState()), *(found(number, sender=f"s{number % 2}") for number in range(1, 9)))
     assert [(push.title, push.body) for push in book.waiting] == [("8 messages · box", "From @s1, @s0")]
 
 
 def test_mail_when_the_last_line_was_cut_back_then_the_others_are_not_told_again_and_the_next_is() -> None:
     """RT1-05: a failed write is rolled back, so the next message reuses its line number."""
-    book = after(after(PushLedger()), found(1), found(2))
+    book = after(after(PushQueueState()), found(1), found(2))
     cut = after(book, found(1))
     assert cut.waiting == book.waiting
     again = after(cut, found(1), found(2, "another"))
@@ -79,7 +79,7 @@ def test_mail_when_the_last_line_was_cut_back_then_the_others_are_not_told_again
 
 
 def test_mail_when_the_inbox_is_another_one_then_its_mail_is_new() -> None:
-    book = after(after(PushLedger()), found(1), found(2))._replace(waiting=())
+    book = after(after(PushQueueState()), found(1), found(2))._replace(waiting=())
     assert (
         engine_pushes.find_new_inbox_lines(book.mail["me"], [found(1, "else")]) is None
     )  # so all of it has to be looked at
@@ -87,7 +87,7 @@ def test_mail_when_the_inbox_is_another_one_then_its_mail_is_new() -> None:
 
 
 def test_marks_when_an_inbox_grows_then_a_bounded_number_is_kept() -> None:
-    book = after(PushLedger(), *(found(number) for number in range(1, 200)))
+    book = after(PushQueueState(), *(found(number) for number in range(1, 200)))
     assert [mark.line for mark in book.mail["me"]] == list(range(200 - engine_pushes.MAX_MARKS, 200))
     assert [
         one.at.line
@@ -101,8 +101,8 @@ def test_marks_when_an_inbox_grows_then_a_bounded_number_is_kept() -> None:
 
 
 def test_lock_when_it_stands_too_long_then_one_push_until_it_was_free() -> None:
-    book = engine_pushes.queue_stuck_lock_push(PushLedger(), DEAD._replace(age_s=89), "box", NOW)
-    assert book == PushLedger()
+    book = engine_pushes.queue_stuck_lock_push(PushQueueState(), DEAD._replace(age_s=89), "box", NOW)
+    assert book == PushQueueState()
     book = engine_pushes.queue_stuck_lock_push(book, DEAD, "box", NOW)
     assert [(push.title, push.body) for push in book.waiting] == [
         ("registry lock wedged · box", "Held by lab pid 7 start 9 for 1m: it is dead")
@@ -118,13 +118,13 @@ def test_lock_when_nobody_can_say_whose_it_is_then_a_push_too(phase: LockPhase) 
     strange = LockState(phase, age_s=100, looks=2, looked_at=NOW)
     grip = "Unreadable" if phase is LockPhase.UNREADABLE else "Held"
     assert (
-        engine_pushes.queue_stuck_lock_push(PushLedger(), strange, "box", NOW).waiting[0].body
+        engine_pushes.queue_stuck_lock_push(PushQueueState(), strange, "box", NOW).waiting[0].body
         == f"{grip} for 1m: its holder is not known"
     )
 
 
 def test_push_when_it_fails_then_tried_again_after_pauses_that_grow_and_given_up_after_a_day() -> None:
-    book = after(after(PushLedger()), found(1))
+    book = after(after(PushQueueState()), found(1))
     now, pauses = NOW, []
     while (push := engine_pushes.next_due_push(book, now)) is not None:
         assert engine_pushes.next_due_push(engine_pushes.mark_push_as_sending(book, push), now) is None
@@ -140,7 +140,7 @@ def test_push_when_it_fails_then_tried_again_after_pauses_that_grow_and_given_up
 
 
 def test_push_when_it_is_delivered_then_gone_and_one_that_was_cut_short_is_not_sent_again() -> None:
-    book = after(after(PushLedger()), found(1), found(2))
+    book = after(after(PushQueueState()), found(1), found(2))
     first, second = book.waiting
     assert engine_pushes.remove_push(engine_pushes.mark_push_as_sending(book, first), first).waiting == (second,)
     assert engine_pushes.drop_interrupted_pushes(engine_pushes.mark_push_as_sending(book, first)) == (
@@ -151,7 +151,7 @@ def test_push_when_it_is_delivered_then_gone_and_one_that_was_cut_short_is_not_s
 
 
 def test_book_when_kept_and_read_then_the_same() -> None:
-    book = engine_pushes.queue_stuck_lock_push(after(after(PushLedger()), found(1)), DEAD, "box", NOW)
+    book = engine_pushes.queue_stuck_lock_push(after(after(PushQueueState()), found(1)), DEAD, "box", NOW)
     assert engine_pushes.decode_push_ledger(json.loads(json.dumps(engine_pushes.encode_push_ledger(book)))) == book
 
 
@@ -174,7 +174,7 @@ def test_book_when_it_is_none_then_refused(said: object) -> None:
 
 
 def test_waiting_when_the_topic_is_away_for_long_then_bounded() -> None:
-    book = after(PushLedger())
+    book = after(PushQueueState())
     for number in range(1, 300):
         book = after(book, *(found(each) for each in range(max(1, number - 5), number + 1)))
     assert len(book.waiting) == engine_pushes.MAX_QUEUED

@@ -89,15 +89,15 @@ def until(fact: Callable[[], object], what: str) -> None:
 def test_hours_when_asked_of_a_minute_then_quiet_from_their_start_to_before_their_end(
     hours: QuietHours | None, minute: int, is_quiet: bool
 ) -> None:
-    assert quiet.is_quiet(hours, minute) is is_quiet
+    assert quiet.is_quiet_time(hours, minute) is is_quiet
 
 
 def test_blocked_when_the_settings_let_it_pass_then_only_it_does() -> None:
-    assert not quiet.should_hold(NOON, BLOCKED, 12 * 60)
-    assert quiet.should_hold(NOON, DONE, 12 * 60)
-    assert quiet.should_hold(NOON, INFO, 12 * 60)
-    assert quiet.should_hold(NIGHT, BLOCKED, 0)
-    assert not quiet.should_hold(NIGHT, BLOCKED, 12 * 60)
+    assert not quiet.should_hold_for_quiet_hours(NOON, BLOCKED, 12 * 60)
+    assert quiet.should_hold_for_quiet_hours(NOON, DONE, 12 * 60)
+    assert quiet.should_hold_for_quiet_hours(NOON, INFO, 12 * 60)
+    assert quiet.should_hold_for_quiet_hours(NIGHT, BLOCKED, 0)
+    assert not quiet.should_hold_for_quiet_hours(NIGHT, BLOCKED, 12 * 60)
 
 
 def test_digest_when_many_were_held_then_the_newest_are_told_the_others_counted_and_the_most_urgent_rules() -> None:

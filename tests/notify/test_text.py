@@ -39,9 +39,9 @@ def test_shared_and_tail_when_any_text_then_characters_stay_whole(user: str, ass
     """NFR-17: long text is cut from the front, between characters."""
     kept = text.trim_texts_to_byte_limit(user * 200, assistant * 300)
     assert text.utf8_size(kept[0]) + text.utf8_size(kept[1]) <= 8192
-    assert text.utf8_size(text.last_bytes(user, limit)) <= limit
-    assert user.endswith(text.last_bytes(user, limit))
-    assert user.startswith(text.first_bytes(user, limit))
+    assert text.utf8_size(text.keep_last_utf8_bytes(user, limit)) <= limit
+    assert user.endswith(text.keep_last_utf8_bytes(user, limit))
+    assert user.startswith(text.keep_first_utf8_bytes(user, limit))
 
 
 @pytest.mark.parametrize(

@@ -80,7 +80,7 @@ ANY = st.sampled_from([0.5, -1, float("nan"), 10**400, None, [], "x", "\ud83d", 
 @drawn(st.lists(st.tuples(st.just(1) | ANY, st.sampled_from("orix"), ANY), max_size=3), few=60, many=3000)
 def test_recording_when_it_is_accepted_then_it_can_be_replayed(events):
     try:
-        cast = asciicast.parse("\n".join(map(json.dumps, [{"width": 9, "height": 3}, *events])).encode())
+        cast = asciicast.parse_asciicast("\n".join(map(json.dumps, [{"width": 9, "height": 3}, *events])).encode())
     except ValueError:
         return
     screen_verb.replay_recording_until(*cast, None)
@@ -88,7 +88,7 @@ def test_recording_when_it_is_accepted_then_it_can_be_replayed(events):
 
 def test_recording_when_cut_at_any_byte_then_the_whole_events_are_kept():
     start, last = b'{"width":9,"height":3}\n[1,"o","a"]\n', '[2,"o","项😀"]'.encode()
-    assert all(asciicast.parse(start + last[:cut])[2] == [(1, "o", "a")] for cut in range(len(last)))
+    assert all(asciicast.parse_asciicast(start + last[:cut])[2] == [(1, "o", "a")] for cut in range(len(last)))
 
 
 def test_count_when_one_message_is_added_then_only_that_is_parsed(comm_home, monkeypatch):

@@ -16,7 +16,7 @@ from hypothesis import given, strategies as st
 from sot_tui.base import processes
 from sot_tui.comm.home import current_home
 from sot_tui.engine.rows import environment_origin
-from sot_tui.engine.rows.row import RowPhase, RowSpec
+from sot_tui.engine.rows.row import NewTerminalSpec, TerminalPhase
 from sot_tui.work import project_environment
 from tests.e2e.box import Box
 from tests.e2e.test_sotd import Daemons, asked
@@ -82,11 +82,11 @@ def test_row_when_a_verb_then_a_dashboard_starts_it_then_it_has_their_environmen
 async def test_row_when_it_crashes_under_the_next_engine_then_environment_and_folder_are_kept(supervised, tmp_path):
     (tmp_path / "api").mkdir()
     async with supervised(environ={"LOGIN": "first"}) as rows:
-        assert (await rows.create(RowSpec("a", str(tmp_path), folder="/usr"))).code == "no_such_path"
-        row = await rows.create(RowSpec("a", str(tmp_path), command=("cat",), folder=f"{tmp_path}/api"))
+        assert (await rows.create(NewTerminalSpec("a", str(tmp_path), folder="/usr"))).code == "no_such_path"
+        row = await rows.create(NewTerminalSpec("a", str(tmp_path), command=("cat",), folder=f"{tmp_path}/api"))
     async with supervised(environ={"LOGIN": "second"}, crash_pauses=(0.0,)) as rows:
         os.kill(agent()[0], signal.SIGKILL)
-        await until(lambda: rows.find(row.id).run != row.run and rows.find(row.id).phase is RowPhase.READY)
+        await until(lambda: rows.find(row.id).run != row.run and rows.find(row.id).phase is TerminalPhase.READY)
         _, environ, cwd = agent()
         assert (environ["LOGIN"], cwd) == ("first", f"{tmp_path}/api")
 
@@ -165,7 +165,7 @@ async def test_row_when_systemd_runs_then_a_scope_is_asked_for_by_pid_and_a_refu
     (Path(os.environ["XDG_RUNTIME_DIR"]) / "bus").touch()
     program(tmp_path / "busctl", f'echo "$@" >>{tmp_path}/calls; exit 1')
     async with supervised(environ={"PATH": f"{tmp_path}:/usr/bin:/bin"}) as rows:
-        row = await rows.create(RowSpec("a", str(tmp_path), command=("cat",)))
+        row = await rows.create(NewTerminalSpec("a", str(tmp_path), command=("cat",)))
         pid = agent()[0]
     new, old = (tmp_path / "calls").read_text().splitlines()
     assert f"sot-row-{row.id}-{pid}.scope fail 3 PIDs au 1 {pid} " in new

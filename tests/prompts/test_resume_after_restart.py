@@ -45,7 +45,7 @@ class ResumedQueue:
 
     async def step_through(self, *routes):
         for self.route in routes:
-            await self.worker.step(FAILED)
+            await self.worker.deliver_next_if_ready(FAILED)
         return self.all["key"].paused
 
 

@@ -73,6 +73,6 @@ def test_offset_when_the_cursor_was_written_from_a_shown_line_then_it_stands_jus
     shown = data.draw(st.integers(0, len(lines)))
     said = cursor.format_cursor(shown, lines[shown - 1]) if shown else "0"
     assert cursor.read_position(said.encode(), inbox) == cursor.ReadPosition(shown, len(lines))
-    assert inbox[cursor.line_start(inbox, shown, len(lines)) :] == b"\n".join(
+    assert inbox[cursor.find_line_start(inbox, shown, len(lines)) :] == b"\n".join(
         [*lines[shown:], tail.replace(b"\n", b"")]
     )

@@ -63,7 +63,7 @@ class InboxMachine(RuleBasedStateMachine):
     @rule(sender=SENDERS, body=BODIES)
     def a_writer_files(self, sender: str, body: str) -> None:
         line = self.line(sender, body)
-        assert isinstance(inbox.append_lines(self.home, "a", line, wait_s=0), inbox.Filed)
+        assert isinstance(inbox.append_lines(self.home, "a", line, wait_s=0), inbox.MessagesAppended)
         self.kept.append(line)
 
     @rule(body=BODIES, at=st.integers(1, 16), after=st.booleans(), part=st.none() | st.integers(0, 60))
@@ -76,14 +76,14 @@ class InboxMachine(RuleBasedStateMachine):
             if line in self.path.read_bytes() if self.path.exists() else False:
                 self.kept.append(line)
         else:
-            assert isinstance(filed, inbox.Filed)
+            assert isinstance(filed, inbox.MessagesAppended)
             self.kept.append(line)
 
     @rule(body=BODIES, at=st.integers(1, 16), error=st.sampled_from([5, 28, 116]))
     def a_writer_meets_a_fault(self, body: str, at: int, error: int) -> None:
         line = self.line("b", body)
         disk = Failing(at, error)
-        if isinstance(inbox.append_lines(self.on(disk), "a", line, wait_s=0), inbox.Filed):
+        if isinstance(inbox.append_lines(self.on(disk), "a", line, wait_s=0), inbox.MessagesAppended):
             self.kept.append(line)
         disk.bury()
 
@@ -105,11 +105,11 @@ class InboxMachine(RuleBasedStateMachine):
     @rule()
     def a_reader_polls(self) -> None:
         batch = inbox.read_unread_batch(self.home, "a", wait_s=0)
-        assert isinstance(batch, inbox.UnreadBatch)
+        assert isinstance(batch, inbox.UnreadMessageBatch)
         assert [line + b"\n" for line in batch.lines] == self.kept[self.shown_up_to :]
         assert batch.start == self.shown_up_to
         assert not batch.note
-        assert isinstance(inbox.write_cursor(self.home, "a", batch), inbox.CursorSaved)
+        assert isinstance(inbox.write_cursor(self.home, "a", batch), inbox.ReadPositionSaved)
         self.shown_up_to = len(self.kept)
 
     @rule(at=st.integers(1, 20), after=st.booleans())
@@ -118,7 +118,7 @@ class InboxMachine(RuleBasedStateMachine):
         before = self.shown_up_to
         try:
             batch = inbox.read_unread_batch(home, "a", wait_s=0)
-            if not isinstance(batch, inbox.UnreadBatch):
+            if not isinstance(batch, inbox.UnreadMessageBatch):
                 return
             shown = [line + b"\n" for line in batch.lines]
             # An unreadable cursor or a broken lock may show a line again; it never leaves one out.
@@ -142,20 +142,20 @@ class InboxMachine(RuleBasedStateMachine):
         with self.path.open("wb") as file:
             file.write(whole + lost)
         batch = inbox.read_unread_batch(self.home, "a", wait_s=0)
-        assert isinstance(batch, inbox.UnreadBatch)
+        assert isinstance(batch, inbox.UnreadMessageBatch)
         assert batch.lines == [lost[:-1]]
         inbox.write_cursor(self.home, "a", batch)
         with self.path.open("wb") as file:
             file.write(whole)
         again = inbox.read_unread_batch(self.home, "a", wait_s=0)
-        assert isinstance(again, inbox.UnreadBatch)
+        assert isinstance(again, inbox.UnreadMessageBatch)
         assert (again.lines, bool(again.note)) == ([], True)
         # The next line takes the lost one's place: it is shown, with the note, and no line is left out.
         new = self.line("b", body)
-        assert isinstance(inbox.append_lines(self.home, "a", new, wait_s=0), inbox.Filed)
+        assert isinstance(inbox.append_lines(self.home, "a", new, wait_s=0), inbox.MessagesAppended)
         self.kept.append(new)
         found = inbox.read_unread_batch(self.home, "a", wait_s=0)
-        assert isinstance(found, inbox.UnreadBatch)
+        assert isinstance(found, inbox.UnreadMessageBatch)
         assert (found.lines, bool(found.note)) == ([new[:-1]], True)
         inbox.write_cursor(self.home, "a", found)
         self.shown_up_to = len(self.kept)

@@ -11,7 +11,7 @@ from hypothesis import given, strategies as st
 from sot_tui.base.disk import Disk
 from sot_tui.comm import cursor, frames, inbox
 from sot_tui.comm.home import CommHome, ensure_comm_home
-from sot_tui.comm.inbox import Filed, NotFiled, UnreadBatch, UnreadCount
+from sot_tui.comm.inbox import AppendFailed, MessagesAppended, UnreadCount, UnreadMessageBatch
 from tests.mailbox import mail_home
 from tests.seams import MountedDisk
 
@@ -67,9 +67,9 @@ def test_lines_when_found_in_blocks_then_they_are_those_of_the_whole_inbox(
     Path(home.inbox("h")).write_bytes(whole)
     Path(home.cursor("h")).write_bytes(said)
     at = cursor.read_position(said, whole)
-    past = whole[cursor.line_start(whole, at.lines, at.total) :].split(b"\n")[:-1]
+    past = whole[cursor.find_line_start(whole, at.lines, at.total) :].split(b"\n")[:-1]
     batch = inbox.read_unread_batch(home, "h", manager="")
-    assert isinstance(batch, UnreadBatch)
+    assert isinstance(batch, UnreadMessageBatch)
     assert (batch.lines, batch.start, batch.total, bool(batch.note)) == (past, at.lines, at.total, at.stepped_back)
     count = inbox.count_unread(home, "h", manager="")
     wanted = [line for line in past if frames.is_mail_for(line, "h")]
@@ -114,7 +114,7 @@ def test_batch_when_a_big_inbox_was_shown_but_for_one_line_then_only_that_is_hel
         peak = tracemalloc.get_traced_memory()[1]
     finally:
         tracemalloc.stop()
-    assert isinstance(batch, UnreadBatch)
+    assert isinstance(batch, UnreadMessageBatch)
     assert (batch.lines, batch.start, batch.total) == ([line[:-1]], lines - 1, lines)
     assert peak < HELD
 
@@ -134,13 +134,13 @@ def test_count_when_a_writer_comes_while_lines_are_parsed_then_it_files_at_once_
                 filed.append(inbox.append_lines(home, "h", MINE, wait_s=0))
             return super().read_at(descriptor, count, offset)
 
-    assert isinstance(inbox.append_lines(home, "h", MINE), Filed)
+    assert isinstance(inbox.append_lines(home, "h", MINE), MessagesAppended)
     assert inbox.count_unread(home._replace(disk=Meanwhile()), "h") == UnreadCount(
         1, 1, "2026-01-02T03:04:05Z", newest=1
     )
-    assert isinstance(filed[0], NotFiled)
+    assert isinstance(filed[0], AppendFailed)
     assert "was held for 0s" in filed[0].reason
-    assert isinstance(filed[1], Filed)
+    assert isinstance(filed[1], MessagesAppended)
     after = inbox.count_unread(home, "h")
     assert isinstance(after, UnreadCount)
     assert after.unread == 2

@@ -20,7 +20,7 @@ from hypothesis import HealthCheck, settings, strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule, run_state_machine_as_test
 
 from sot_tui.base.process_proof import ProcessRecord, parse_record
-from sot_tui.base.race_points import set_listener
+from sot_tui.base.race_points import set_race_point_listener
 from sot_tui.comm import registry_lock
 from sot_tui.comm.home import CommHome
 from sot_tui.comm.registry_lock import (
@@ -125,7 +125,7 @@ class Fleet(RuleBasedStateMachine):
             self.start(machine)
 
     def teardown(self) -> None:
-        set_listener(None)
+        set_race_point_listener(None)
         try:
             self.everybody_gone_then_a_newcomer_gets_through()
         finally:
@@ -329,11 +329,11 @@ class Fleet(RuleBasedStateMachine):
     ) -> None:
         among = among or self.living()
         self.data, self.acting = data, among[index % len(among)]
-        set_listener(self.at_a_point)
+        set_race_point_listener(self.at_a_point)
         try:
             what(self.acting)
         finally:
-            set_listener(None)
+            set_race_point_listener(None)
             self.data = self.acting = None
 
     # -- what must hold -----------------------------------------------------------------------------------------------

@@ -6,7 +6,7 @@ from hypothesis import given, strategies as st
 
 from sot_tui.wake import choices, dialog, policy, prompt
 from sot_tui.wake.policy import TerminalObservation, TerminalWakeContext, WakeAction
-from sot_tui.wake.prompt import PromptVerdict
+from sot_tui.wake.prompt import InputBoxVerdict
 from sot_tui.wake.terminal import TerminalEmulator
 
 COLUMNS, LINES = 40, 8
@@ -69,7 +69,7 @@ def test_screen_when_it_is_taken_for_free_then_the_contract_s_words_hold_for_it(
     terminal.feed(f"{text}\x1b[0m\x1b[6;1H{RULE}\r\n❯\u00a0\r\n{RULE}\x1b[7;3H{text[-1:]}".encode(), 0.0)
     screen = terminal.snapshot(0.0)
     seen = prompt.read_claude_prompt(screen)
-    if seen.verdict is PromptVerdict.FREE:
+    if seen.verdict is InputBoxVerdict.FREE:
         rows = prompt.screen_lines(screen)
         row = screen.rows[screen.cursor_y]
         assert all(prompt.is_horizontal_rule(rows[at], COLUMNS) for at in (screen.cursor_y - 1, screen.cursor_y + 1))
@@ -79,4 +79,4 @@ def test_screen_when_it_is_taken_for_free_then_the_contract_s_words_hold_for_it(
         assert all(cell.reverse for cell in undimmed)
         assert dialog.detect_dialog(screen) is None
     judged = policy.decide_wake(TerminalObservation(screen), TerminalWakeContext(), 2.0)
-    assert judged.action is WakeAction.NO or seen.verdict is not PromptVerdict.REFUSED
+    assert judged.action is WakeAction.NO or seen.verdict is not InputBoxVerdict.REFUSED

@@ -53,7 +53,7 @@ def supervised(comm_home: Path) -> Iterator[Supervised]:
         )
         rows.said = said  # type: ignore[attr-defined]  # for the tests to read
         if begins:
-            await rows.begin()
+            await rows.start_monitoring()
         try:
             yield rows
         finally:

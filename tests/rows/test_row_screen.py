@@ -12,8 +12,8 @@ import pytest
 from textual import events
 
 from sot_tui.engine.client import TerminalUnavailable
-from sot_tui.engine.rows.row import Row, RowSpec
-from sot_tui.fleet.state import row_key
+from sot_tui.engine.rows.row import NewTerminalSpec, Row
+from sot_tui.fleet.state import terminal_list_key
 from tests.screens.real import Opened, joined, put
 
 if TYPE_CHECKING:
@@ -102,10 +102,10 @@ async def rowed(
     async with joined(comm_home, size) as opened:
         await opened.until(lambda: opened.engine.rows is not None, "the rows")
         assert opened.engine.rows is not None
-        row = await opened.engine.rows.create(RowSpec("api", str(project), command=command))
+        row = await opened.engine.rows.create(NewTerminalSpec("api", str(project), command=command))
         assert isinstance(row, Row), row
-        await opened.until(lambda: row_key(row.id) in opened.lines.keys, "its line")
-        opened.nav.go_to(row_key(row.id))
+        await opened.until(lambda: terminal_list_key(row.id) in opened.lines.keys, "its line")
+        opened.nav.go_to(terminal_list_key(row.id))
         await opened.pilot.pause()
         if key:
             await opened.pilot.press(key)
@@ -147,7 +147,7 @@ async def test_row_when_opened_then_what_is_typed_is_echoed_and_its_size_is_that
 async def test_row_when_a_session_joins_in_it_or_leaves_then_its_terminal_stays(comm_home: Path) -> None:
     async with rowed(comm_home, *BASH) as one:
         await one.until_shown("$")
-        for said, key in (({"workspace_id": one.row.id}, "api-box"), (None, row_key(one.row.id))):
+        for said, key in (({"workspace_id": one.row.id}, "api-box"), (None, terminal_list_key(one.row.id))):
             put(comm_home, api_box=said)
             await one.until_line(key)
             await one.type(*"echo ", *key[:3], "minus", "x", "enter")
@@ -159,7 +159,7 @@ async def test_selection_when_a_session_joins_in_its_row_or_leaves_then_it_goes_
     put(comm_home, anna={}, zoe={})
     async with rowed(comm_home, *BASH, key="") as one:
         lines = one.opened.lines
-        for said, key in (({"workspace_id": one.row.id}, "api-box"), (None, row_key(one.row.id))):
+        for said, key in (({"workspace_id": one.row.id}, "api-box"), (None, terminal_list_key(one.row.id))):
             put(comm_home, api_box=said)
             await one.until_listed(key)
             assert lines.selected == key

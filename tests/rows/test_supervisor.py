@@ -15,8 +15,8 @@ import pytest
 
 from sot_tui.base import paths
 from sot_tui.base.process_proof import SystemProcessInfo
-from sot_tui.engine.rows.row import FINAL_PHASES, Row, RowPhase, RowRefusal, RowSpec
-from sot_tui.engine.rows.row_manager import RowInputResult, RowManager, RowRemoved
+from sot_tui.engine.rows.row import FINAL_PHASES, NewTerminalSpec, Row, TerminalPhase, TerminalRequestRefused
+from sot_tui.engine.rows.row_manager import RowManager, TerminalInputResult, TerminalRemoved
 from tests.rows.supervised import capsules_below, until
 
 if TYPE_CHECKING:
@@ -43,9 +43,9 @@ async def made(
     name: str = "",
     task: str = "",
 ) -> Row:
-    row = await rows.create(RowSpec(label, str(project), command=command, agent_name=name, task=task))
+    row = await rows.create(NewTerminalSpec(label, str(project), command=command, agent_name=name, task=task))
     assert isinstance(row, Row), row
-    await until(lambda: now(rows, label).phase is RowPhase.READY)
+    await until(lambda: now(rows, label).phase is TerminalPhase.READY)
     return now(rows, label)
 
 
@@ -59,7 +59,7 @@ def capsules(row: Row) -> list[int]:
 
 async def text(rows: RowManager, row: Row) -> str:
     shown = await rows.screen(row.id)
-    assert not isinstance(shown, RowRefusal), shown
+    assert not isinstance(shown, TerminalRequestRefused), shown
     return "\n".join("".join(cell.data for cell in line).rstrip(" ") for line in shown.screen.rows)
 
 
@@ -76,7 +76,7 @@ def now(rows: RowManager, key: str = "api") -> Row:
 
 
 async def runs_anew(rows: RowManager, run: str) -> None:
-    await until(lambda: now(rows).run != run and now(rows).phase is RowPhase.READY)
+    await until(lambda: now(rows).run != run and now(rows).phase is TerminalPhase.READY)
 
 
 def agent_of(capsule: int) -> int:
@@ -90,7 +90,7 @@ async def test_row_when_created_then_its_agent_runs_in_the_folder_with_the_wires
 ) -> None:
     async with supervised() as rows:
         row = await made(rows, project, name="api-box", task="say hi")
-        assert row.phase is RowPhase.READY
+        assert row.phase is TerminalPhase.READY
         assert row.id.startswith("ws-api-")
         assert rows.find("api") == row == rows.find(row.id)
         await shows(rows, row, "up")
@@ -112,10 +112,10 @@ async def test_text_when_typed_with_enter_then_the_agent_has_the_line(supervised
     async with supervised() as rows:
         row = await made(rows, project)
         await shows(rows, row, "up")
-        assert await rows.type("api", b"hello", enter=True) == RowInputResult(5, "sent")
+        assert await rows.type("api", b"hello", enter=True) == TerminalInputResult(5, "sent")
         await shows(rows, row, "got hello")
         refused = await rows.type("nobody", b"x", enter=False)
-        assert refused == RowRefusal("unknown_workspace", "unknown workspace: nobody")
+        assert refused == TerminalRequestRefused("unknown_workspace", "unknown workspace: nobody")
 
 
 async def test_create_when_something_speaks_against_it_then_nothing_changes(
@@ -130,43 +130,43 @@ async def test_create_when_something_speaks_against_it_then_nothing_changes(
         row = await made(rows, project)
         existing = {"workspace_id": row.id, "slug": "api", "label": "api"}
         cases = {
-            RowSpec("x", str(project) + "/no"): RowRefusal(
+            NewTerminalSpec("x", str(project) + "/no"): TerminalRequestRefused(
                 "no_such_path", f"project_root does not exist: {project}/no"
             ),
-            RowSpec("x", f"{project}\n"): RowRefusal(
+            NewTerminalSpec("x", f"{project}\n"): TerminalRequestRefused(
                 "no_such_path", f"project_root holds a sign that no row's file can carry: {project}\n"
             ),
-            RowSpec("x", "relative"): RowRefusal("no_such_path", "project_root does not exist: relative"),
-            RowSpec("x", str(file)): RowRefusal("not_a_directory", f"project_root is not a directory: {file}"),
-            RowSpec("x", str(project)): RowRefusal(
+            NewTerminalSpec("x", "relative"): TerminalRequestRefused("no_such_path", "project_root does not exist: relative"),
+            NewTerminalSpec("x", str(file)): TerminalRequestRefused("not_a_directory", f"project_root is not a directory: {file}"),
+            NewTerminalSpec("x", str(project)): TerminalRequestRefused(
                 "duplicate_root",
                 "project_root is already registered as workspace 'api' (slug 'api')",
                 (("existing", existing),),
             ),
-            RowSpec("API", str(other)): RowRefusal(
+            NewTerminalSpec("API", str(other)): TerminalRequestRefused(
                 "label_in_use",
                 "workspace 'api' (slug 'api') is in use (capsule row, phase 'ready'): attach to it, or destroy it "
                 "before creating it again",
                 (("existing", {**existing, "phase": "ready"}),),
             ),
-            RowSpec("x", str(other), agent_name="a b"): RowRefusal(
+            NewTerminalSpec("x", str(other), agent_name="a b"): TerminalRequestRefused(
                 "bad_agent_name", 'invalid agent_name "a b" (want 1-64 chars of [A-Za-z0-9._-])'
             ),
-            RowSpec("x", str(other), agent="emacs"): RowRefusal(
+            NewTerminalSpec("x", str(other), agent="emacs"): TerminalRequestRefused(
                 "bad_agent",
              "unknown agent kind 'emacs' (want claude | codex | gemini | copilot | opencode | pi | none)"
             ),
-            RowSpec("x", str(other), runtime="tmux"): RowRefusal(
+            NewTerminalSpec("x", str(other), runtime="tmux"): TerminalRequestRefused(
                 "bad_runtime", 'unknown runtime "tmux" (want "capsule" or "")'
             ),
-            RowSpec("x", str(comm_home.parent)): RowRefusal("state_root_inside_project", ""),
-            RowSpec("x", str(other), account="work"): RowRefusal("unknown_account", ""),
-            RowSpec("x", str(other), command=("no-such-program",)): RowRefusal("unsupported_agent_on_this_host", ""),
+            NewTerminalSpec("x", str(comm_home.parent)): TerminalRequestRefused("state_root_inside_project", ""),
+            NewTerminalSpec("x", str(other), account="work"): TerminalRequestRefused("unknown_account", ""),
+            NewTerminalSpec("x", str(other), command=("no-such-program",)): TerminalRequestRefused("unsupported_agent_on_this_host", ""),
         }  # fmt: skip
         files = sorted(Path(os.environ["XDG_CONFIG_HOME"]).rglob("*"))
         for wanted, refusal in cases.items():
             said = await rows.create(wanted)
-            assert isinstance(said, RowRefusal), wanted
+            assert isinstance(said, TerminalRequestRefused), wanted
             assert said.code == refusal.code
             if refusal.sentence:
                 assert said == refusal
@@ -181,8 +181,8 @@ async def test_create_when_the_program_cannot_be_run_then_is_rolled_back(supervi
     broken.write_text("#!/no/such/interpreter\n")
     broken.chmod(0o755)
     async with supervised() as rows:
-        said = await rows.create(RowSpec("api", str(project), command=(str(broken),)))
-        assert isinstance(said, RowRefusal)
+        said = await rows.create(NewTerminalSpec("api", str(project), command=(str(broken),)))
+        assert isinstance(said, TerminalRequestRefused)
         assert said.code == "capsule_spawn_failed"
         assert said.sentence.startswith("capsule workspace could not be started: ")
         assert rows.list_rows() == ()
@@ -205,14 +205,14 @@ async def test_row_when_destroyed_then_it_has_ended_and_its_entry_and_file_are_g
         }
         (comm_home / "registry.json").write_text(json.dumps({"protocol_version": 1, "agents": agents}))
         gone = await rows.destroy("api")
-        assert isinstance(gone, RowRemoved)
+        assert isinstance(gone, TerminalRemoved)
         assert gone.row.id == row.id
         left = json.loads((comm_home / "registry.json").read_text())["agents"]
         assert left == {"other": agents["other"], "far": agents["far"]}
         assert capsules(row) == []
         assert rows.list_rows() == ()
         assert list(Path(os.environ["XDG_CONFIG_HOME"]).rglob("*.toml")) == []
-        assert await rows.destroy("api") == RowRefusal("unknown_workspace", "unknown workspace: api")
+        assert await rows.destroy("api") == TerminalRequestRefused("unknown_workspace", "unknown workspace: api")
 
 
 async def test_row_when_its_end_cannot_be_written_then_is_not_removed_and_says_why(
@@ -225,13 +225,13 @@ async def test_row_when_its_end_cannot_be_written_then_is_not_removed_and_says_w
         (draft,) = (f"{path}/run.json.draft" for path in Path(folder_of(row), "voyages").iterdir())
         os.mkdir(draft)
         refused = await rows.destroy("api")
-        assert isinstance(refused, RowRefusal)
+        assert isinstance(refused, TerminalRequestRefused)
         assert refused.code == "capsule_end_not_reached"
         assert refused.sentence.endswith("does not end: its end is not on disk yet: Is a directory")
-        assert now(rows).phase is RowPhase.ENDING
+        assert now(rows).phase is TerminalPhase.ENDING
         os.rmdir(draft)
         await until(lambda: capsules(row) == [])
-        assert isinstance(await rows.destroy("api"), RowRemoved)
+        assert isinstance(await rows.destroy("api"), TerminalRemoved)
 
 
 async def test_row_when_its_lock_cannot_be_looked_at_then_is_not_removed(supervised: Supervised, project: Path) -> None:
@@ -242,7 +242,7 @@ async def test_row_when_its_lock_cannot_be_looked_at_then_is_not_removed(supervi
         lock.unlink()
         lock.mkdir()
         refused = await rows.destroy("api")
-        assert isinstance(refused, RowRefusal)
+        assert isinstance(refused, TerminalRequestRefused)
         assert refused.code == "capsule_end_not_reached"
         assert refused.sentence.endswith("whether its capsule lives cannot be told: Is a directory")
         assert rows.find("api") is not None
@@ -252,7 +252,7 @@ async def test_row_when_its_agent_ends_then_it_stays_and_says_how(supervised: Su
     async with supervised() as rows:
         row = await made(rows, project, command=("/bin/sh", "-c", "read x; exit $x"), name="api-box")
         await rows.type("api", b"3\r", enter=False)
-        await until(lambda: now(rows).phase is RowPhase.ENDED)
+        await until(lambda: now(rows).phase is TerminalPhase.ENDED)
         ended = rows.find("api")
         assert ended is not None
         assert ended.ended == "it exited with 3"
@@ -260,7 +260,7 @@ async def test_row_when_its_agent_ends_then_it_stays_and_says_how(supervised: Su
         assert await rows.live_handles() == ()
         await until(lambda: capsules(row) == [])
         refused = await rows.type("api", b"x", enter=False)
-        assert refused == RowRefusal(
+        assert refused == TerminalRequestRefused(
             "capsule_not_ready", "capsule row not ready (phase: ended_no_respawn)", (("phase", "ended_no_respawn"),)
         )
         again = await rows.resume("api")
@@ -275,18 +275,18 @@ async def test_end_when_told_once_then_no_later_engine_tells_it_anew(supervised:
     async with supervised() as rows:
         row = await made(rows, project, command=("/bin/sh", "-c", "read x; exit $x"))
         await rows.type("api", b"3\r", enter=False)
-        await until(lambda: now(rows).phase is RowPhase.ENDED)
+        await until(lambda: now(rows).phase is TerminalPhase.ENDED)
         assert rows.said.count(told) == 1  # type: ignore[attr-defined]  # of the test's
     for _ in range(2):
         async with supervised() as rows:
-            await until(lambda: now(rows).phase is RowPhase.ENDED)
+            await until(lambda: now(rows).phase is TerminalPhase.ENDED)
             assert not [words for words in rows.said if "has ended" in words]  # type: ignore[attr-defined]  # as above
     async with supervised() as rows:
-        await until(lambda: now(rows).phase is RowPhase.ENDED)
+        await until(lambda: now(rows).phase is TerminalPhase.ENDED)
         assert isinstance(await rows.resume("api"), Row)
         await runs_anew(rows, row.run)
         await rows.type("api", b"3\r", enter=False)
-        await until(lambda: now(rows).phase is RowPhase.ENDED)
+        await until(lambda: now(rows).phase is TerminalPhase.ENDED)
         assert rows.said.count(told) == 1, "another run has ended"  # type: ignore[attr-defined]  # as above
 
 
@@ -302,7 +302,7 @@ async def test_end_when_no_engine_saw_it_then_the_next_one_tells_it_with_its_age
     await until(lambda: capsules(row) == [])
     record.write_text(json.dumps(json.loads(record.read_text()) | {"ended": time.time() - 7200}))
     async with supervised() as rows:
-        await until(lambda: now(rows).phase is RowPhase.ENDED)
+        await until(lambda: now(rows).phase is TerminalPhase.ENDED)
         assert rows.said == ["agent 'api' has ended: it was ended by signal 9, 2h ago"]  # type: ignore[attr-defined]
 
 
@@ -310,7 +310,7 @@ async def test_agent_when_killed_then_the_row_says_by_what(supervised: Supervise
     async with supervised() as rows:
         row = await made(rows, project)
         os.kill(agent_of(capsules(row)[0]), signal.SIGKILL)
-        await until(lambda: now(rows).phase is RowPhase.ENDED)
+        await until(lambda: now(rows).phase is TerminalPhase.ENDED)
         assert now(rows).ended == "it was ended by signal 9"
 
 
@@ -325,7 +325,7 @@ async def test_daemon_when_it_ends_and_starts_again_then_finds_the_row_as_it_was
     async with supervised() as rows:
         again = rows.find("api")
         assert again is not None
-        assert (again.phase, again.run, capsules(row)) == (RowPhase.READY, row.run, [capsule])
+        assert (again.phase, again.run, capsules(row)) == (TerminalPhase.READY, row.run, [capsule])
         assert "got before" in await text(rows, again)
 
 
@@ -370,7 +370,7 @@ async def test_capsule_when_killed_while_no_daemon_runs_then_its_run_is_resumed_
     async with supervised() as rows:
         again = rows.find("api")
         assert again is not None
-        assert again.phase is RowPhase.READY
+        assert again.phase is TerminalPhase.READY
         assert again.run != row.run
 
 
@@ -384,7 +384,7 @@ async def test_run_when_it_ended_while_no_daemon_ran_then_is_not_started_again(
     async with supervised() as rows:
         again = rows.find("api")
         assert again is not None
-        assert (again.phase, again.ended, again.run) == (RowPhase.ENDED, "it was ended by signal 15", row.run)
+        assert (again.phase, again.ended, again.run) == (TerminalPhase.ENDED, "it was ended by signal 15", row.run)
 
 
 async def test_capsule_when_it_crashes_too_often_then_the_row_is_given_up(
@@ -399,7 +399,7 @@ async def test_capsule_when_it_crashes_too_often_then_the_row_is_given_up(
             await runs_anew(rows, run)
             run = now(rows).run
         os.kill(capsules(row)[0], signal.SIGKILL)
-        await until(lambda: now(rows).phase is RowPhase.TERMINAL)
+        await until(lambda: now(rows).phase is TerminalPhase.TERMINAL)
         assert "crashed 2 times" in now(rows).activation_error
         assert rows.find_handle_holder("api-box") == ""
 
@@ -412,7 +412,7 @@ async def orphaned(rows: RowManager, row: Row) -> int:
     (capsule,) = capsules(row)
     agent = agent_of(capsule)
     os.kill(capsule, signal.SIGKILL)
-    await until(lambda: now(rows).phase is RowPhase.UNREACHABLE)
+    await until(lambda: now(rows).phase is TerminalPhase.UNREACHABLE)
     return agent
 
 
@@ -435,11 +435,11 @@ async def test_end_when_the_agent_has_outlived_its_capsule_then_it_is_over_once_
         assert lives(agent)
         said = await (rows.end("api", "for the test") if how == "end" else rows.destroy("api"))
         assert not lives(agent)
-        assert not isinstance(said, RowRefusal), said
+        assert not isinstance(said, TerminalRequestRefused), said
     async with supervised() as rows:
         assert capsules(row) == []
         if how == "end":
-            assert (now(rows).phase, now(rows).ended) == (RowPhase.ENDED, "it has ended (for the test)")
+            assert (now(rows).phase, now(rows).ended) == (TerminalPhase.ENDED, "it has ended (for the test)")
 
 
 def outlived_by(row: Row, pid: int) -> str:
@@ -469,14 +469,14 @@ async def test_end_when_the_agent_that_outlived_its_capsule_does_not_end_then_no
             (rows.end("api", "for the test"), f"agent 'api' has not ended: {why}"),
             (rows.destroy("api"), f"capsule workspace could not be safely deleted: {why}"),
         ):
-            assert await asked == RowRefusal("capsule_end_not_reached", words)
+            assert await asked == TerminalRequestRefused("capsule_end_not_reached", words)
             assert now(rows).phase not in FINAL_PHASES, "its handle is free, and its agent lives"
         await until(lambda: now(rows).activation_error == why)  # what a start says
-        assert now(rows).phase is RowPhase.UNREACHABLE
+        assert now(rows).phase is TerminalPhase.UNREACHABLE
         other.kill()
         other.wait()
         assert isinstance(await rows.end("api", "for the test"), Row)
-        assert now(rows).phase is RowPhase.ENDED
+        assert now(rows).phase is TerminalPhase.ENDED
 
 
 async def test_row_when_its_agent_does_not_end_then_it_is_not_given_up(
@@ -486,10 +486,10 @@ async def test_row_when_its_agent_does_not_end_then_it_is_not_given_up(
         row = await made(rows, project)
         why = outlived_by(row, other.pid)
         await until(lambda: f"agent 'api': {why}" in rows.said)  # type: ignore[attr-defined]
-        assert now(rows).phase is RowPhase.UNREACHABLE
+        assert now(rows).phase is TerminalPhase.UNREACHABLE
         other.kill()
         other.wait()
-        await until(lambda: now(rows).phase is RowPhase.TERMINAL)
+        await until(lambda: now(rows).phase is TerminalPhase.TERMINAL)
 
 
 async def test_row_when_it_is_given_up_then_no_agent_is_left_of_it(supervised: Supervised, project: Path) -> None:
@@ -499,7 +499,7 @@ async def test_row_when_it_is_given_up_then_no_agent_is_left_of_it(supervised: S
         await shows(rows, row, "up")
         agent = agent_of(capsules(row)[0])
         os.kill(capsules(row)[0], signal.SIGKILL)
-        await until(lambda: now(rows).phase is RowPhase.TERMINAL)
+        await until(lambda: now(rows).phase is TerminalPhase.TERMINAL)
         assert not lives(agent)
 
 
@@ -513,11 +513,11 @@ async def test_end_when_the_row_was_not_looked_at_yet_then_its_run_is_ended_all_
     assert capsules(row)
     async with supervised(begins=False) as rows:
         await rows.load()
-        assert (now(rows).phase, now(rows).run) == (RowPhase.STOPPED, "")
+        assert (now(rows).phase, now(rows).run) == (TerminalPhase.STOPPED, "")
         said = await (rows.end("api", "for the test") if how == "end" else rows.destroy("api"))
-        assert not isinstance(said, RowRefusal), said
+        assert not isinstance(said, TerminalRequestRefused), said
         assert capsules(row) == []
-        await rows.begin()
+        await rows.start_monitoring()
         assert capsules(row) == []
 
 
@@ -528,10 +528,10 @@ async def test_capsule_when_it_does_not_answer_then_is_unreachable_and_never_rep
         row = await made(rows, project)
         (capsule,) = capsules(row)
         os.kill(capsule, signal.SIGSTOP)
-        await until(lambda: now(rows).phase is RowPhase.UNREACHABLE)
+        await until(lambda: now(rows).phase is TerminalPhase.UNREACHABLE)
         assert capsules(row) == [capsule]
         os.kill(capsule, signal.SIGCONT)
-        await until(lambda: now(rows).phase is RowPhase.READY)
+        await until(lambda: now(rows).phase is TerminalPhase.READY)
         assert now(rows).run == row.run
 
 
@@ -544,10 +544,10 @@ async def test_run_when_it_is_not_ours_then_is_foreign_and_left_alone(supervised
     async with supervised() as rows:
         again = rows.find("api")
         assert again is not None
-        assert again.phase is RowPhase.FOREIGN
+        assert again.phase is TerminalPhase.FOREIGN
         assert capsules(row) == []
         refused = await rows.destroy("api")
-        assert isinstance(refused, RowRefusal)
+        assert isinstance(refused, TerminalRequestRefused)
         assert refused.code == "capsule_end_not_reached"
         assert rows.find("api") is not None
 
@@ -561,7 +561,7 @@ async def test_pointer_when_it_cannot_be_read_then_nothing_is_started(supervised
     async with supervised() as rows:
         again = rows.find("api")
         assert again is not None
-        assert again.phase is RowPhase.UNREACHABLE
+        assert again.phase is TerminalPhase.UNREACHABLE
         assert capsules(row) == []
 
 
@@ -573,7 +573,7 @@ async def test_record_when_it_is_damaged_then_nothing_is_started_and_it_is_told_
         await rows.end("api", "for the test")
     (Path(folder_of(row)) / "voyages" / row.run / "run.json").write_bytes(b"{")
     async with supervised() as rows:
-        assert now(rows).phase is RowPhase.UNREACHABLE
+        assert now(rows).phase is TerminalPhase.UNREACHABLE
         await until(lambda: rows.said)  # type: ignore[attr-defined]
         await asyncio.sleep(2.5)  # one look and more
         assert [line for line in rows.said if "run.json could not be read: it is damaged" in line] == rows.said  # type: ignore[attr-defined]
@@ -597,8 +597,12 @@ async def test_handle_when_a_second_row_declares_it_then_the_first_has_it_no_mor
         lost = rows.find(first.id)
         assert lost is not None
         assert rows.row_handle(lost) == ""
-        assert await rows.declare_handle("ws-no", "h") == RowRefusal("unknown_workspace", 'unknown workspace: "ws-no"')
-        assert await rows.declare_handle(first.id, "a/b") == RowRefusal("bad_handle", 'invalid handle: "a/b"')
+        assert await rows.declare_handle("ws-no", "h") == TerminalRequestRefused(
+            "unknown_workspace", 'unknown workspace: "ws-no"'
+        )
+        assert await rows.declare_handle(first.id, "a/b") == TerminalRequestRefused(
+            "bad_handle", 'invalid handle: "a/b"'
+        )
     async with supervised() as rows:
         assert rows.find_handle_holder("h") == second.id
 
@@ -611,6 +615,6 @@ async def test_row_when_its_label_is_made_again_after_it_never_ran_then_keeps_it
         await rows.end("api", "for the test")
     (Path(folder_of(row)) / "drawer.voyage").unlink()
     async with supervised() as rows:
-        assert now(rows).phase is RowPhase.STOPPED
+        assert now(rows).phase is TerminalPhase.STOPPED
         again = await made(rows, project, task="new")
         assert (again.id, again.task) == (row.id, "new")

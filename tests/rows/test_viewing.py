@@ -16,7 +16,7 @@ from sot_tui.base.disk import Disk
 from sot_tui.engine.client import TerminalUnavailable
 from sot_tui.engine.rows import last_screen, run_folder
 from sot_tui.engine.rows.capsule_client import PASTE_CHARS, CapsuleClient
-from sot_tui.engine.rows.open_terminal import open_row_terminal
+from sot_tui.engine.rows.open_terminal import open_terminal_viewer
 from tests.capsule.process import CapsuleRow, alive, until
 
 if TYPE_CHECKING:
@@ -48,7 +48,7 @@ async def in_thread(function: Callable[[], T]) -> T:
 
 
 async def looked() -> CapsuleClient | TerminalUnavailable:
-    return await open_row_terminal(Disk(), os.environ, "ws-1", in_thread)
+    return await open_terminal_viewer(Disk(), os.environ, "ws-1", in_thread)
 
 
 async def live() -> CapsuleClient:
@@ -68,7 +68,7 @@ async def test_viewer_when_the_row_runs_then_it_is_its_capsules_own_terminal(row
 @pytest.mark.parametrize("row_id", ["ws-2", "../ws-1", "", "a/b"])
 async def test_viewer_when_there_is_no_such_row_then_it_is_refused(row: CapsuleRow, row_id: str) -> None:
     row.up("cat")
-    found = await open_row_terminal(Disk(), os.environ, row_id, in_thread)
+    found = await open_terminal_viewer(Disk(), os.environ, row_id, in_thread)
     assert isinstance(found, TerminalUnavailable)
     assert found.sentence in {"it has never run", f"unknown workspace: {row_id}"}
 

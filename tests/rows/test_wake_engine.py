@@ -16,7 +16,7 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.comm.home import CommHome
 from sot_tui.engine import waking
 from sot_tui.engine.client import ReadInbox, SendMessage, YesNoUnknown
-from sot_tui.engine.rows.row import Row, RowSpec
+from sot_tui.engine.rows.row import NewTerminalSpec, Row
 from sot_tui.engine.rows.terminal_values import KeyPress
 from sot_tui.engine.service import Engine
 from sot_tui.wake.prompt import WAKE_LINE
@@ -52,7 +52,7 @@ async def test_engine_when_mail_is_sent_to_a_row_then_it_is_woken_and_the_messag
     async with Engine(CommHome(str(comm_home)), os.environ) as engine:
         await until(lambda: engine.rows is not None and engine.fleet.operator in engine.fleet.agents)
         assert engine.rows is not None
-        row = await engine.rows.create(RowSpec("api", str(project), agent="claude", agent_name="api-box"))
+        row = await engine.rows.create(NewTerminalSpec("api", str(project), agent="claude", agent_name="api-box"))
         assert isinstance(row, Row), row
         path = comm_home / "registry.json"
         book = json.loads(path.read_text())

@@ -27,7 +27,7 @@ from sot_tui.comm.home import CommHome
 from sot_tui.comm.registry_lock import RegistryTimeout
 from sot_tui.engine import waking
 from sot_tui.engine.executors import GrowingThreadPool
-from sot_tui.engine.rows.row import Row, RowPhase, RowSpec
+from sot_tui.engine.rows.row import NewTerminalSpec, Row, TerminalPhase
 from sot_tui.engine.rows.terminal_values import KeyPress
 from sot_tui.engine.waking import WakeService
 from sot_tui.wake import policy
@@ -96,10 +96,10 @@ class Awake:
         folder = self.base / name
         folder.mkdir()
         os.mkfifo(folder / "orders")
-        made = await self.rows.create(RowSpec(name, str(folder), agent=agent, agent_name=name))
+        made = await self.rows.create(NewTerminalSpec(name, str(folder), agent=agent, agent_name=name))
         assert isinstance(made, Row), made
         self.edit(name, host="box", workspace_id=made.id, last_seen=format_timestamp(time.time()), status="idle")
-        await until(lambda: (now := self.rows.find(name)) is not None and now.phase is RowPhase.READY)
+        await until(lambda: (now := self.rows.find(name)) is not None and now.phase is TerminalPhase.READY)
         await self.draws(made)
         found = self.rows.find(name)
         assert found is not None
@@ -130,7 +130,7 @@ class Awake:
     def mail(self, handle: str, *, hint: bool = True) -> float:
         """File a message; return when."""
         line = frames.encode_frame("peer", handle, "r", "hello", format_timestamp(time.time()))
-        assert isinstance(inbox.append_lines(self.home, handle, line), inbox.Filed)
+        assert isinstance(inbox.append_lines(self.home, handle, line), inbox.MessagesAppended)
         self.filed[handle] = self.filed.get(handle, 0) + 1
         if hint:
             self.hint.set()

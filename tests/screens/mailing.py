@@ -33,14 +33,14 @@ def mail_to(
         line = frames.encode_frame(
             sender, handle if to is None else to, "r", text, format_timestamp(home.clock.now() - age)
         )
-        assert isinstance(inbox.append_lines(home, handle, line), inbox.Filed)
+        assert isinstance(inbox.append_lines(home, handle, line), inbox.MessagesAppended)
 
 
 def read_by(home: CommHome, handle: str) -> None:
     """Show a handle all its mail, as its session's poll does."""
     batch = inbox.read_unread_batch(home, handle)
-    assert isinstance(batch, inbox.UnreadBatch)
-    assert isinstance(inbox.write_cursor(home, handle, batch), inbox.CursorSaved)
+    assert isinstance(batch, inbox.UnreadMessageBatch)
+    assert isinstance(inbox.write_cursor(home, handle, batch), inbox.ReadPositionSaved)
 
 
 def lines_of(path: Path, handle: str) -> list[dict[str, object]]:

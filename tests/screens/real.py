@@ -17,7 +17,7 @@ from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.comm.registry import RegistryTimeout, RegistryWriteFailed
 from sot_tui.engine.rows.row import Row
-from sot_tui.engine.rows.store import RowStore
+from sot_tui.engine.rows.store import TerminalRecordStore
 from sot_tui.engine.service import LAST_SEEN_SECS, TICK_SECS, Engine
 from sot_tui.screens.actions import format_key
 from sot_tui.screens.app import SotApp
@@ -178,7 +178,7 @@ async def joined(
 def put_row(path: Path, row_id: str, handle: str) -> None:
     """Write the file of a row that holds a handle although it has never run."""
     row = Row(row_id, "row", "row", str(path.parent), 1, agent_handle=handle)
-    RowStore(CommHome(str(path)), os.environ, HOST).save(row)
+    TerminalRecordStore(CommHome(str(path)), os.environ, HOST).save(row)
 
 
 def put(path: Path, **entries: Mapping[str, object] | None) -> CommHome:

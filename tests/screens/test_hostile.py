@@ -209,7 +209,7 @@ async def test_sentences_when_everything_is_hostile_then_nothing_acts(text: str)
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.pause()
         painted(pilot)
-        app.window_state.show_outcome(CommandOutcome(good=False, sentence=text))
+        app.window_state.show_command_result(CommandOutcome(good=False, sentence=text))
         await pilot.press("l")
         painted(pilot)
         await pilot.press("ctrl+r")

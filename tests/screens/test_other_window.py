@@ -95,14 +95,14 @@ async def test_window_when_its_engine_ends_then_the_chosen_line_stays_chosen(com
             app = SotApp(second)
             async with app.run_test(size=(120, 30)) as pilot:
                 opened = Opened(home, engine_at(home), app, pilot)
-                key = rules.row_key(done.row)
+                key = rules.terminal_list_key(done.row)
                 await opened.until(lambda: key in opened.lines.keys, "the row")
                 opened.nav.go_to(key)
                 seen: list[tuple[bool, str]] = []
 
                 def look() -> None:
                     there = key in rules.sorted_agent_keys(second.fleet, second.now())
-                    seen.append((there, rules.describe_how_row_ended(second.fleet.rows.get(done.row))))
+                    seen.append((there, rules.describe_how_program_ended(second.fleet.rows.get(done.row))))
 
                 unheard = second.listen(look)
                 await first.close()
@@ -111,7 +111,9 @@ async def test_window_when_its_engine_ends_then_the_chosen_line_stays_chosen(com
                 await opened.until(lambda: second.fleet.lock.phase is LockPhase.FREE, "it has looked")
                 unheard()
                 assert (await second.run_command(EndRow(done.row, remove=False))).good
-                await opened.until(lambda: rules.describe_how_row_ended(second.fleet.rows[done.row]), "the row's end")
+                await opened.until(
+                    lambda: rules.describe_how_program_ended(second.fleet.rows[done.row]), "the row's end"
+                )
                 assert set(seen) == {(True, "")}
                 assert opened.lines.selected == key
                 assert app.window_state.last_outcome is None

@@ -133,7 +133,7 @@ async def test_mail_of_the_person_when_another_dashboard_hosts_then_is_peeked_at
     async with engine(comm_home), looking(comm_home) as opened:
         await opened.until(lambda: "operator-box" in opened.lines.keys)
         line = frames.encode_frame("ready", "operator-box", "r", "hello there", format_timestamp(home.clock.now()))
-        assert isinstance(inbox.append_lines(home, "operator-box", line), inbox.Filed)
+        assert isinstance(inbox.append_lines(home, "operator-box", line), inbox.MessagesAppended)
         await opened.until(lambda: opened.fleet.get_mail("operator-box").unread == 1)
         await opened.click_top("message")
         await opened.until(lambda: isinstance(opened.app.screen, InboxScreen))

@@ -95,7 +95,7 @@ ENTRIES = st.just(b"") | st.builds(
 def test_pages_when_read_to_the_end_then_each_fits_and_together_they_hold_everything(entries):
     shown, left, offset = "", entries, 0
     while left:
-        page = poll_pages.next_page(left, offset)
+        page = poll_pages.build_next_page(left, offset)
         assert len(page.text) <= 16_000
         assert page.text.count(b"\n") < 2000
         assert page.entries or offset < page.offset < len(left[0])

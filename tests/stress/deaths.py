@@ -26,7 +26,7 @@ from typing import TYPE_CHECKING, Any
 
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.disk import Disk
-from sot_tui.base.race_points import set_listener
+from sot_tui.base.race_points import set_race_point_listener
 from sot_tui.comm.home import CommHome
 from sot_tui.comm.registry import Registry, RegistryTimeout, RegistryWritten, update_while_locked
 from sot_tui.comm.registry_lock import LockNotAcquired, acquire, release
@@ -122,11 +122,11 @@ def holds(path: str, name: str, step: int, *, since: str = "lock.recorded", froz
 
     def at(point: str) -> None:
         if point == since:
-            set_listener(None)
+            set_race_point_listener(None)
             disk.left = step
 
     disk = Mortal(end)
-    set_listener(at)
+    set_race_point_listener(at)
     write(path, name, RegistryTimeout.RULED, disk, end)
 
 

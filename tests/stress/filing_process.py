@@ -67,7 +67,7 @@ def poller(folder: str, shown: str, stop: str, handles: list[str]) -> None:
         stopping, quiet = Path(stop).exists(), True
         for handle in handles:
             batch = inbox.read_unread_batch(home, handle)
-            if not isinstance(batch, inbox.UnreadBatch):
+            if not isinstance(batch, inbox.UnreadMessageBatch):
                 quiet = False
                 continue
             if batch.note or batch.warning:
@@ -77,7 +77,7 @@ def poller(folder: str, shown: str, stop: str, handles: list[str]) -> None:
                 os.write(out[handle], text if text is not None else b"(skipped)\n")
                 quiet = False
             moved = inbox.write_cursor(home, handle, batch)
-            if isinstance(moved, inbox.CursorNotSaved):
+            if isinstance(moved, inbox.ReadPositionNotSaved):
                 sys.exit(moved.message)
         if stopping and quiet:
             return

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from sot_tui.base.clock import format_timestamp
-from sot_tui.base.race_points import set_listener
+from sot_tui.base.race_points import set_race_point_listener
 from sot_tui.comm import frames, inbox, mounts
 from sot_tui.comm.registry import Registry, RegistryTimeout, RegistryWritten, update
 from tests.actors import make_reclaimable_home
@@ -88,7 +88,7 @@ class Our:
         self.filed += 1
         line = frames.encode_frame(OURS, to, "r", f'{OURS}-{self.filed} ü "q"', format_timestamp(self.home.clock.now()))
         outcome = inbox.append_lines(self.home, to, line, self.manager, 60)
-        assert isinstance(outcome, inbox.Filed), outcome
+        assert isinstance(outcome, inbox.MessagesAppended), outcome
         self.cut += bool(inbox.format_partial_line_note(to, outcome))
         with self.logs.joinpath(f"filed.{OURS}.{to}").open("ab") as file:
             file.write(line)
@@ -106,14 +106,14 @@ class Our:
 
     def poll(self) -> None:
         batch = inbox.read_unread_batch(self.home, OURS, self.manager, 60)
-        assert isinstance(batch, inbox.UnreadBatch), batch
+        assert isinstance(batch, inbox.UnreadMessageBatch), batch
         assert not batch.note, batch.note
         assert not batch.warning, batch.warning
         if batch.lines:
             with self.logs.joinpath(f"read.{OURS}").open("ab") as file:
                 file.write(b"".join(line.removesuffix(b"\n") + b"\n" for line in batch.lines))
             moved = inbox.write_cursor(self.home, OURS, batch)
-            assert isinstance(moved, inbox.CursorSaved), moved
+            assert isinstance(moved, inbox.ReadPositionSaved), moved
 
     def watch(self, point: str) -> None:
         """Say who is inside, and look whether somebody was: nobody who lives."""
@@ -141,7 +141,7 @@ def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[CommHome]:
     found = make_reclaimable_home(tmp_path)
     assert mounts.record_lock_manager(found, named_hub=True).manager
     yield found
-    set_listener(None)
+    set_race_point_listener(None)
     if not found.path.startswith(str(tmp_path)):
         shutil.rmtree(Path(found.path).parent)
 
@@ -150,7 +150,7 @@ def interleave(home: CommHome, logs: Path, others: list[str], steps: int, seed: 
     """Let the others take half of the steps and ours at least the other half, all at once, and then a last look."""
     logs.mkdir()
     ours = Our(home, others, logs, seed)
-    set_listener(ours.watch)
+    set_race_point_listener(ours.watch)
     each = steps // (2 * len(others))
     processes = []
     for number, name in enumerate(others):

@@ -13,7 +13,7 @@ import os
 import sys
 from contextlib import suppress
 
-from sot_tui.base.race_points import set_listener
+from sot_tui.base.race_points import set_race_point_listener
 from sot_tui.comm.home import CommHome
 from sot_tui.comm.registry import Registry, RegistryTimeout, RegistryWritten, update
 
@@ -46,7 +46,7 @@ def main() -> None:
             entry["n"] += 1
         return True
 
-    set_listener(at)
+    set_race_point_listener(at)
     for number in range(1, writes + 1):
         written = update(home, change, RegistryTimeout.RULED)
         if not isinstance(written, RegistryWritten):

@@ -14,7 +14,7 @@ from sot_tui.base import paths
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import SavedDraft
 from sot_tui.engine.rows.row import Row
-from sot_tui.engine.rows.store import RowStore
+from sot_tui.engine.rows.store import TerminalRecordStore
 from sot_tui.engine.service import Engine
 from sot_tui.engine.window_state_store import WindowStateStore
 from sot_tui.fleet import snoozes, unopened_mail
@@ -65,7 +65,7 @@ async def told_at_start(home: CommHome) -> str:
 async def test_rows_when_the_host_has_another_name_then_the_way_back_is_said(comm_home: Path) -> None:
     home = put(comm_home)
     for host in ("before", "neighbour"):  # the neighbour shares the settings, and its rows have never run here
-        RowStore(home, os.environ, host).save(Row(f"ws-{host}", "web", "web", "/", 1))
+        TerminalRecordStore(home, os.environ, host).save(Row(f"ws-{host}", "web", "web", "/", 1))
     paths.make_folder(home.disk, paths.row_folder(os.environ, "ws-before"))
     assert "SOT_SELF_HOST=before" in await told_at_start(home)
     assert [one["step"] for one in findings("left behind")] == ["export SOT_SELF_HOST=before"]
@@ -79,8 +79,8 @@ async def test_drafts_and_marks_when_the_comm_home_has_moved_then_they_follow(co
     for home, text in ((old, "before"), (new, "since")):
         WindowStateStore(home, state).save_draft(SavedDraft("a", "a", text))
     Path(WindowStateStore(old, state).folder, "opened").write_text("me 1 1-1\n")
-    snoozes.write(old, os.environ, aside)
-    unopened_mail.write(old, state, waits)
+    snoozes.write_snoozes(old, os.environ, aside)
+    unopened_mail.write_unopened_messages(old, state, waits)
     assert findings("left behind") == [], "a second comm home keeps what is its own"
     os.rename(old.path, new.path)
     if linked:
@@ -93,7 +93,10 @@ async def test_drafts_and_marks_when_the_comm_home_has_moved_then_they_follow(co
     store = WindowStateStore(new, state)
     assert sorted(draft.text for draft in store.load_drafts().drafts) == ["before", "since"]
     assert store.is_opened("me", 1, "1-1")
-    assert (snoozes.read(new, os.environ).by_handle, unopened_mail.read(new, state)) == (aside, waits)
+    assert (snoozes.read_snoozes(new, os.environ).by_handle, unopened_mail.read_unopened_messages(new, state)) == (
+        aside,
+        waits,
+    )
     for draft in store.load_drafts().drafts:
         store.delete_draft(draft.slot)
     await told_at_start(new)

@@ -12,7 +12,7 @@ from hypothesis import example, given, settings, strategies as st
 
 from sot_tui.engine.client import CreateRow
 from sot_tui.engine.rows import launch, new_row, start_checks, store
-from sot_tui.engine.rows.row import RowRefusal
+from sot_tui.engine.rows.row import TerminalRequestRefused
 from sot_tui.session import joining
 from tests.e2e.box import Box
 from tests.sessions import Session
@@ -35,14 +35,14 @@ def test_rows_when_folders_have_any_names_then_handles_and_slugs_are_distinct_an
         for path in paths:
             session = Session(Path(top).resolve(), path).book({})
             home, asked = session.home, CreateRow("", str(session.cwd), "claude")
-            kept = store.RowStore(home, environ, "box-a")  # only the files remember, as after a restart
-            plan = new_row.plan_new_row(home, environ, asked)
-            assert not isinstance(plan, RowRefusal)
+            kept = store.TerminalRecordStore(home, environ, "box-a")  # only the files remember, as after a restart
+            plan = new_row.plan_new_terminal(home, environ, asked)
+            assert not isinstance(plan, TerminalRequestRefused)
             place = launch.EnginePaths(host="box-a", home=home.path, socket="", program=top)
-            row = start_checks.validate_new_row(
-                home, environ, place, kept.load()[0], new_row.build_row_spec(plan, asked)
+            row = start_checks.validate_new_terminal(
+                home, environ, place, kept.load()[0], new_row.build_terminal_spec(plan, asked)
             )
-            assert not isinstance(row, RowRefusal)
+            assert not isinstance(row, TerminalRequestRefused)
             assert row.label == session.cwd.name
             kept.save(row)
             made.append((session, row))

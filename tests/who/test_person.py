@@ -133,8 +133,8 @@ def test_engine_when_it_was_started_in_a_row_then_it_still_types(machine, agent)
 
 def test_mail_when_it_is_the_persons_then_no_row_reads_or_sends_it_and_a_poll_leaves_it_new(machine, agent):
     home = current_home()
-    person = operator.get_operator(home, os.environ, "")
-    machine.mail(operator.join_as_operator(home, os.environ, person))
+    person = operator.get_user_identity(home, os.environ, "")
+    machine.mail(operator.register_user_address(home, os.environ, person))
     named = ["env", "-C", home.path, f"SOT_COMM_SELF_FILE={person.pin.self_file}", COMMAND]
     for words in (["poll"], ["join", "--name", person.handle], ["send", f"@{person.handle}", "hi"]):
         code, out, err = agent.start(*named, *words).result()
@@ -149,7 +149,10 @@ def test_mail_when_it_is_the_persons_then_no_row_reads_or_sends_it_and_a_poll_le
         assert asks(agent, control(), hello() + request(op, payload)).get("code") == "not_a_person", op
     assert "a person's handle" in "".join(agent.start(COMMAND, "leave", "--name", person.handle).result()[1:])
     assert b"numbers please" in subprocess.check_output([*named, "poll"])
-    assert [one.line for one in unopened_mail.read(home, paths.tui_state_folder(os.environ))[person.handle]] == [1]
+    assert [
+        one.line
+        for one in unopened_mail.read_unopened_messages(home, paths.tui_state_folder(os.environ))[person.handle]
+    ] == [1]
 
 
 def test_link_when_it_comes_from_a_row_then_it_is_refused_and_logged(agent):

@@ -10,7 +10,7 @@ import os
 import re
 
 from sot_tui.agents.doors.effects import ALLOW_LASTING, ALLOW_ONCE, CHANGE_MODE, DENY, classify_option_label
-from sot_tui.agents.doors.request_form import NO, YES, as_list, as_text
+from sot_tui.agents.doors.request_form import NO, YES, list_or_empty, string_or_empty
 from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
@@ -82,9 +82,9 @@ def build_permission_choices(event: Mapping[str, Any], dialog: DialogContext) ->
 
 
 def _predict_dialog_options(event: Mapping[str, Any], dialog: DialogContext) -> tuple[str, ...]:
-    tool = as_text(event.get("tool_name"))
+    tool = string_or_empty(event.get("tool_name"))
     if tool == PLAN_TOOL:
-        has_plan = as_text(get_nested_value(event, "tool_input", "plan")).strip()
+        has_plan = string_or_empty(get_nested_value(event, "tool_input", "plan")).strip()
         yeses = ("Yes, auto-accept edits", "Yes, manually approve edits")
         return (*yeses, NO) if has_plan else ("Yes, and switch to default", NO)
     is_predictable = (tool in _PREDICTABLE_TOOLS or tool.startswith("mcp__")) and event.get("permission_mode") != "auto"
@@ -123,22 +123,24 @@ def _extract_command_prefix_rule(label: str, event: Mapping[str, Any]) -> list[A
     It may be broader than the rule that the request suggested.
     """
     match = _PREFIX_LABEL.fullmatch(label)
-    if not match or not f"{as_text(get_nested_value(event, 'tool_input', 'command'))} ".startswith(f"{match[1]} "):
+    if not match or not f"{string_or_empty(get_nested_value(event, 'tool_input', 'command'))} ".startswith(
+        f"{match[1]} "
+    ):
         return []
-    return [_build_allow_rule(as_text(event.get("tool_name")), f"{match[1]} *", "localSettings")]
+    return [_build_allow_rule(string_or_empty(event.get("tool_name")), f"{match[1]} *", "localSettings")]
 
 
 def _lasting_permission_changes(event: Mapping[str, Any], dialog: DialogContext) -> list[Any]:
     """Return the permission changes that "don't ask again" applies. They can differ from the request's suggestions."""
-    tool, suggestions = as_text(event.get("tool_name")), as_list(event.get("permission_suggestions"))
+    tool, suggestions = string_or_empty(event.get("tool_name")), list_or_empty(event.get("permission_suggestions"))
     if tool not in EDIT_TOOLS:
         return [change for change in suggestions if get_nested_value(change, "type") != "setMode"]
     if rules := [change for change in suggestions if get_nested_value(change, "type") == "addRules"]:
         return rules
-    path = as_text(
+    path = string_or_empty(
         get_nested_value(event, "tool_input", "file_path") or get_nested_value(event, "tool_input", "notebook_path")
     )
-    folders = ((dialog.config_folder, "~/.claude/**"), (f"{as_text(event.get('cwd'))}/.claude", "/.claude/**"))
+    folders = ((dialog.config_folder, "~/.claude/**"), (f"{string_or_empty(event.get('cwd'))}/.claude", "/.claude/**"))
     for folder, pattern in folders if suggestions else ():
         if os.path.basename(folder) == ".claude" and os.path.normpath(path).startswith(f"{folder}/"):
             return [_build_allow_rule("Edit", pattern, "session")]
@@ -152,18 +154,21 @@ def _build_allow_rule(tool: str, content: str, destination: str) -> dict[str, ob
 
 def _describe_permission_change(change: object) -> str:
     """Describe a permission change and its scope, for use in an option's label."""
-    scope = _SCOPES.get(as_text(get_nested_value(change, "destination")))
+    scope = _SCOPES.get(string_or_empty(get_nested_value(change, "destination")))
     match change:
         case {"type": "addRules", "behavior": "allow", "rules": list(rules)} if scope:
             return f"don't ask again for {', '.join(map(_describe_permission_rule, rules))} {scope}"
         case {"type": "setMode", "mode": str(mode)} if scope:
             return f"switch to {_MODE_NAMES.get(mode, f'the mode {mode}')} {scope}"
         case {"type": "addDirectories", "directories": list(folders)} if scope:
-            return f"allow access to {', '.join(map(as_text, folders))} {scope}"
+            return f"allow access to {', '.join(map(string_or_empty, folders))} {scope}"
         case _:
-            return f"change the permissions: {as_text(change)}"
+            return f"change the permissions: {string_or_empty(change)}"
 
 
 def _describe_permission_rule(rule: object) -> str:
-    tool, content = as_text(get_nested_value(rule, "toolName")), as_text(get_nested_value(rule, "ruleContent"))
+    tool, content = (
+        string_or_empty(get_nested_value(rule, "toolName")),
+        string_or_empty(get_nested_value(rule, "ruleContent")),
+    )
     return f"{tool}({content})" if content else f"any use of {tool}"

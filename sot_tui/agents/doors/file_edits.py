@@ -8,7 +8,7 @@ import os
 from hashlib import sha256
 
 from sot_tui.agents.doors import diffs
-from sot_tui.agents.doors.request_form import as_list, as_text
+from sot_tui.agents.doors.request_form import list_or_empty, string_or_empty
 from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.base.disk import NotRegularFile
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
@@ -41,7 +41,7 @@ class NoDiffError(Exception):
 
 def path_from_tool_input(tool_input: Mapping[str, Any]) -> str:
     """Return the file or notebook path in a tool's input."""
-    return as_text(tool_input.get("file_path") or tool_input.get("notebook_path"))
+    return string_or_empty(tool_input.get("file_path") or tool_input.get("notebook_path"))
 
 
 def read_file_snapshot(disk: Disk, path: str, folder: str) -> FileSnapshot:
@@ -91,7 +91,7 @@ def preview_edit_as_diff(tool: str, tool_input: Mapping[str, Any], file: FileSna
         old, new = _notebook_cell_before_after(tool_input, old)
     else:
         new = old = old.replace("\r\n", "\n")  # Claude Code ignores carriage returns when matching
-        for edit in as_list(tool_input.get("edits")) if tool == "MultiEdit" else [tool_input]:
+        for edit in list_or_empty(tool_input.get("edits")) if tool == "MultiEdit" else [tool_input]:
             new = _apply_edit(edit, new)
     if old == new and file.text is not None:
         raise NoDiffError("its text would stay the same")
@@ -101,7 +101,7 @@ def preview_edit_as_diff(tool: str, tool_input: Mapping[str, Any], file: FileSna
 def _require_string(fields: object, key: str) -> str:
     if not isinstance(value := get_nested_value(fields, key), str):
         raise NoDiffError(f"the request has no {key}")
-    return as_text(value)
+    return string_or_empty(value)
 
 
 def _apply_edit(edit: object, text: str) -> str:
@@ -125,9 +125,9 @@ def _apply_edit(edit: object, text: str) -> str:
 
 def _notebook_cell_before_after(tool_input: Mapping[str, Any], notebook: str) -> tuple[str, str]:
     """Return the source of a notebook cell before and after the edit."""
-    mode, cell_id = tool_input.get("edit_mode") or "replace", as_text(tool_input.get("cell_id"))
+    mode, cell_id = tool_input.get("edit_mode") or "replace", string_or_empty(tool_input.get("cell_id"))
     try:
-        cells = as_list(get_nested_value(json.loads(notebook), "cells"))
+        cells = list_or_empty(get_nested_value(json.loads(notebook), "cells"))
     except (ValueError, RecursionError):
         raise NoDiffError("it is not a notebook") from None
     new = "" if mode == "delete" else _ensure_final_newline(_require_string(tool_input, "new_source"))
@@ -138,7 +138,9 @@ def _notebook_cell_before_after(tool_input: Mapping[str, Any], notebook: str) ->
     if not matches:
         raise NoDiffError("it has no such cell")
     source = get_nested_value(matches[0], "source")
-    return _ensure_final_newline("".join(map(as_text, source)) if isinstance(source, list) else as_text(source)), new
+    return _ensure_final_newline(
+        "".join(map(string_or_empty, source)) if isinstance(source, list) else string_or_empty(source)
+    ), new
 
 
 def _ensure_final_newline(source: str) -> str:

@@ -16,9 +16,9 @@ from sot_tui.agents.doors.request_form import (
     YES,
     FormReply,
     RequestForm,
-    as_list,
-    as_text,
     format_fields,
+    list_or_empty,
+    string_or_empty,
 )
 from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -57,7 +57,7 @@ def form_from_hook_request(
     action = _ACTIONS.get(tool, "")
     return form._replace(
         action=action,
-        command=as_text(tool_input.get("command")) if action == "command" else "",
+        command=string_or_empty(tool_input.get("command")) if action == "command" else "",
         paths=tuple(filter(None, [file_edits.path_from_tool_input(tool_input)])),
         escalates=bool(tool_input.get("dangerouslyDisableSandbox")),
     )
@@ -65,7 +65,7 @@ def form_from_hook_request(
 
 def path_edited_by_request(agent: str, event: Mapping[str, Any]) -> str:
     """Return the file that a request would change, or "" if it is not an edit that can be previewed."""
-    is_edit = agent == claude.TABLE.key and as_text(event.get("tool_name")) in EDIT_TOOLS
+    is_edit = agent == claude.TABLE.key and string_or_empty(event.get("tool_name")) in EDIT_TOOLS
     return (
         file_edits.path_from_tool_input(event["tool_input"])
         if is_edit and isinstance(event.get("tool_input"), dict)
@@ -113,7 +113,7 @@ def _build_permission_form(
     choices = _permission_choices(agent, event, dialog)
     options = {choice.label: _format_hook_output(agent, choice.decision) for choice in choices}
     form = request_form.build_permission_form(subject, fields, options, refuse)
-    form = form._replace(effects=tuple(choice.effect for choice in choices), folder=as_text(event.get("cwd")))
+    form = form._replace(effects=tuple(choice.effect for choice in choices), folder=string_or_empty(event.get("cwd")))
     return form if choices else form.without_answers()
 
 
@@ -142,7 +142,7 @@ def _build_plan_approval_form(
     event: Mapping[str, Any], tool_input: Mapping[str, Any], dialog: DialogContext
 ) -> RequestForm:
     form = _build_permission_form(claude.TABLE.key, event, "the plan", {}, dialog)
-    plan = as_text(tool_input.get("plan")).strip("\n")
+    plan = string_or_empty(tool_input.get("plan")).strip("\n")
     lines = (
         "Ready to code?" if plan else "Exit plan mode?",
         *format_fields({**tool_input, "plan": None, "planFilePath": None}),
@@ -155,11 +155,13 @@ def _build_plan_approval_form(
 
 
 def _build_question_form(agent: str, event: Mapping[str, Any], tool_input: Mapping[str, Any]) -> RequestForm | None:
-    questions = as_list(tool_input.get("questions"))
+    questions = list_or_empty(tool_input.get("questions"))
 
     def finish(answers: Sequence[list[str]]) -> FormReply:
         pairs = zip(questions, answers, strict=True)
-        by_question = {as_text(get_nested_value(question, "question")): ", ".join(labels) for question, labels in pairs}
+        by_question = {
+            string_or_empty(get_nested_value(question, "question")): ", ".join(labels) for question, labels in pairs
+        }
         return FormReply(
             _format_hook_output(agent, {"behavior": "allow", "updatedInput": {**tool_input, "answers": by_question}})
         )
@@ -172,7 +174,7 @@ def _build_question_form(agent: str, event: Mapping[str, Any], tool_input: Mappi
 
 def _build_mcp_input_form(event: Mapping[str, Any]) -> RequestForm:
     """Build a read-only form for an MCP server's input request, which must be filled in at the terminal."""
-    message, inputs = as_text(event.get("message")), get_nested_value(event, "requested_schema", "properties")
+    message, inputs = string_or_empty(event.get("message")), get_nested_value(event, "requested_schema", "properties")
     fields = {"MCP server": event.get("mcp_server_name"), "url": event.get("url")}
     fields["fields"] = ", ".join(inputs) if isinstance(inputs, dict) and inputs else None
     title = message or "an MCP server asks for input"

@@ -115,8 +115,11 @@ def build_question_form(
     Without a `refusal`, answer 0 tells the agent that the remaining questions were declined.
     """
     current = all_questions[len(answers)]
-    offered, question = as_list(get_nested_value(current, "options")), as_text(get_nested_value(current, "question"))
-    labels = [as_text(get_nested_value(option, "label")) for option in offered]
+    offered, question = (
+        list_or_empty(get_nested_value(current, "options")),
+        string_or_empty(get_nested_value(current, "question")),
+    )
+    labels = [string_or_empty(get_nested_value(option, "label")) for option in offered]
     position = f" ({len(answers) + 1} of {len(all_questions)})" if len(all_questions) > 1 else ""
 
     def after(chosen: Sequence[int], free_text: str) -> RequestForm | FormReply:
@@ -128,11 +131,17 @@ def build_question_form(
         )
 
     previews = format_fields(
-        {as_text(get_nested_value(option, "label")): get_nested_value(option, "preview") for option in offered}
+        {string_or_empty(get_nested_value(option, "label")): get_nested_value(option, "preview") for option in offered}
     )
     options = (
         ": ".join(
-            filter(None, (as_text(get_nested_value(option, "label")), as_text(get_nested_value(option, "description"))))
+            filter(
+                None,
+                (
+                    string_or_empty(get_nested_value(option, "label")),
+                    string_or_empty(get_nested_value(option, "description")),
+                ),
+            )
         )
         for option in offered
     )
@@ -157,7 +166,7 @@ def format_fields(fields: Mapping[str, Any]) -> list[str]:
     """
     output = []
     for name, value in fields.items():
-        lines = as_text(value).split("\n")
+        lines = string_or_empty(value).split("\n")
         if len(lines) > 1:
             output += [f"{name}:", *(f"  | {line}" for line in lines)]
         elif value is not None:
@@ -165,12 +174,12 @@ def format_fields(fields: Mapping[str, Any]) -> list[str]:
     return output
 
 
-def as_text(value: object) -> str:
+def string_or_empty(value: object) -> str:
     """Convert any JSON value to a string, without truncating it. None becomes ""."""
     string = value if isinstance(value, str) else "" if value is None else json.dumps(value, ensure_ascii=False)
     return string.encode("utf-8", "replace").decode()
 
 
-def as_list(value: object) -> list[Any]:
+def list_or_empty(value: object) -> list[Any]:
     """Return `value` if it is a list, otherwise an empty list."""
     return value if isinstance(value, list) else []

@@ -19,9 +19,9 @@ import time
 from contextlib import suppress
 
 from sot_tui.agents import codex, poll_command, start_options
-from sot_tui.agents.doors.request_form import as_list
+from sot_tui.agents.doors.request_form import list_or_empty
 from sot_tui.agents.doors.server_forms import COMMAND
-from sot_tui.agents.sessions.session import get_nested_value, get_text
+from sot_tui.agents.sessions.session import get_nested_text, get_nested_value
 from sot_tui.agents.sessions.websocket import WebSocket
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -45,7 +45,7 @@ def start_codex_server_helper(socket: str, pipe: int) -> None:
 def is_mail_poll_request(params: Mapping[str, Any], environ: Mapping[str, str], workspace: str) -> bool:
     """Return whether an approval request is for exactly our poll command, in the user's shell, with no extra rights."""
     try:
-        shell, option, line = shlex.split(get_text(params, "command"))
+        shell, option, line = shlex.split(get_nested_text(params, "command"))
     except ValueError:
         return False
     return (
@@ -61,7 +61,7 @@ def is_mail_poll_request(params: Mapping[str, Any], environ: Mapping[str, str], 
     )
 
 
-class _CompanionClient:
+class _CodexHelperClient:
     """The helper's connection to the Codex server. Methods raise OSError if the server is gone."""
 
     def __init__(self, socket: str) -> None:
@@ -80,10 +80,11 @@ class _CompanionClient:
             self._call("skills/extraRoots/set", extraRoots=[start_options.skills_folder(os.environ)])
         while True:
             message = self._server.receive()
-            method, params = get_text(message, "method"), message.get("params")
+            method, params = get_nested_text(message, "method"), message.get("params")
             if method == "thread/status/changed":
                 self._update_subscription(
-                    get_text(params, "threadId"), as_list(get_nested_value(params, "status", "activeFlags"))
+                    get_nested_text(params, "threadId"),
+                    list_or_empty(get_nested_value(params, "status", "activeFlags")),
                 )
             elif (
                 method == COMMAND
@@ -109,7 +110,7 @@ class _CompanionClient:
 
 def _run_codex_server_helper(socket: str) -> None:
     with suppress(OSError):
-        _CompanionClient(socket).run()
+        _CodexHelperClient(socket).run()
 
 
 def _wait_for_parent_exit(parent: int) -> None:

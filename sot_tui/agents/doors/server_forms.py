@@ -10,7 +10,16 @@ import shlex
 
 from sot_tui.agents.doors import diffs, request_form
 from sot_tui.agents.doors.effects import ALLOW_LASTING, ALLOW_ONCE, DENY
-from sot_tui.agents.doors.request_form import NO, PERMISSION, STOP, YES, FormReply, RequestForm, as_list, as_text
+from sot_tui.agents.doors.request_form import (
+    NO,
+    PERMISSION,
+    STOP,
+    YES,
+    FormReply,
+    RequestForm,
+    list_or_empty,
+    string_or_empty,
+)
 from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.agents.transcripts.summaries import wording
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
@@ -57,14 +66,14 @@ def form_from_codex_request(
         if name not in _INTERNAL_FIELDS | _PROPOSALS and (name, value) not in _DEFAULTS and value is not None
     }
     if method == COMMAND:
-        return _build_command_approval_form(fields, as_list(params.get("availableDecisions")))
+        return _build_command_approval_form(fields, list_or_empty(params.get("availableDecisions")))
     if method == EDIT:
         return _build_file_edit_form(fields, changes, folder)
     if method == RIGHTS:
         return _build_extra_permissions_form(fields)
     if method == TOOL:
         return _build_mcp_input_form(fields)
-    return _build_question_form(as_list(params.get("questions"))) if method == QUESTION else None
+    return _build_question_form(list_or_empty(params.get("questions"))) if method == QUESTION else None
 
 
 def _build_permission_form(
@@ -84,7 +93,10 @@ def _build_terminal_only_form(kind: str, title: str, details: Sequence[str], ref
 
 
 def _build_command_approval_form(fields: Mapping[str, Any], decisions: Sequence[object]) -> RequestForm:
-    command, folder = wording.strip_shell_wrapper(as_text(fields.get("command"))), as_text(fields.get("cwd"))
+    command, folder = (
+        wording.strip_shell_wrapper(string_or_empty(fields.get("command"))),
+        string_or_empty(fields.get("cwd")),
+    )
     options = [
         _option_for_decision(decision)
         for decision in decisions or ["accept"]
@@ -107,8 +119,8 @@ def _build_command_approval_form(fields: Mapping[str, Any], decisions: Sequence[
 
 def _is_omitted_from_codex_dialog(decision: object) -> bool:
     """Return whether Codex's own dialog omits this approval option, as it does for a rule with a line break."""
-    argv = as_list(get_nested_value(decision, "acceptWithExecpolicyAmendment", "execpolicy_amendment"))
-    return any(char in as_text(arg) for arg in argv for char in "\r\n")
+    argv = list_or_empty(get_nested_value(decision, "acceptWithExecpolicyAmendment", "execpolicy_amendment"))
+    return any(char in string_or_empty(arg) for arg in argv for char in "\r\n")
 
 
 def _option_for_decision(decision: object) -> _CodexOption | None:
@@ -117,7 +129,7 @@ def _option_for_decision(decision: object) -> _CodexOption | None:
         case "acceptForSession":
             return _CodexOption("Yes, and don't ask again for the same in this session", ALLOW_LASTING, result)
         case {"acceptWithExecpolicyAmendment": {"execpolicy_amendment": list(argv)}}:
-            start = shlex.join(map(as_text, argv))
+            start = shlex.join(map(string_or_empty, argv))
             label = f"Yes, and don't ask again, in any project, for commands that start with {start}"
             return _CodexOption(label, ALLOW_LASTING, result)
         case {"applyNetworkPolicyAmendment": {"network_policy_amendment": {"action": "allow", "host": str(host)}}}:
@@ -141,7 +153,7 @@ def _build_file_edit_form(fields: Mapping[str, Any], changes: Sequence[Any], fol
         for change in changes
         for name in (get_nested_value(change, "path"), get_nested_value(change, "kind", "move_path"))
     )
-    paths = tuple(as_text(name) for name in names if name)
+    paths = tuple(string_or_empty(name) for name in names if name)
     label = "Yes, and don't ask again for these files in this session"
     options = [_ACCEPT, _CodexOption(label, ALLOW_LASTING, {"decision": "acceptForSession"}), _CANCEL]
     form = _build_permission_form("these edits", {"files": ", ".join(paths), **fields}, options, _DECLINE)
@@ -158,7 +170,7 @@ def _build_file_edit_form(fields: Mapping[str, Any], changes: Sequence[Any], fol
 
 def path_written_by_change(change: object) -> str:
     """Return the file that a change creates or overwrites, or "" for an in-place edit."""
-    return as_text(
+    return string_or_empty(
         get_nested_value(change, "path")
         if get_nested_value(change, "kind", "type") == "add"
         else get_nested_value(change, "kind", "move_path")
@@ -168,18 +180,20 @@ def path_written_by_change(change: object) -> str:
 def _unified_diff(change: object) -> Iterator[str]:
     """Yield one change as diff lines. Codex sends hunks for an update, but full text for an add or delete."""
     path, text, replaces = (
-        as_text(get_nested_value(change, "path")),
-        as_text(get_nested_value(change, "diff")),
+        string_or_empty(get_nested_value(change, "path")),
+        string_or_empty(get_nested_value(change, "diff")),
         get_nested_value(change, "replaces"),
     )
     kind, target = get_nested_value(change, "kind", "type"), path_written_by_change(change)
     if kind == "add":
-        yield from diffs.unified_diff(diffs.NO_FILE if replaces is None else path, as_text(replaces), path, text)
+        yield from diffs.unified_diff(
+            diffs.NO_FILE if replaces is None else path, string_or_empty(replaces), path, text
+        )
     elif kind == "delete":
         yield from diffs.unified_diff(path, text, diffs.NO_FILE, "")
     else:
         if replaces is not None:
-            yield from diffs.unified_diff(target, as_text(replaces), diffs.NO_FILE, "")
+            yield from diffs.unified_diff(target, string_or_empty(replaces), diffs.NO_FILE, "")
         yield from diffs.diff_header(path, target or path)
         hunks = (text.removesuffix(f"\n\nMoved to: {target}") if target else text).removesuffix("\n")
         yield from hunks.split("\n") if hunks else ()
@@ -193,7 +207,7 @@ def _build_extra_permissions_form(fields: Mapping[str, Any]) -> RequestForm:
         _CodexOption("Yes, for this session", ALLOW_LASTING, {**turn, "scope": "session"}),
     ]
     form = _build_permission_form("more rights", fields, options, _CodexOption(NO, DENY, {"permissions": {}}))
-    return form._replace(folder=as_text(fields.get("cwd")), escalates=True)
+    return form._replace(folder=string_or_empty(fields.get("cwd")), escalates=True)
 
 
 def _build_mcp_input_form(fields: Mapping[str, Any]) -> RequestForm:
@@ -205,7 +219,7 @@ def _build_mcp_input_form(fields: Mapping[str, Any]) -> RequestForm:
         get_nested_value(fields, "requestedSchema", "properties"),
     )
     if inputs != {} or "mode" in fields or approval_kind not in (None, "mcp_tool_call"):
-        title = as_text(fields.get("message") or fields.get("title")) or "an MCP server asks for input"
+        title = string_or_empty(fields.get("message") or fields.get("title")) or "an MCP server asks for input"
         names = ", ".join(inputs) if isinstance(inputs, dict) and inputs else None
         details = request_form.format_fields({**shown, "message": None, "fields": names})
         return _build_terminal_only_form(request_form.QUESTION, title, details, FormReply(decline.result))
@@ -214,7 +228,7 @@ def _build_mcp_input_form(fields: Mapping[str, Any]) -> RequestForm:
     lasting = [
         _CodexOption(label, ALLOW_LASTING, {**accept, "_meta": {"persist": scope}})
         for scope, label in (("session", "Yes, for this session"), ("always", "Yes, always"))
-        if scope == persist or scope in as_list(persist)
+        if scope == persist or scope in list_or_empty(persist)
     ]
     refusals = [cancel] if approval_kind else [decline, cancel]
     return _build_permission_form(
@@ -226,7 +240,7 @@ def _build_question_form(questions: Sequence[Any]) -> RequestForm | None:
     if not questions:
         return None
     if any(get_nested_value(question, "isSecret") for question in questions):
-        title = "\n".join(as_text(get_nested_value(question, "question")) for question in questions)
+        title = "\n".join(string_or_empty(get_nested_value(question, "question")) for question in questions)
         return _build_terminal_only_form(
             request_form.QUESTION, title, ["The answer is a secret."], FormReply({"answers": {}})
         )
@@ -234,13 +248,17 @@ def _build_question_form(questions: Sequence[Any]) -> RequestForm | None:
     def finish(answers: Sequence[list[str]]) -> FormReply:
         pairs = zip(questions, answers, strict=True)
         return FormReply(
-            {"answers": {as_text(get_nested_value(question, "id")): {"answers": labels} for question, labels in pairs}}
+            {
+                "answers": {
+                    string_or_empty(get_nested_value(question, "id")): {"answers": labels} for question, labels in pairs
+                }
+            }
         )
 
     return request_form.build_question_form(list(map(_add_none_of_the_above, questions)), finish)
 
 
 def _add_none_of_the_above(question: Any) -> Any:
-    options = as_list(get_nested_value(question, "options"))
+    options = list_or_empty(get_nested_value(question, "options"))
     has_other = options and get_nested_value(question, "isOther")
     return {**question, "options": [*options, {"label": NONE_OF_THE_ABOVE}]} if has_other else question

@@ -28,7 +28,7 @@ class BackgroundCommandFinder:
         self._current: dict[int, tuple[float, float, tuple[BackgroundTask, ...]]] = {}
         """By pid: when the turn ended, when the next inspection is due, and the commands found."""
 
-    def keep_only(self, pids: set[int]) -> None:
+    def forget_other_sessions(self, pids: set[int]) -> None:
         """Drop the cached background commands of all sessions except those in `pids`."""
         self._current = {pid: cached for pid, cached in self._current.items() if pid in pids}
 

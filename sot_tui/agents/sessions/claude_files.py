@@ -23,8 +23,8 @@ from sot_tui.agents.report import BLOCKED, ERROR, FILE, IDLE, WORKING, Backgroun
 from sot_tui.agents.sessions.session import (
     MENU,
     Session,
+    get_nested_text,
     get_nested_value,
-    get_text,
     parse_json_object,
     parse_pid,
     parse_timestamp,
@@ -170,8 +170,8 @@ def _parse_slash_command_times(data: bytes) -> dict[str, float]:
     """Map each session id to the time of its latest input if that was a slash command, otherwise to 0."""
     entries = reversed(list(islice(records_newest_first(data), 200)))
     return {
-        get_text(entry, "sessionId"): parse_timestamp(entry.get("timestamp"), 1000)
-        * get_text(entry, "display").startswith("/")
+        get_nested_text(entry, "sessionId"): parse_timestamp(entry.get("timestamp"), 1000)
+        * get_nested_text(entry, "display").startswith("/")
         for entry in entries
     }
 
@@ -188,9 +188,9 @@ def _parse_usage_figures(data: bytes) -> tuple[str, SessionUsage] | None:
         for key, minutes in (("five_hour", FIVE_HOURS), ("seven_day", WEEK))
         if (used := to_percent(get_nested_value(fields, "rate_limits", key, "used_percentage"))) is not None
     )
-    model = get_text(fields, "model", "display_name") or get_text(fields, "model", "id")
+    model = get_nested_text(fields, "model", "display_name") or get_nested_text(fields, "model", "id")
     context = to_percent(get_nested_value(fields, "context_window", "used_percentage"))
-    return (get_text(fields, "session_id"), SessionUsage(model, context, 0.0, windows)) if fields else None
+    return (get_nested_text(fields, "session_id"), SessionUsage(model, context, 0.0, windows)) if fields else None
 
 
 def add_command_from_dialog(report: StatusReport, screen: str) -> StatusReport:
@@ -211,26 +211,33 @@ def read_status(files: CachedFileReader, folder: str, pid: int) -> StatusReport:
 
 def _parse_session_file(data: bytes) -> _ClaudeSessionFile | None:
     fields = parse_json_object(data)
-    name, job = get_text(fields, "name"), get_text(fields, "jobId")
+    name, job = get_nested_text(fields, "name"), get_nested_text(fields, "jobId")
     session = Session(
-        claude.TABLE.key, get_text(fields, "sessionId"), get_text(fields, "cwd"), name, _parse_status(fields)
+        claude.TABLE.key,
+        get_nested_text(fields, "sessionId"),
+        get_nested_text(fields, "cwd"),
+        name,
+        _parse_status(fields),
     )
-    if get_text(fields, "nameSource") in {"user", "auto"}:  # a `derived` name is the folder's, with a random suffix
+    if get_nested_text(fields, "nameSource") in {
+        "user",
+        "auto",
+    }:  # a `derived` name is the folder's, with a random suffix
         session = session._replace(title=wording.to_one_line(name, wording.TITLE_CHARS))
-    if get_text(fields, "kind") == "bg":
+    if get_nested_text(fields, "kind") == "bg":
         command = f"attach {job}" if conversations.is_valid_conversation_id(job) else "agents"
         session = session._replace(place="the background", attach=f"{claude.TABLE.program} {command}")
     started_at = parse_timestamp(fields.get("startedAt"), 1000)
     return (
-        _ClaudeSessionFile(session, get_text(fields, "pidDomain"), str(fields.get("procStart", "")), started_at)
+        _ClaudeSessionFile(session, get_nested_text(fields, "pidDomain"), str(fields.get("procStart", "")), started_at)
         if session.id
         else None
     )
 
 
 def _parse_status(fields: dict[str, Any]) -> StatusReport:
-    status, since = get_text(fields, "status"), parse_timestamp(fields.get("statusUpdatedAt"), 1000)
-    message = get_text(fields, "waitingFor") if status == "waiting" else ""
+    status, since = get_nested_text(fields, "status"), parse_timestamp(fields.get("statusUpdatedAt"), 1000)
+    message = get_nested_text(fields, "waitingFor") if status == "waiting" else ""
     parts = (BackgroundTask(status, WORKING, "a background command", since, command=True),) if status == "shell" else ()
     return StatusReport(
         _STATES.get(status, ""), message, FILE, since, DIALOGS.get(message, ""), parts=parts, vague=True

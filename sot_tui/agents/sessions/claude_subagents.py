@@ -5,8 +5,8 @@ This reads the sub-agent's transcript, because no hook runs on a refusal.
 
 from __future__ import annotations
 
-from sot_tui.agents.doors.request_form import as_list
-from sot_tui.agents.sessions.session import get_nested_value, get_text, parse_timestamp, records_containing
+from sot_tui.agents.doors.request_form import list_or_empty
+from sot_tui.agents.sessions.session import get_nested_text, get_nested_value, parse_records_containing, parse_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -18,7 +18,10 @@ if TYPE_CHECKING:
 
 def is_request_resolved(files: CachedFileReader, event: Mapping[str, Any], since: float) -> bool:
     """Return whether the tool call that a sub-agent requested has finished since `since`. False if unknown."""
-    transcript, agent = get_text(event, "transcript_path").removesuffix(".jsonl"), get_text(event, "agent_id")
+    transcript, agent = (
+        get_nested_text(event, "transcript_path").removesuffix(".jsonl"),
+        get_nested_text(event, "agent_id"),
+    )
     if not transcript or not agent or "/" in agent:
         return False
     calls = files.read(f"{transcript}/subagents/agent-{agent}.jsonl", _parse_tool_calls, end=True)
@@ -32,10 +35,10 @@ def _parse_tool_calls(data: bytes) -> list[tuple[object, object, float]]:
     """Return each tool call's name, input and completion time (0 if it has no result yet)."""
     ended: dict[str, float] = {}
     calls: list[tuple[object, object, float]] = []
-    for record in records_containing(data, b'"tool_use'):
-        for block in as_list(get_nested_value(record, "message", "content")):
+    for record in parse_records_containing(data, b'"tool_use'):
+        for block in list_or_empty(get_nested_value(record, "message", "content")):
             if get_nested_value(block, "type") == "tool_result":
-                ended[get_text(block, "tool_use_id")] = parse_timestamp(record.get("timestamp"))
+                ended[get_nested_text(block, "tool_use_id")] = parse_timestamp(record.get("timestamp"))
             elif get_nested_value(block, "type") == "tool_use":
-                calls.append((block.get("name"), block.get("input"), ended.get(get_text(block, "id"), 0.0)))
+                calls.append((block.get("name"), block.get("input"), ended.get(get_nested_text(block, "id"), 0.0)))
     return calls

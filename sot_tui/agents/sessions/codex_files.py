@@ -14,8 +14,8 @@ from sot_tui.agents.report import FILE, IDLE, NO_REPORT, StatusReport
 from sot_tui.agents.sessions.session import (
     BY_QUEUE,
     Session,
+    get_nested_text,
     get_nested_value,
-    get_text,
     parse_json_object,
     records_newest_first,
 )
@@ -106,11 +106,12 @@ class CodexThreadReader:
 def parse_thread_names(data: bytes) -> dict[str, str]:
     """Parse Codex's session index into each thread's latest name, by thread id."""
     return {
-        get_text(entry, "id"): get_text(entry, "thread_name") for entry in reversed(list(records_newest_first(data)))
+        get_nested_text(entry, "id"): get_nested_text(entry, "thread_name")
+        for entry in reversed(list(records_newest_first(data)))
     }
 
 
 def _parse_log_header(data: bytes) -> tuple[str, bool]:
     """Return a thread's working directory, and whether it belongs to a sub-agent, from its log's first line."""
     payload = parse_json_object(data.partition(b"\n")[0]).get("payload")
-    return get_text(payload, "cwd"), get_nested_value(payload, "source", "subagent") is not None
+    return get_nested_text(payload, "cwd"), get_nested_value(payload, "source", "subagent") is not None

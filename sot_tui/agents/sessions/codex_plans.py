@@ -6,7 +6,7 @@ That menu exists only in Codex's terminal: the server sends no request for it, a
 from __future__ import annotations
 
 from sot_tui.agents import codex
-from sot_tui.agents.doors.request_form import as_text
+from sot_tui.agents.doors.request_form import string_or_empty
 from sot_tui.agents.sessions import tmux_panes
 from sot_tui.agents.sessions.session import CachedFileReader, get_nested_value, records_newest_first
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
@@ -70,5 +70,5 @@ def parse_last_plan(log: bytes) -> tuple[str]:
             get_nested_value(payload, "type") == "item_completed"
             and get_nested_value(payload, "item", "type") == "Plan"
         ):
-            return (as_text(get_nested_value(payload, "item", "text")),)
+            return (string_or_empty(get_nested_value(payload, "item", "text")),)
     return ("",)

@@ -12,9 +12,9 @@ import os
 
 from sot_tui.agents import codex
 from sot_tui.agents.doors import file_edits, server_forms
-from sot_tui.agents.doors.request_form import FormReply, RequestForm, as_list
+from sot_tui.agents.doors.request_form import FormReply, RequestForm, list_or_empty
 from sot_tui.agents.report import BLOCKED, ERROR, IDLE, SERVER, WORKING, StatusReport
-from sot_tui.agents.sessions.session import BY_SERVER, Session, get_nested_value, get_text, parse_timestamp
+from sot_tui.agents.sessions.session import BY_SERVER, Session, get_nested_text, get_nested_value, parse_timestamp
 from sot_tui.agents.sessions.websocket import WebSocket
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
@@ -69,7 +69,9 @@ class CodexClient:
             "initialize", clientInfo={"name": "sot-tui", "version": "1"}, capabilities={"experimentalApi": True}
         )
         self._websocket.send(method="initialized")
-        self._changed.update(map(get_text, as_list(get_nested_value(self._call_or_none("thread/loaded/list"), "data"))))
+        self._changed.update(
+            map(get_nested_text, list_or_empty(get_nested_value(self._call_or_none("thread/loaded/list"), "data")))
+        )
 
     def list_sessions(self, *, track_requests: bool = False) -> list[Session]:
         """Return the server's current sessions. With `track_requests`, also collect their pending requests."""
@@ -131,28 +133,30 @@ class CodexClient:
 
         An edit request has only an item id, so its changes are fetched from the turn.
         """
-        method, params = get_text(self._new_requests[number], "method"), self._new_requests[number]["params"]
-        name, item, changes = get_text(params, "threadId"), get_text(params, "itemId"), []
+        method, params = get_nested_text(self._new_requests[number], "method"), self._new_requests[number]["params"]
+        name, item, changes = get_nested_text(params, "threadId"), get_nested_text(params, "itemId"), []
         if method == server_forms.EDIT and name in self._subscribed:
             page = {"limit": 1, "itemsView": "full"}
             resumed = self._call_or_none("thread/resume", threadId=name, excludeTurns=True, initialTurnsPage=page)
-            turns = as_list(get_nested_value(resumed, "initialTurnsPage", "data"))
+            turns = list_or_empty(get_nested_value(resumed, "initialTurnsPage", "data"))
             items = (
                 candidate
                 for turn in turns
-                for candidate in as_list(get_nested_value(turn, "items"))
+                for candidate in list_or_empty(get_nested_value(turn, "items"))
                 if get_nested_value(candidate, "id") == item
             )
-            changes = list(map(_add_overwritten_file_text, as_list(get_nested_value(next(items, None), "changes"))))
+            changes = list(
+                map(_add_overwritten_file_text, list_or_empty(get_nested_value(next(items, None), "changes")))
+            )
         thread = self._subscribed.get(name)
-        form = server_forms.form_from_codex_request(method, params, changes, get_text(thread, "cwd"))
+        form = server_forms.form_from_codex_request(method, params, changes, get_nested_text(thread, "cwd"))
         if self._new_requests.pop(number, None) and form and thread:
-            parent = get_text(thread, "parentThreadId")
-            main = next(filter(self.has_thread, (name, parent, get_text(thread, "sessionId"))), name)
-            asker = (get_text(thread, "agentNickname") or name) if parent else ""
+            parent = get_nested_text(thread, "parentThreadId")
+            main = next(filter(self.has_thread, (name, parent, get_nested_text(thread, "sessionId"))), name)
+            asker = (get_nested_text(thread, "agentNickname") or name) if parent else ""
             since = parse_timestamp(params.get("startedAtMs"), 1000) or self._clock.now()
             self.requests[number] = CodexRequest(
-                number, name, get_text(params, "turnId"), item, since, form, main, asker
+                number, name, get_nested_text(params, "turnId"), item, since, form, main, asker
             )
 
     def _drain_messages(self, seconds: float) -> None:
@@ -165,7 +169,7 @@ class CodexClient:
         self._websocket.set_deadline(ENGINE_TIMEOUT_SECS)
         reply = self._request(method, params)
         if "error" in reply:
-            raise RefusedError(f"Codex says: {get_text(reply, 'error', 'message')}")
+            raise RefusedError(f"Codex says: {get_nested_text(reply, 'error', 'message')}")
         return reply.get("result")
 
     def _call_or_none(self, method: str, **params: object) -> Any:
@@ -182,8 +186,8 @@ class CodexClient:
     def _receive(self) -> dict[str, Any]:
         """Receive the next message, and record any new request, resolved request or changed thread in it."""
         message = self._websocket.receive()
-        method, resolved_id = get_text(message, "method"), get_nested_value(message, "params", "requestId")
-        thread = get_text(message, "params", "threadId") or get_text(message, "params", "thread", "id")
+        method, resolved_id = get_nested_text(message, "method"), get_nested_value(message, "params", "requestId")
+        thread = get_nested_text(message, "params", "threadId") or get_nested_text(message, "params", "thread", "id")
         if (
             thread in self._subscribed
             and isinstance(message.get("id"), int | str)
@@ -213,14 +217,18 @@ def _build_text_input(message: str) -> list[dict[str, str]]:
 
 def _blocking_request_kind(thread: Any) -> str:
     return next(
-        (kind for flag, kind in _WAITS.items() if flag in as_list(get_nested_value(thread, "status", "activeFlags"))),
+        (
+            kind
+            for flag, kind in _WAITS.items()
+            if flag in list_or_empty(get_nested_value(thread, "status", "activeFlags"))
+        ),
         "",
     )
 
 
 def _thread_to_session(thread: Any) -> Session | None:
     """Convert a thread to a session. Returns None for closed, sub-agent and ephemeral (title-generating) threads."""
-    status, kind = get_text(thread, "status", "type"), _blocking_request_kind(thread)
+    status, kind = get_nested_text(thread, "status", "type"), _blocking_request_kind(thread)
     if (
         status in {"", "notLoaded"}
         or get_nested_value(thread, "ephemeral")
@@ -236,9 +244,9 @@ def _thread_to_session(thread: Any) -> Session | None:
     )
     return Session(
         codex.TABLE.key,
-        get_text(thread, "id"),
-        get_text(thread, "cwd"),
-        get_text(thread, "name"),
+        get_nested_text(thread, "id"),
+        get_nested_text(thread, "cwd"),
+        get_nested_text(thread, "name"),
         report,
         door=BY_SERVER,
     )

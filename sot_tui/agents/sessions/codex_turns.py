@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import re
 
-from sot_tui.agents.doors.request_form import as_list
-from sot_tui.agents.sessions.session import get_nested_value, get_text as text_at
+from sot_tui.agents.doors.request_form import list_or_empty
+from sot_tui.agents.sessions.session import get_nested_text as text_at, get_nested_value
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
@@ -88,11 +88,11 @@ def _fetch_turns(server: CodexClient, state: Any) -> list[CodexTurn]:
         if text_at(state, "preview"):
             raise
         return []  # an empty thread has no log to list
-    return list(map(_parse_turn, as_list(get_nested_value(page, "data"))))
+    return list(map(_parse_turn, list_or_empty(get_nested_value(page, "data"))))
 
 
 def _parse_turn(turn: Any) -> CodexTurn:
-    items = as_list(get_nested_value(turn, "items"))
+    items = list_or_empty(get_nested_value(turn, "items"))
     message = next((item for item in items if get_nested_value(item, "type") == "userMessage"), None)
     answer = next(
         (
@@ -102,5 +102,5 @@ def _parse_turn(turn: Any) -> CodexTurn:
         ),
         "",
     )
-    prompt = text_at(next(iter(as_list(get_nested_value(message, "content"))), None), "text")
+    prompt = text_at(next(iter(list_or_empty(get_nested_value(message, "content"))), None), "text")
     return CodexTurn(text_at(turn, "id"), text_at(turn, "status"), prompt, text_at(message, "clientId"), answer)

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from sot_tui.agents import copilot
 from sot_tui.agents.report import FILE, IDLE, StatusReport
-from sot_tui.agents.sessions.session import Session, get_text, parse_pid
+from sot_tui.agents.sessions.session import Session, get_nested_text, parse_pid
 from sot_tui.agents.transcripts.summaries import copilot_log, wording
 from sot_tui.base import processes
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -37,11 +37,16 @@ def read_sessions(
         if pid and name.isprintable():
             workspace = files.read(f"{session_dir}/workspace.yaml", _parse_workspace_yaml)
             title, log = (
-                wording.to_one_line(get_text(workspace, "name"), wording.TITLE_CHARS),
+                wording.to_one_line(get_nested_text(workspace, "name"), wording.TITLE_CHARS),
                 f"{session_dir}/events.jsonl",
             )
             session = Session(
-                copilot.TABLE.key, name, get_text(workspace, "cwd"), get_text(workspace, "name"), pid=pid, title=title
+                copilot.TABLE.key,
+                name,
+                get_nested_text(workspace, "cwd"),
+                get_nested_text(workspace, "name"),
+                pid=pid,
+                title=title,
             )
             summary = logs.read_summary(log, copilot_log.FORMAT)
             if summary is None:  # there is no log before the first prompt

@@ -134,7 +134,7 @@ class SessionScanner:
             for folder in {session.folder for session in sessions if not session.elsewhere}
         }
         pids = {session.pid for session in sessions}
-        self._commands.keep_only(pids)
+        self._commands.forget_other_sessions(pids)
         top_level = [
             self._add_worktree(self._add_session_location(session))
             for session in sessions
@@ -142,7 +142,7 @@ class SessionScanner:
         ]
         if not any(session.finished for session in top_level):
             return top_level
-        seen = seen_turns.read(self._home, self._environ)
+        seen = seen_turns.read_seen_turns(self._home, self._environ)
         return [session._replace(unseen=True) if seen.has_unseen_turn(session) else session for session in top_level]
 
     def _add_worktree(self, session: Session) -> Session:

@@ -13,7 +13,7 @@ from contextlib import closing, suppress
 
 from sot_tui.agents import arguments, conversations, gemini, opencode, pi
 from sot_tui.agents.report import DONE, WORKING
-from sot_tui.agents.sessions.session import Session, get_text, parse_json_object, parse_timestamp
+from sot_tui.agents.sessions.session import Session, get_nested_text, parse_json_object, parse_timestamp
 from sot_tui.agents.transcripts.summaries import gemini_log, opencode_log, pi_log
 from sot_tui.base import paths, processes
 from sot_tui.base.disk import read_first_bytes
@@ -206,7 +206,7 @@ class InferredSessionReader:
     def _log_folder(self, agent: str, store: str, folder: str) -> str:
         if agent != gemini.TABLE.key:
             return store
-        project = get_text(self._files.read(f"{store}/projects.json", parse_json_object), "projects", folder)
+        project = get_nested_text(self._files.read(f"{store}/projects.json", parse_json_object), "projects", folder)
         return os.path.join(store, "tmp", project, "chats") if project else ""
 
     def _read_log_conversations(self, logs: str, folder: str, began: float) -> Iterator[StoredConversation]:
@@ -237,7 +237,7 @@ class InferredSessionReader:
                         parse_timestamp(created, 1000),
                         parse_timestamp(written, 1000),
                         path,
-                        opencode_log.summarise_session(database, name, get_text(title)),
+                        opencode_log.summarise_session(database, name, get_nested_text(title)),
                     )
                     for name, created, written, title in database.execute(_SESSIONS, (folder,)).fetchall()
                 ]
@@ -250,11 +250,11 @@ class InferredSessionReader:
 def _parse_log_header(data: bytes) -> tuple[str, float, str]:
     """Return the id, creation time and folder from a log's first line. The id is empty for a sub-agent."""
     header = parse_json_object(data.partition(b"\n")[0])
-    name = get_text(header, "sessionId") or get_text(header, "id")
+    name = get_nested_text(header, "sessionId") or get_nested_text(header, "id")
     created = (
         parse_timestamp(header.get("startTime") or header.get("timestamp")) + 1
     )  # round up, as the milliseconds were dropped
-    return name if get_text(header, "kind") in {"main", ""} else "", created, get_text(header, "cwd")
+    return name if get_nested_text(header, "kind") in {"main", ""} else "", created, get_nested_text(header, "cwd")
 
 
 def _stat_or_none(path: str) -> os.stat_result | None:

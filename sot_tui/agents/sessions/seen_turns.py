@@ -32,7 +32,7 @@ class SeenTurns(NamedTuple):
         return session.finished > max(self.before, self.sessions.get(_session_key(session), 0.0))
 
 
-def read(home: CommHome, environ: Mapping[str, str]) -> SeenTurns:
+def read_seen_turns(home: CommHome, environ: Mapping[str, str]) -> SeenTurns:
     """Read which finished turns the user has seen.
 
     If the file is missing or damaged, all turns older than `FIRST_START_SECS` count as seen.
@@ -47,7 +47,7 @@ def read(home: CommHome, environ: Mapping[str, str]) -> SeenTurns:
 
 def mark_seen(home: CommHome, environ: Mapping[str, str], sessions: list[Session]) -> None:
     """Store that the user has seen the last turn of these sessions; raises OSError."""
-    seen = read(home, environ)
+    seen = read_seen_turns(home, environ)
     marks = {**seen.sessions, **{_session_key(session): session.finished or home.clock.now() for session in sessions}}
     newest = dict(sorted(marks.items(), key=lambda pair: pair[1])[-_MAX_SESSIONS:])
     _seen_file(home, environ).write({"before": seen.before, "sessions": newest})

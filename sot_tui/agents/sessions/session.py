@@ -142,7 +142,7 @@ def records_newest_first(data: bytes) -> Iterator[dict[str, Any]]:
     return filter(None, map(parse_json_object, reversed(data.split(b"\n"))))
 
 
-def records_containing(data: bytes, marker: bytes) -> Iterator[dict[str, Any]]:
+def parse_records_containing(data: bytes, marker: bytes) -> Iterator[dict[str, Any]]:
     """Yield the records of a JSON Lines log whose line contains the bytes `marker`, last first.
 
     Other lines are not parsed.
@@ -160,7 +160,7 @@ def get_nested_value(data: object, *keys: str) -> Any:
     return data
 
 
-def get_text(data: object, *keys: str) -> str:
+def get_nested_text(data: object, *keys: str) -> str:
     """Return the string at a path of keys, truncated to `TEXT_LIMIT`, or "" if it is missing or not a string."""
     value = get_nested_value(data, *keys)
     return value[:TEXT_LIMIT].encode("utf-8", "replace").decode() if isinstance(value, str) else ""

@@ -6,7 +6,7 @@ Each message is logged twice, for the model and for the screen. The first copy i
 from __future__ import annotations
 
 from sot_tui.agents import codex
-from sot_tui.agents.sessions.session import get_nested_value, get_text
+from sot_tui.agents.sessions.session import get_nested_text, get_nested_value
 from sot_tui.agents.transcripts import events
 from sot_tui.agents.transcripts.events import extract_message_texts
 from sot_tui.base.jsonline import get_str
@@ -29,7 +29,7 @@ def _parse_events(record: dict[str, Any]) -> Iterator[events.Event]:
             events.FOLDER if get_nested_value(payload, "source", "subagent") is None else events.SUBAGENT,
             get_str(payload, "cwd"),
         )
-        yield events.BRANCH, get_text(payload, "git", "branch")
+        yield events.BRANCH, get_nested_text(payload, "git", "branch")
     elif role == "user":
         yield events.event_from_prompt(extract_message_texts(payload.get("content")))
     elif role == "assistant":

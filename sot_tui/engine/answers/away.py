@@ -16,7 +16,7 @@ AWAY_MESSAGE = "you are away: agents that can ask in only one place now ask in t
 BACK_MESSAGE = "you are back: every agent shows its dialogs in its terminal"
 
 
-async def load(core: EngineCore) -> None:
+async def load_away_mode(core: EngineCore) -> None:
     """Load the stored away mode into the state of all agents (the fleet)."""
     core.update(away=await core.run_in_thread("desk", lambda: os.path.exists(paths.away_file(core.environ))))
 

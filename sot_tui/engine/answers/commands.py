@@ -68,7 +68,7 @@ async def _mark_seen(context: CommandContext, command: needs.MarkTurnSeen) -> Co
     if rules.is_done_on_other_machine(fleet, key):
         return await context.remote.mark_turn_seen(fleet, key)
     agent = rules.find_agent(fleet, key)
-    row, session = (rules.find_row(fleet, agent), rules.find_session(fleet, agent)) if agent else (None, None)
+    row, session = (rules.find_terminal(fleet, agent), rules.find_session(fleet, agent)) if agent else (None, None)
     is_in_registry = agent is None or agent.done or not rules.has_unseen_result(fleet, agent, core.home.clock.now())
     if session and session.unseen:
         try:
@@ -92,7 +92,7 @@ async def _mark_seen(context: CommandContext, command: needs.MarkTurnSeen) -> Co
         return CommandOutcome(good=True, sentence=f"marked @{key} as seen" if written is not None else "")
     if rows and row:
         await rows.mark_viewed(row.id)
-    return CommandOutcome(good=True, sentence=f"marked {row.label if row else rules.label_or_handle(agent)} as seen")
+    return CommandOutcome(good=True, sentence=f"marked {row.label if row else rules.label_or_address(agent)} as seen")
 
 
 @handles(needs.SnoozeNeed, log=EventTopic.ASIDE, rescan=False)
@@ -109,7 +109,7 @@ async def _snooze_waiting_agent(context: CommandContext, command: needs.SnoozeNe
         marks[handle] = rules.make_snooze(fleet, agent)
     else:
         marks.pop(handle, None)
-    if error := await core.run_in_thread("desk", lambda: snoozes.write(core.home, core.environ, marks)):
+    if error := await core.run_in_thread("desk", lambda: snoozes.write_snoozes(core.home, core.environ, marks)):
         return CommandOutcome.failure(f"{name} was not snoozed: {error}")
     core.update(aside=marks)
     return CommandOutcome(

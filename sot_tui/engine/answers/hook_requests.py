@@ -18,7 +18,7 @@ from sot_tui.agents import catalog, claude
 from sot_tui.agents.doors import claude_choices, file_edits, hook_forms, mail_signals
 from sot_tui.agents.doors.request_form import PERMISSION
 from sot_tui.agents.sessions import claude_files, claude_subagents
-from sot_tui.agents.sessions.session import CachedFileReader, get_text, parse_timestamp
+from sot_tui.agents.sessions.session import CachedFileReader, get_nested_text, parse_timestamp
 from sot_tui.base import processes
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.answers.dialog_labels import DialogLabelReader
@@ -146,7 +146,9 @@ class _HookRequest:
         self._file: file_edits.FileSnapshot | None = None
         self._files = CachedFileReader(core.home.disk)
         self._finished, self._confirmed = asyncio.Event(), False
-        self.asker = get_text(self._event, "agent_id") and (get_text(self._event, "agent_type") or "a sub-agent")
+        self.asker = get_nested_text(self._event, "agent_id") and (
+            get_nested_text(self._event, "agent_type") or "a sub-agent"
+        )
 
     @property
     def has_answers(self) -> bool:
@@ -254,7 +256,7 @@ class _HookRequest:
     # The methods below block, and run in a thread.
 
     def _read_file(self) -> file_edits.FileSnapshot:
-        return file_edits.read_file_snapshot(self._core.home.disk, self._path, get_text(self._event, "cwd"))
+        return file_edits.read_file_snapshot(self._core.home.disk, self._path, get_nested_text(self._event, "cwd"))
 
     def _build_request_form(self, file: file_edits.FileSnapshot | None) -> tuple[str, RequestForm]:
         form = hook_forms.form_from_hook_request(self._session.agent, self._event, self._dialog, file)

@@ -41,7 +41,7 @@ QUEUE_SECS = 20.0
 
 
 @dataclass(slots=True)
-class _UnreadMailBatch:
+class _UnannouncedMail:
     """One session's unread mail, and the attempts to notify it."""
 
     session: str
@@ -58,7 +58,7 @@ class MailNoticeService:
 
     def __init__(self, core: EngineCore, sessions: SessionWatcher, blocking: ThreadRunner) -> None:
         self._core, self._home, self._sessions, self._blocking = core, core.home, sessions, blocking
-        self._batches: dict[str, _UnreadMailBatch] = {}
+        self._batches: dict[str, _UnannouncedMail] = {}
         self._tasks: dict[str, asyncio.Task[None]] = {}
 
     async def run(self, mark_healthy: Callable[[], None]) -> None:
@@ -98,7 +98,7 @@ class MailNoticeService:
             await cancel_and_wait(*self._tasks.values())
 
     async def _notify_if_due(self, handle: str, session: Session) -> None:
-        fleet, batch = self._core.fleet, self._batches.setdefault(handle, _UnreadMailBatch(session.id))
+        fleet, batch = self._core.fleet, self._batches.setdefault(handle, _UnannouncedMail(session.id))
         count = await self._blocking(
             partial(self._count_unannounced_mail, handle, session, batch, fleet.get_mail(handle).total)
         )
@@ -128,7 +128,7 @@ class MailNoticeService:
             )
 
     def _count_unannounced_mail(
-        self, handle: str, session: Session, batch: _UnreadMailBatch, total: int
+        self, handle: str, session: Session, batch: _UnannouncedMail, total: int
     ) -> inbox.UnreadCount | None:
         """Return a session's unread count if it is idle and has mail that it was not notified of, otherwise None."""
         signal_files = mail_signals.get_mail_signal_file(self._home, self._core.environ, session.id)

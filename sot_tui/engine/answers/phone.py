@@ -30,7 +30,7 @@ from sot_tui.notify.decide import BLOCKED, INFO, WARNING, PushNotification
 from sot_tui.notify.phone import buttons, risk, switch
 from sot_tui.notify.phone.envelope import PushEnvelope
 from sot_tui.notify.phone.listener import PhoneTapListener
-from sot_tui.notify.phone.offers import CHANGED, ButtonOffer, ButtonOfferLedger
+from sot_tui.notify.phone.offers import CHANGED, PushedButtonRegistry, PushedButtons
 from sot_tui.notify.phone.project_paths import ProjectPathChecker
 
 if TYPE_CHECKING:
@@ -77,7 +77,7 @@ class PhoneButtonService:
             pusher,
             setup,
         )
-        self._target, self._offers = pusher.sender.target, ButtonOfferLedger({})
+        self._target, self._offers = pusher.sender.target, PushedButtonRegistry({})
         self._path = f"{paths.tui_state_folder(core.environ)}/buttons.json"
         self._changed, self._tapped = asyncio.Event(), asyncio.Event()
         self._taps: dict[str, str] = {}
@@ -92,17 +92,17 @@ class PhoneButtonService:
         """Push requests and listen for taps until the phone setup changes."""
         with suppress(FileNotFoundError, DamagedFileError):
             saved = await self._core.run_in_thread("desk", lambda: JsonFile(self._home.disk, self._path).read(dict))
-            self._offers = ButtonOfferLedger(saved if saved.get("switch") == self._setup.trial else {})
+            self._offers = PushedButtonRegistry(saved if saved.get("switch") == self._setup.trial else {})
         self._missed = {
             offer.need for offer in self._offers.all if not offer.used
         } | self._offers.request_keys_to_confirm()
         if not self._offers.all:
-            self._offers.all.append(ButtonOffer("", f"sot-tui · {self._pusher.host}", 0.0, {self._setup.trial: 0}))
+            self._offers.all.append(PushedButtons("", f"sot-tui · {self._pusher.host}", 0.0, {self._setup.trial: 0}))
         await self._save_offered_buttons()
         call_soon: Callable[..., object] = asyncio.get_running_loop().call_soon_threadsafe
         listener = PhoneTapListener(
             self._setup.answer_topic(self._target),
-            partial(call_soon, self._queue_tap),
+            partial(call_soon, self._queue_button_tap),
             partial(call_soon, self._log_tap_listener_status),
         )
         unsubscribe = self._core.listen(self._changed.set)
@@ -145,8 +145,8 @@ class PhoneButtonService:
         fleet, now = self._core.fleet, self._home.clock.monotonic()
         shown: dict[tuple[object, ...], AgentRequest] = {}
         for row in fleet.rows.values():
-            agent = rules.find_agent(fleet, rules.row_key(row.id))
-            if agent and unhooked_needs.shows_dialog(fleet, agent) and not rules.pending_requests(fleet, agent):
+            agent = rules.find_agent(fleet, rules.terminal_list_key(row.id))
+            if agent and unhooked_needs.is_showing_dialog(fleet, agent) and not rules.pending_requests(fleet, agent):
                 verdict = rules.get_state_with_source(fleet, agent, self._home.clock.now())
                 unread = Request(f"{verdict.since}", row.id, KEYS, 0.0, "", verdict.summary, (verdict.summary,), ())
                 shown[row.id, verdict.since, verdict.summary, row.screen.says] = AgentRequest(unread, agent)
@@ -221,7 +221,7 @@ class PhoneButtonService:
                 self._changed, 0.5 if has_unread_dialogs or any(due.values()) else 2 if should_poll else None
             )
 
-    async def _remove_phone_notification(self, offer: ButtonOffer) -> None:
+    async def _remove_phone_notification(self, offer: PushedButtons) -> None:
         if offer.stands:
             offer.stands = False  # if its request comes back, it is pushed again
             await self._save_offered_buttons()
@@ -296,7 +296,7 @@ class PhoneButtonService:
         message = f"push buttons cannot be heard ({error}); trying again" if error else "push buttons are heard again"
         self._core.apply_event(LogEvent(EventTopic.PUSH, message, not error))
 
-    def _queue_tap(self, message_id: str, code: str) -> None:
+    def _queue_button_tap(self, message_id: str, code: str) -> None:
         if self._offers.find_push_for_button_tap(message_id, code):
             self._taps[message_id] = code
             self._tapped.set()
@@ -313,13 +313,15 @@ class PhoneButtonService:
                     del self._taps[message_id]
                     if offer:
                         await _run_with_shutdown_grace(
-                            self._handle_tap(offer, message_id, offer.answers[switch.hash_secret(code)])
+                            self._handle_button_tap(offer, message_id, offer.answers[switch.hash_secret(code)])
                         )
 
-    async def _handle_tap(self, offer: ButtonOffer, message_id: str, number: int) -> None:
+    async def _handle_button_tap(self, offer: PushedButtons, message_id: str, number: int) -> None:
         core = self._core
         if (
-            await core.run_in_thread("desk", partial(switch.read, self._home, core.environ, self._target))
+            await core.run_in_thread(
+                "desk", partial(switch.read_phone_answer_settings, self._home, core.environ, self._target)
+            )
             != self._setup
         ):
             return
@@ -346,7 +348,7 @@ class PhoneButtonService:
         await self._save_offered_buttons()
         self._changed.set()
 
-    async def _is_button_still_valid(self, need: AgentRequest, offer: ButtonOffer, number: int) -> bool:
+    async def _is_button_still_valid(self, need: AgentRequest, offer: PushedButtons, number: int) -> bool:
         """Return whether a tapped button would still be offered now: a symlink or the allow-list may have changed."""
         compose = partial(
             self._compose_push, need, self._make_push_envelope(offer.title, offer.tag), confirming=offer.confirms

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from unicodedata import category
 
 from sot_tui.agents.doors.effects import NO_NUMBER
-from sot_tui.agents.doors.request_form import NO, PERMISSION, FormReply, RequestForm, as_text
+from sot_tui.agents.doors.request_form import NO, PERMISSION, FormReply, RequestForm, string_or_empty
 from sot_tui.agents.report import NAME_LIMIT, TEXT_LIMIT
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.client import CommandOutcome
@@ -94,12 +94,12 @@ class PendingRequests:
         """Remove a request, and remember its ids so that a late answer gets an explanation."""
         self._pending.remove(pending)
         for old_id in (*pending.former_ids, pending.id):
-            self._retire_request_id(old_id, ALREADY_ANSWERED if pending.answered else TOO_LATE)
+            self._remember_settled_request(old_id, ALREADY_ANSWERED if pending.answered else TOO_LATE)
         self._publish_to_fleet()
 
     def replace(self, pending: PendingRequest, new_id: str, form: RequestForm, reason: str) -> None:
         """Give a request a new id and form. An answer to the old id is refused with `reason`."""
-        self._retire_request_id(pending.id, reason)
+        self._remember_settled_request(pending.id, reason)
         pending.former_ids = (*pending.former_ids, pending.id)[-MAX_RETIRED_IDS:]
         pending.id, pending.form = new_id, form
         self._publish_to_fleet()
@@ -130,7 +130,9 @@ class PendingRequests:
         labels = [NO] if numbers == REFUSAL else [request.options[number] for number in numbers]
         choice = ", ".join(f"“{label[:NAME_LIMIT]}”" for label in labels)
         choice = choice or ("a no with your words" if request.kind == PERMISSION else "your words")
-        next_step = pending.form.refusal if numbers == REFUSAL else pending.form.submit(numbers, as_text(command.text))
+        next_step = (
+            pending.form.refusal if numbers == REFUSAL else pending.form.submit(numbers, string_or_empty(command.text))
+        )
         if next_step is None:
             raise RefusedError(f"{pending.id} takes no answer from here; answer it in its terminal")
         if isinstance(next_step, RequestForm):
@@ -151,7 +153,7 @@ class PendingRequests:
         unanswered = (pending for pending in self._pending if not pending.answered)
         return sorted(unanswered, key=lambda pending: pending.since)
 
-    def _retire_request_id(self, old_id: str, reason: str) -> None:
+    def _remember_settled_request(self, old_id: str, reason: str) -> None:
         self._retired[old_id] = reason
         if len(self._retired) > MAX_RETIRED_IDS:
             del self._retired[next(iter(self._retired))]

@@ -26,7 +26,7 @@ async def read_screen_requests(
     """
 
     async def read_dialog(agent: Agent) -> Request | None:
-        row, verdict = rules.find_row(fleet, agent), rules.get_state_with_source(fleet, agent, now)
+        row, verdict = rules.find_terminal(fleet, agent), rules.get_state_with_source(fleet, agent, now)
         if row is None or verdict.state is not State.BLOCKED or rules.answerable_requests(fleet, agent, now):
             return None
         dialog = await dialogs.read_options(rows, row.id, enlarge=True)

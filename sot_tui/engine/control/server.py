@@ -28,11 +28,11 @@ from sot_tui.engine.control import listener as listeners
 from sot_tui.engine.control.admission import ClientHello, ClientRole, HandshakeRejection, HandshakeValidator
 from sot_tui.engine.control.connection import ConnectionDropped, PeerConnection
 from sot_tui.engine.executors import GrowingThreadPool
-from sot_tui.engine.mail.filer import MessageFiler
+from sot_tui.engine.mail.filer import InboxDeliverer
 from sot_tui.engine.mail.hub import MailHub
 from sot_tui.engine.ops import rows as row_ops, terminal_relay
 from sot_tui.engine.ops.about import hash_hosts_file
-from sot_tui.engine.ops.request import BadPayload, OpContext, OpReply, OpRequest
+from sot_tui.engine.ops.request import InvalidRequestPayload, OpContext, OpReply, OpRequest
 from sot_tui.engine.ops.table import build_op_table
 from sot_tui.session import ancestry
 from sot_tui.wire import client as wire, endpoints, links
@@ -158,7 +158,7 @@ class ControlServer:
             host=site.host,
             version=site.version,
             rows=rows,
-            filer=MessageFiler(site.home, site.environ, site.host, self._pool.run, log, offers or self._hub),
+            filer=InboxDeliverer(site.home, site.environ, site.host, self._pool.run, log, offers or self._hub),
             client=client,
             in_thread=self._pool.run,
             roster=self,
@@ -359,7 +359,7 @@ class ControlServer:
             if frame.kind == "res" and hello.role is ClientRole.LINK:
                 self._hub.handle_response(connection, frame)
             if frame.kind == "evt" and frame.op == "tui.terminal":  # no task, so that keys keep their order
-                with suppress(BadPayload):
+                with suppress(InvalidRequestPayload):
                     terminal_relay.handle_terminal_event(OpRequest(frame.op, frame.payload, connection))
             if frame.kind != "req":
                 continue
@@ -471,7 +471,7 @@ class ControlServer:
             return OpReply({"error": f"unknown op: {frame.op}"})
         try:
             return await op(self._op_context, OpRequest(frame.op, frame.payload, peer))
-        except BadPayload as error:
+        except InvalidRequestPayload as error:
             message = str(error)
         except SotError as exception:
             message = exception.message

@@ -10,7 +10,7 @@ from sot_tui.engine.client import ChangeAccount, CommandOutcome, ContinueStopped
 from sot_tui.engine.limits import accounts
 from sot_tui.engine.prompts import keyboard
 from sot_tui.engine.rows.launch import DEFAULT_ACCOUNT
-from sot_tui.engine.rows.row import RowRefusal
+from sot_tui.engine.rows.row import TerminalRequestRefused
 from sot_tui.fleet import labels, overview, prompts, state as rules
 from sot_tui.fleet.values import State
 
@@ -58,10 +58,10 @@ class UsageLimitHandler:
         )
 
     async def _continue_agent(self, rows: RowManager, agent: Agent, caller_pid: int) -> CommandOutcome:
-        row, to = rules.find_row(self._core.fleet, agent), overview.identity(self._core.fleet, agent)
-        if row and rules.describe_how_row_ended(row):
+        row, to = rules.find_terminal(self._core.fleet, agent), overview.identity(self._core.fleet, agent)
+        if row and rules.describe_how_program_ended(row):
             resumed = await rows.resume(row.id, caller_pid)
-            if isinstance(resumed, RowRefusal):
+            if isinstance(resumed, TerminalRequestRefused):
                 return CommandOutcome(good=False, sentence=resumed.sentence)
         elif row:
             await keyboard.close_usage_limit_dialog(rows, row.id)
@@ -75,14 +75,14 @@ class UsageLimitHandler:
             return CommandOutcome(good=False, sentence="That agent is gone")
         if error := await self._blocking(partial(accounts.check_account_change, row, command.account, core.environ)):
             return CommandOutcome(good=False, sentence=error)
-        agent = rules.find_agent(core.fleet, rules.row_key(row.id))
+        agent = rules.find_agent(core.fleet, rules.terminal_list_key(row.id))
         was_limited = agent and rules.get_state(core.fleet, agent, core.home.clock.now()) is State.LIMITED
         account = "" if command.account == DEFAULT_ACCOUNT else command.account
         copy_conversation = partial(accounts.copy_conversation, core.home, row, command.account)
         if refused := await rows.change_account(row.id, account, command.asker, copy_conversation):
             return CommandOutcome(good=False, sentence=refused.sentence)
         if was_limited:
-            outcome = await self._prompts.send(SendPrompt(rules.row_key(row.id), CONTINUE_PROMPT), first=True)
+            outcome = await self._prompts.send(SendPrompt(rules.terminal_list_key(row.id), CONTINUE_PROMPT), first=True)
             if not outcome.good:
                 return CommandOutcome(
                     good=False, sentence=f"Moved {row.label}, but did not continue it. {outcome.sentence}"

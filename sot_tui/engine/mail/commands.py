@@ -72,7 +72,7 @@ async def _read_message(context: CommandContext, command: mail.ReadMessage) -> m
 @handles(mail.SearchMail, rescan=False)
 async def _search(context: CommandContext, command: mail.SearchMail) -> mail.MailSearchResult:
     return await context.core.run_in_thread(
-        "search", lambda: search.search_next_chunk(context.home, context.store, command)
+        "search", lambda: search.search_next_mail_chunk(context.home, context.store, command)
     )
 
 

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.executors import ThreadRunner
 
-    OfferToLinks = Callable[["FilingRequest"], Awaitable["FilingSuccess | FilingFailure"]]
+    OfferToLinks = Callable[["DeliveryRequest"], Awaitable["InboxDeliverySuccess | InboxDeliveryFailure"]]
     """Offers a message to every machine linked to this hub, and returns their combined result (RT2-03)."""
 
 REPO = "daemon"
@@ -45,7 +45,7 @@ FORWARD_DEADLINE_SECS = FORWARD_GRACE_SECS
 """The same deadline for messages forwarded from or to another daemon, which waits this long plus the lock wait."""
 
 
-class FilingRequest(NamedTuple):
+class DeliveryRequest(NamedTuple):
     """A message to append to an inbox."""
 
     sender: str
@@ -63,21 +63,21 @@ class FilingRequest(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class FilingSuccess:
+class InboxDeliverySuccess:
     """The message was appended to the inbox and flushed to disk."""
 
 
 @dataclass(frozen=True, slots=True)
-class FilingFailure:
+class InboxDeliveryFailure:
     """The message was not appended to any inbox."""
 
     code: str
     sentence: str
 
 
-async def refuse_remote_delivery(request: FilingRequest) -> FilingSuccess | FilingFailure:
+async def refuse_remote_delivery(request: DeliveryRequest) -> InboxDeliverySuccess | InboxDeliveryFailure:
     """Refuse to offer a message to other machines. The default for a daemon without links."""
-    return _unknown_handle_failure(request.to)
+    return _build_unknown_address_failure(request.to)
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,18 +102,18 @@ class _AppendLocally:
     wait_s: float
 
 
-_Outcome = FilingSuccess | FilingFailure | _UnlistedRecipient | _ForwardToHub
+_Outcome = InboxDeliverySuccess | InboxDeliveryFailure | _UnlistedRecipient | _ForwardToHub
 
 
-class _PendingFiling(NamedTuple):
+class _PendingInboxDelivery(NamedTuple):
     """A message waiting to be appended to an inbox with the next batch."""
 
-    request: FilingRequest
+    request: DeliveryRequest
     started_at: float
     answer: asyncio.Future[_Outcome]
 
 
-class MessageFiler:
+class InboxDeliverer:
     """Routes messages and appends them to inboxes, batching concurrent messages to the same recipient."""
 
     def __init__(
@@ -129,35 +129,35 @@ class MessageFiler:
         self._home, self._environ, self._host = home, environ, host
         self._in_thread, self._log = in_thread, log
         self.offers = offers
-        self._waiting: dict[FilingRequest, list[_PendingFiling]] = {}
+        self._waiting: dict[DeliveryRequest, list[_PendingInboxDelivery]] = {}
         """The queued messages for each route with a batch in progress. The key is the request without its content."""
         self._batch_tasks: set[asyncio.Task[None]] = set()
 
-    async def file(self, request: FilingRequest) -> FilingSuccess | FilingFailure:
+    async def deliver_message(self, request: DeliveryRequest) -> InboxDeliverySuccess | InboxDeliveryFailure:
         """Deliver a message to its recipient's inbox, directly or through another daemon."""
         if not names.is_file_safe_handle(request.to):
-            return FilingFailure("bad_handle", names.format_invalid_handle_error(request.to))
+            return InboxDeliveryFailure("bad_handle", names.format_invalid_handle_error(request.to))
         started_at = self._home.clock.monotonic()
         outcome = await self._submit_to_batch(request, started_at)
         if isinstance(outcome, _ForwardToHub):
             outcome = await self._in_thread(partial(self._forward_to_hub, request, started_at, outcome.wait_s))
         if isinstance(outcome, _UnlistedRecipient):
             if not outcome.may_offer or request.forwarded:
-                outcome = _unknown_handle_failure(request.to)
+                outcome = _build_unknown_address_failure(request.to)
             else:
                 late = self._check_sender_timeout(FORWARD_DEADLINE_SECS, started_at)
                 outcome = late or await self.offers(request)
-        if isinstance(outcome, FilingFailure) and outcome.code == "file_failed":
+        if isinstance(outcome, InboxDeliveryFailure) and outcome.code == "file_failed":
             self._log(f"mail to @{request.to} was not filed: {outcome.sentence}", False)
         return outcome
 
-    async def _submit_to_batch(self, request: FilingRequest, started_at: float) -> _Outcome:
+    async def _submit_to_batch(self, request: DeliveryRequest, started_at: float) -> _Outcome:
         """Add a message to the next batch for its destination and await the result.
 
         If none is in progress, it starts now.
         """
         route = request._replace(sender="", text="", broadcast=False)
-        pending = _PendingFiling(request, started_at, asyncio.get_running_loop().create_future())
+        pending = _PendingInboxDelivery(request, started_at, asyncio.get_running_loop().create_future())
         if route in self._waiting:
             self._waiting[route].append(pending)
         else:
@@ -167,7 +167,7 @@ class MessageFiler:
             task.add_done_callback(self._batch_tasks.discard)
         return await pending.answer
 
-    async def _process_message_batches(self, route: FilingRequest) -> None:
+    async def _process_message_batches(self, route: DeliveryRequest) -> None:
         while waiting := self._waiting[route]:
             self._waiting[route] = []
             notes: list[str] = []
@@ -187,7 +187,7 @@ class MessageFiler:
 
     # -- blocking steps, run in a thread -------------------------------------------------------------------------------
 
-    def _append_batch_to_inbox(self, waiting: Sequence[_PendingFiling], notes: list[str]) -> list[_Outcome]:
+    def _append_batch_to_inbox(self, waiting: Sequence[_PendingInboxDelivery], notes: list[str]) -> list[_Outcome]:
         """Append a batch of messages to their inbox, or return where they must be sent instead."""
         route = self._choose_route(waiting[0].request)
         if not isinstance(route, _AppendLocally):
@@ -195,12 +195,12 @@ class MessageFiler:
         timeout_s = FORWARD_DEADLINE_SECS if waiting[0].request.forwarded else APPEND_DEADLINE_SECS
         late = [self._check_sender_timeout(timeout_s, pending.started_at) for pending in waiting]
         in_time = [pending.request for pending, refused in zip(waiting, late, strict=True) if refused is None]
-        outcome = self._append_messages(in_time, route, notes) if in_time else FilingSuccess()
+        outcome = self._append_messages(in_time, route, notes) if in_time else InboxDeliverySuccess()
         return [refused or outcome for refused in late]
 
     def _choose_route(
-        self, request: FilingRequest
-    ) -> FilingFailure | _UnlistedRecipient | _ForwardToHub | _AppendLocally:
+        self, request: DeliveryRequest
+    ) -> InboxDeliveryFailure | _UnlistedRecipient | _ForwardToHub | _AppendLocally:
         """Decide whether to append a message locally, forward it or refuse it (docs/reference/socket.md, Filing)."""
         home = self._home
         unroutable = self._check_routable(request)
@@ -209,41 +209,43 @@ class MessageFiler:
         try:
             wait_s = inbox_lock.timeout_from_env(inbox_lock.WRITE_TIMEOUT_VARIABLE, self._environ)
         except UsageError as error:
-            return _filing_failure(error.message)
+            return _build_delivery_failure(error.message)
         own_manager = mounts.identify_lock_manager(home)
         is_hub = topology.is_hub(self._environ, self._host, home.disk) or mounts.is_on_local_disk(home)
         try:
             record = mounts.read_lock_manager_record(home)
         except OSError as error:
-            return _filing_failure(f"the inbox lock record at {home.lock_manager} could not be read: {error.strerror}")
+            return _build_delivery_failure(
+                f"the inbox lock record at {home.lock_manager} could not be read: {error.strerror}"
+            )
         if record is None or record.manager != own_manager or own_manager == mounts.NO_MANAGER:
             return (
-                _filing_failure(mounts.format_lock_manager_mismatch(home, record, own_manager))
+                _build_delivery_failure(mounts.format_lock_manager_mismatch(home, record, own_manager))
                 if is_hub
                 else _ForwardToHub(wait_s)
             )
         refused = self._check_recipient(request.to)
         if refused == _UNLISTED:
             return _UnlistedRecipient(may_offer=is_hub)
-        return refused if isinstance(refused, FilingFailure) else _AppendLocally(own_manager, wait_s)
+        return refused if isinstance(refused, InboxDeliveryFailure) else _AppendLocally(own_manager, wait_s)
 
-    def _check_routable(self, request: FilingRequest) -> FilingFailure | None:
+    def _check_routable(self, request: DeliveryRequest) -> InboxDeliveryFailure | None:
         """Refuse a message if the mail folder is missing, or if the hub sent it for another machine's agent."""
         with suppress(OSError):  # the next step reports the error
             if not self._home.disk.exists(self._home.path):
-                return _unknown_handle_failure(request.to)
+                return _build_unknown_address_failure(request.to)
         refused = self._check_recipient(request.to, local_only=True) if request.offered else ""
         if refused == _UNLISTED:
-            return _unknown_handle_failure(request.to)
-        return refused if isinstance(refused, FilingFailure) else None
+            return _build_unknown_address_failure(request.to)
+        return refused if isinstance(refused, InboxDeliveryFailure) else None
 
-    def _check_sender_timeout(self, timeout_s: float, started_at: float) -> FilingFailure | None:
+    def _check_sender_timeout(self, timeout_s: float, started_at: float) -> InboxDeliveryFailure | None:
         """Return a failure if more than `timeout_s` has passed, since the sender would miss the response."""
         if self._home.clock.monotonic() - started_at <= timeout_s:
             return None
-        return _filing_failure(f"this daemon was busy for {timeout_s:g}s — nothing was appended")
+        return _build_delivery_failure(f"this daemon was busy for {timeout_s:g}s — nothing was appended")
 
-    def _check_recipient(self, to: str, *, local_only: bool = False) -> FilingFailure | str:
+    def _check_recipient(self, to: str, *, local_only: bool = False) -> InboxDeliveryFailure | str:
         """Check that the recipient is registered and live. Return "" if so, else `_UNLISTED` or a failure.
 
         With `local_only`, a recipient on another machine counts as not registered.
@@ -251,19 +253,19 @@ class MessageFiler:
         entries = registry.read(self._home)
         if isinstance(entries, registry.RegistryReadFailed):
             if entries.missing:
-                return _unknown_handle_failure(to)
-            return _filing_failure(f"the registry could not be read, so @{to} is unverified; nothing was filed")
+                return _build_unknown_address_failure(to)
+            return _build_delivery_failure(f"the registry could not be read, so @{to} is unverified; nothing was filed")
         entry = entries.entry(to)
         host = entry.get("host") if entry is not None else None
         if not isinstance(host, str) or not host or (local_only and host.lower() != self._host.lower()):
             return _UNLISTED
         if not registry.is_live(entry, self._home.clock.now()):
-            return FilingFailure("no_live_session", f"no live session holds @{to}")
+            return InboxDeliveryFailure("no_live_session", f"no live session holds @{to}")
         return ""
 
     def _append_messages(
-        self, requests: Sequence[FilingRequest], route: _AppendLocally, notes: list[str]
-    ) -> FilingSuccess | FilingFailure:
+        self, requests: Sequence[DeliveryRequest], route: _AppendLocally, notes: list[str]
+    ) -> InboxDeliverySuccess | InboxDeliveryFailure:
         """Append messages to one inbox, either all of them or none."""
         home, to = self._home, requests[0].to
         now = format_timestamp(home.clock.now())
@@ -275,40 +277,50 @@ class MessageFiler:
         if outcome.cut_bytes:
             path = home.inbox(to)
             notes.append(f"cut {outcome.cut_bytes} bytes of an unterminated line a dead writer left in {path}")
-        return _filing_failure(outcome.reason) if isinstance(outcome, inbox.NotFiled) else FilingSuccess()
+        return (
+            _build_delivery_failure(outcome.reason)
+            if isinstance(outcome, inbox.AppendFailed)
+            else InboxDeliverySuccess()
+        )
 
     def _forward_to_hub(
-        self, request: FilingRequest, started_at: float, wait_s: float
-    ) -> FilingSuccess | FilingFailure:
+        self, request: DeliveryRequest, started_at: float, wait_s: float
+    ) -> InboxDeliverySuccess | InboxDeliveryFailure:
         """Forward a message to the hub machine, without retrying, and return the hub's result."""
         late = self._check_sender_timeout(FORWARD_DEADLINE_SECS, started_at)
         if late is not None:
             return late
         if request.forwarded:
-            return _filing_failure(f"a forwarded frame reached a daemon that is not its folder's hub ({self._host})")
+            return _build_delivery_failure(
+                f"a forwarded frame reached a daemon that is not its folder's hub ({self._host})"
+            )
         endpoint = endpoints.read_route_to_hub(self._home, self._environ, self._host)
         if isinstance(endpoint, NoRoute):
-            return _filing_failure(f"this box's hosts.toml cannot be read, so it names no hub: {endpoint.reason}")
+            return _build_delivery_failure(
+                f"this box's hosts.toml cannot be read, so it names no hub: {endpoint.reason}"
+            )
         caller = wire.ClientIdentity(self._host, f"sotd-{self._host}", "cli")
         seconds = wait_s + FORWARD_GRACE_SECS
         answer = wire.send_request(
             self._home.clock, endpoint, caller, "comm.file", request.forward_payload(), seconds, daemon_name="the hub"
         )
         if isinstance(answer, wire.NoResponse):
-            return _filing_failure(answer.reason)
+            return _build_delivery_failure(answer.reason)
         if answer.error:
-            return FilingFailure(answer.code or "file_failed", answer.error)
+            return InboxDeliveryFailure(answer.code or "file_failed", answer.error)
         if answer.payload.get("ok") is not True:
-            return _filing_failure(f"the hub answered neither ok nor a refusal: {wire.format_payload(answer.payload)}")
-        return FilingSuccess()
+            return _build_delivery_failure(
+                f"the hub answered neither ok nor a refusal: {wire.format_payload(answer.payload)}"
+            )
+        return InboxDeliverySuccess()
 
 
 _UNLISTED = "unlisted"
 
 
-def _unknown_handle_failure(to: str) -> FilingFailure:
-    return FilingFailure(NOT_HERE, f"no box knows that handle: {to}")
+def _build_unknown_address_failure(to: str) -> InboxDeliveryFailure:
+    return InboxDeliveryFailure(NOT_HERE, f"no box knows that handle: {to}")
 
 
-def _filing_failure(message: str) -> FilingFailure:
-    return FilingFailure("file_failed", message)
+def _build_delivery_failure(message: str) -> InboxDeliveryFailure:
+    return InboxDeliveryFailure("file_failed", message)

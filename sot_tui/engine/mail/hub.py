@@ -14,9 +14,9 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.text import sanitize
 from sot_tui.comm import inbox_lock
-from sot_tui.engine.mail.filer import FilingFailure, FilingSuccess
+from sot_tui.engine.mail.filer import InboxDeliveryFailure, InboxDeliverySuccess
 from sot_tui.wire import client as wire, links, topology
-from sot_tui.wire.links import LinkFiled, LinkRefusal, LinkTimeout
+from sot_tui.wire.links import DeliveredOverLink, LinkRefusal, LinkTimeout
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.control.connection import PeerConnection
     from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.mail.filer import FilingRequest
+    from sot_tui.engine.mail.filer import DeliveryRequest
     from sot_tui.wire.client import DaemonFrame
 
 OFFERS_LIMIT = 64
@@ -47,11 +47,11 @@ class _LinkedMachine:
 
 
 @dataclass(eq=False, slots=True)
-class _PendingOffer:
+class _MessageAwaitingMachine:
     """A message offered to one linked machine that has not responded yet."""
 
     link: _LinkedMachine
-    answer: asyncio.Future[LinkFiled | LinkRefusal | None]
+    answer: asyncio.Future[DeliveredOverLink | LinkRefusal | None]
     """Resolves to None if the link disconnects."""
 
 
@@ -70,7 +70,7 @@ class MailHub:
         self._home, self._environ, self._host = home, environ, host
         self._in_thread, self._log = in_thread, log
         self._links: dict[str, _LinkedMachine] = {}
-        self._pending_offers: dict[int, _PendingOffer] = {}
+        self._pending_offers: dict[int, _MessageAwaitingMachine] = {}
         self._numbers = count(1)
 
     # -- links ---------------------------------------------------------------------------------------------------------
@@ -110,7 +110,7 @@ class MailHub:
 
     # -- offers ------------------------------------------------------------------------------------------------------
 
-    async def __call__(self, request: FilingRequest) -> FilingSuccess | FilingFailure:
+    async def __call__(self, request: DeliveryRequest) -> InboxDeliverySuccess | InboxDeliveryFailure:
         """Ask all connected machines at once to deliver a message. Return the first success or combined failure."""
         seconds = (
             inbox_lock.timeout_from_env(inbox_lock.WRITE_TIMEOUT_VARIABLE, self._environ) + links.FORWARD_GRACE_SECS
@@ -118,31 +118,35 @@ class MailHub:
         payload = request.forward_payload()
         size = len(wire.encode(_MAX_REQUEST_ID, "req", OP, payload)) - 1 if self._links else 0
         if size > wire.FRAME_LIMIT:
-            return FilingFailure("file_failed", f"frame envelope is {size} bytes; cap is {wire.FRAME_LIMIT}")
+            return InboxDeliveryFailure("file_failed", f"frame envelope is {size} bytes; cap is {wire.FRAME_LIMIT}")
         tasks = [
             asyncio.create_task(self._offer_message_to_machine(link, payload, seconds), name="sot-offer")
             for link in self._links.values()
         ]
-        answers: list[LinkFiled | LinkRefusal | LinkTimeout] = []
+        answers: list[DeliveredOverLink | LinkRefusal | LinkTimeout] = []
         responded: list[str] = []
         try:
             for completed in asyncio.as_completed(tasks):
                 host, answer = await completed
                 if answer is None:
                     continue
-                if isinstance(answer, LinkFiled):
-                    return FilingSuccess()
+                if isinstance(answer, DeliveredOverLink):
+                    return InboxDeliverySuccess()
                 answers.append(answer)
                 responded.append(host)
         finally:
             for task in tasks:
                 task.cancel()
         result = links.combine_link_responses(request.to, answers, seconds, await self.missing_hosts(responded))
-        return FilingSuccess() if isinstance(result, LinkFiled) else FilingFailure(result.code, result.sentence)
+        return (
+            InboxDeliverySuccess()
+            if isinstance(result, DeliveredOverLink)
+            else InboxDeliveryFailure(result.code, result.sentence)
+        )
 
     async def _offer_message_to_machine(
         self, link: _LinkedMachine, payload: Mapping[str, object], seconds: float
-    ) -> tuple[str, LinkFiled | LinkRefusal | LinkTimeout | None]:
+    ) -> tuple[str, DeliveredOverLink | LinkRefusal | LinkTimeout | None]:
         """Ask one machine to deliver a message.
 
         Return its host and response, or None if it disconnected before the send.
@@ -151,14 +155,14 @@ class MailHub:
         """
         number = next(self._numbers)
         loop = asyncio.get_running_loop()
-        offer = self._pending_offers[number] = _PendingOffer(link, loop.create_future())
+        offer = self._pending_offers[number] = _MessageAwaitingMachine(link, loop.create_future())
         sent: asyncio.Future[bool] | None = None
         unsent = True
         try:
             async with asyncio.timeout(seconds), link.offer_slots:
                 if not offer.answer.done():
                     sent = link.connection.send(wire.encode(number, "req", OP, payload))
-                answer: LinkFiled | LinkRefusal | LinkTimeout | None = await offer.answer
+                answer: DeliveredOverLink | LinkRefusal | LinkTimeout | None = await offer.answer
         except TimeoutError:
             return link.host, LinkTimeout(link.host)
         finally:

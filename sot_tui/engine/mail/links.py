@@ -17,9 +17,9 @@ from sot_tui.base import runner
 from sot_tui.base.text import sanitize
 from sot_tui.engine.control.connection import PENDING_LIMIT, ConnectionDropped, PeerConnection
 from sot_tui.engine.executors import GrowingThreadPool
-from sot_tui.engine.mail.filer import MessageFiler
+from sot_tui.engine.mail.filer import InboxDeliverer
 from sot_tui.engine.ops import mail
-from sot_tui.engine.ops.request import BadPayload
+from sot_tui.engine.ops.request import InvalidRequestPayload
 from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.wire import client as wire, links, topology
 from sot_tui.wire.links import LinkStatus
@@ -63,7 +63,7 @@ class HubLink:
         self._home, self._environ, self._host = home, environ, host
         self._log, self._on_failure = log, on_failure
         self._pool = GrowingThreadPool("link", PENDING_LIMIT)
-        self._filer = MessageFiler(home, environ, host, self._pool.run, log)
+        self._filer = InboxDeliverer(home, environ, host, self._pool.run, log)
         self._hub: SshEndpoint | None = None
         self._decided = False
         self._up, self._failure_reason = False, ""
@@ -228,8 +228,8 @@ class HubLink:
         try:
             request = mail.parse_delivery_request(frame.payload)
             # Whatever its flags, a message that arrives over the link is never forwarded.
-            outcome = await self._filer.file(request._replace(forwarded=True, offered=True))
-        except BadPayload as error:
+            outcome = await self._filer.deliver_message(request._replace(forwarded=True, offered=True))
+        except InvalidRequestPayload as error:
             message = str(error)
         except Exception as unexpected:  # noqa: BLE001  (top level of a request: report any error to the hub)
             message = f"{type(unexpected).__name__}: {unexpected}"

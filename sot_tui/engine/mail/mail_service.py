@@ -45,13 +45,13 @@ class MailService:
         self._home = home
         self._environ = environ
         self._store = store
-        self.user: operator.OperatorIdentity | None = None
+        self.user: operator.UserMailIdentity | None = None
         """The operator, once joined."""
         self.read_only = False
         """If set, no file may be created, not even a lock file."""
         self._fingerprints: dict[str, tuple[object, ...]] = {}
         self._unopened: dict[str, tuple[UnopenedMessage, ...]] = {}
-        self._batches: dict[int, tuple[str, inbox.UnreadBatch]] = {}
+        self._batches: dict[int, tuple[str, inbox.UnreadMessageBatch]] = {}
         # Start at a random number, so that a batch id from a window's previous engine cannot move a cursor here.
         self._last_batch = int.from_bytes(os.urandom(5))
 
@@ -137,7 +137,7 @@ class MailService:
         """Verify the user's sender identity and return it, or return a FAILED line with the reason."""
         if self.user is None:
             return f"FAILED -> {target}: you are not joined; nothing was sent"
-        sender = operator.verify_operator(self._home, self._environ, self.user)
+        sender = operator.verify_user_address(self._home, self._environ, self.user)
         error = identity.send_refusal_reason(sender)
         return f"FAILED -> {target}: {error}" if error else sender
 
@@ -198,7 +198,7 @@ class MailService:
     def _check_user_owns_inbox(self, handle: str) -> str:
         if self.user is None:
             return "you are not joined, so you have no inbox; nothing was read"
-        sender = operator.verify_operator(self._home, self._environ, self.user)
+        sender = operator.verify_user_address(self._home, self._environ, self.user)
         if sender.refusal:
             return sender.refusal
         if isinstance(sender.registry_snapshot, registry.RegistryReadFailed):
@@ -210,14 +210,14 @@ class MailService:
 
         Messages addressed to the user are first stored as unopened, so they are not lost when the position passes them.
         """
-        handle, read = self._batches.pop(batch, ("", inbox.UnreadBatch([])))
+        handle, read = self._batches.pop(batch, ("", inbox.UnreadMessageBatch([])))
         before = self._store.get_unopened_messages(handle)
         numbered = enumerate(read.lines, read.start + 1)
         error = self._store.add_unopened_messages(
             handle, [parse_message(self._store, handle, line_number, line, read=True) for line_number, line in numbered]
         )
         moved = inbox.write_cursor(self._home, handle, read)
-        if isinstance(moved, inbox.CursorNotSaved):
+        if isinstance(moved, inbox.ReadPositionNotSaved):
             # The messages are still unread, so they must not also count as unopened.
             self._store.remove_unopened_messages(
                 handle, [entry for entry in self._store.get_unopened_messages(handle) if entry not in before]

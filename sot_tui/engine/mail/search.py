@@ -30,7 +30,7 @@ MAX_HITS_PER_INBOX = 500
 _INBOX_SUFFIX = ".jsonl"
 
 
-def search_next_chunk(home: CommHome, store: WindowStateStore, command: SearchMail) -> MailSearchResult:
+def search_next_mail_chunk(home: CommHome, store: WindowStateStore, command: SearchMail) -> MailSearchResult:
     """Scan the next chunk of the inboxes, and return its hits and the position at which to continue."""
     position = command.spot
     if position is None:

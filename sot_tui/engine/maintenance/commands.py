@@ -48,7 +48,7 @@ async def _remove_stale_registry_entry(context: CommandContext, command: RemoveS
         return CommandOutcome.failure("you are not joined; nothing was removed")
     return await context.core.write_registry(
         "our own write (leave)",
-        lambda: operator.remove_stale_handle(context.home, context.environ, user, command.handle),
+        lambda: operator.remove_offline_address(context.home, context.environ, user, command.handle),
     )
 
 

@@ -77,12 +77,12 @@ class RegistryHeartbeats:
         """Register the user's mail address and refresh its timestamp each minute. Re-register it if removed."""
         await self._home_initialized.wait()
         await _mark_healthy_while_waiting(self._reachable, mark_healthy)
-        user = operator.get_operator(self._home, self._environ, self._config.get_str("operator"))
+        user = operator.get_user_identity(self._home, self._environ, self._config.get_str("operator"))
         while True:
             await _mark_healthy_while_waiting(self._reachable, mark_healthy)
             await self._wait_until_registry_readable()
             await self._core.may_write.wait()
-            join = partial(operator.join_as_operator, self._home, self._environ, user)
+            join = partial(operator.register_user_address, self._home, self._environ, user)
             async with self._core.joining:
                 handle = await self._core.write_registry("our own write (join)", join)
                 self._mailroom.user = user
@@ -112,7 +112,7 @@ class RegistryHeartbeats:
 
         This pauses while a lock recovery dialog is open.
         """
-        passes = liveness.LastSeenSchedule(self._home.clock)
+        passes = liveness.HeartbeatSchedule(self._home.clock)
         while True:
             outside = (
                 name for name, target in notice_policy.notifiable_sessions(self._core.fleet).items() if not target.row
@@ -123,7 +123,7 @@ class RegistryHeartbeats:
                 host = self._core.fleet.host
                 write_heartbeats = partial(liveness.update_last_seen, self._home, handles, host)
                 warning = await self._core.write_registry("our own write (the stamps of the rows)", write_heartbeats)
-                passes.record_pass(handles)
+                passes.record_heartbeat_round(handles)
                 if warning:
                     self._core.apply_event(LogEvent(EventTopic.ROW, warning, good=False))
             mark_healthy()

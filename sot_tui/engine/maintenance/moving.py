@@ -16,7 +16,7 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.base.jsonline import get_str
 from sot_tui.comm import names, registry
 from sot_tui.comm.registry_lock import RegistryTimeout
-from sot_tui.engine.rows.store import RowStore
+from sot_tui.engine.rows.store import TerminalRecordStore
 from sot_tui.fleet import former_names
 from sot_tui.session import identity, self_files
 from sot_tui.wire import daemon_lock
@@ -48,7 +48,7 @@ def apply_folder_move(home: CommHome, environ: Mapping[str, str], old: str, new:
         move = _FolderMove(home, environ, old, new)
         move.update_registry()
         move.update_identity_files()
-        move.update_rows()
+        move.update_terminal_records()
         move.link_old_drafts()
     finally:
         daemon_lock.release(home, held)
@@ -103,8 +103,8 @@ class _FolderMove:
             if root := self._path_after_move(self_files.read_owning_project(home, self._environ, handle)):
                 self_files.record_owning_project(home, self._environ, handle, root)
 
-    def update_rows(self) -> None:
-        store = RowStore(self._home, self._environ, self._host)
+    def update_terminal_records(self) -> None:
+        store = TerminalRecordStore(self._home, self._environ, self._host)
         for row in store.load()[0]:
             if root := self._path_after_move(row.root):
                 store.save(replace(row, root=root))
@@ -113,7 +113,7 @@ class _FolderMove:
         """If the mail folder moved too, create a symlink that lets the next engine find its drafts and marks."""
         comm = self._home.disk.real_path(self._home.path)
         if f"{comm}/".startswith(f"{self._new}/"):
-            link = former_names.moved_link_path(
+            link = former_names.moved_home_link_path(
                 paths.tui_state_folder(self._environ), self._old + comm.removeprefix(self._new)
             )
             paths.make_tui_state_folder(self._home.disk, self._environ)

@@ -90,7 +90,7 @@ def _build_command_environment(
 ) -> dict[str, str]:
     agent = change.agent
     row, session, verdict = (
-        rules.find_row(fleet, agent),
+        rules.find_terminal(fleet, agent),
         rules.find_session(fleet, agent),
         rules.get_state_with_source(fleet, agent, now),
     )

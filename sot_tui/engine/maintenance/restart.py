@@ -85,7 +85,7 @@ def stop(home: CommHome, environ: Mapping[str, str]) -> str:
         raise RefusedError(f"the process that listens at {path} is not this sot-tui's daemon; nothing was stopped")
     if held.process_kind != "daemon":
         raise RefusedError(f"there is no daemon to stop: the dashboard (pid {pid}) runs your agents. Close it with q")
-    rows = scan.fetch_rows_from_daemon(home, environ, names.declared_host(environ, home.procs))
+    rows = scan.fetch_terminals_from_daemon(home, environ, names.declared_host(environ, home.procs))
     os.kill(pid, signal.SIGTERM)
     if not _wait_until(
         home, lambda: daemon_lock.find_current_lock_holder(home, environ).pid != held.pid, EXIT_TIMEOUT_SECS

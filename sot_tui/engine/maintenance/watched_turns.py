@@ -41,7 +41,9 @@ class FocusedTurnMarker:
         focused = {(socket, pane) for socket in sockets for pane in tmux_panes.focused_pane_ids(socket, self._environ)}
         watched = [session for session in new if (session.tmux_socket, session.pane) in focused]
         # The first write sets the time from which finished turns count as unseen.
-        is_first = sessions and not self._has_stored and not seen_turns.read(self._home, self._environ).is_stored
+        is_first = (
+            sessions and not self._has_stored and not seen_turns.read_seen_turns(self._home, self._environ).is_stored
+        )
         self._has_stored = self._has_stored or bool(sessions)
         with suppress(OSError):  # on failure the turns stay unseen
             if watched or is_first:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
 from sot_tui.engine.control.admission import ClientRole
-from sot_tui.engine.ops.request import BadPayload, OpContext, OpReply, OpRequest
+from sot_tui.engine.ops.request import InvalidRequestPayload, OpContext, OpReply, OpRequest
 from sot_tui.engine.rows import launch
 from sot_tui.engine.rows.capsule_protocol import PROTOCOL_VERSION
 from sot_tui.wire.client import PROTOCOL
@@ -123,10 +123,10 @@ async def record_sessions(_context: OpContext, request: OpRequest) -> OpReply:
 
 def _parse_sessions(value: object) -> Sequence[Mapping[str, str]]:
     if not isinstance(value, list) or len(value) > SESSIONS_LIMIT:
-        raise BadPayload(f"`sessions` is no list of up to {SESSIONS_LIMIT}")
+        raise InvalidRequestPayload(f"`sessions` is no list of up to {SESSIONS_LIMIT}")
     parsed = []
     for session in value:
         if not isinstance(session, dict) or not all(isinstance(session.get(key, ""), str) for key in _SESSION_KEYS):
-            raise BadPayload("`sessions` holds what is no session")
+            raise InvalidRequestPayload("`sessions` holds what is no session")
         parsed.append({key: session.get(key, "") for key in _SESSION_KEYS})
     return parsed

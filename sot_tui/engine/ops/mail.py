@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.text import sanitize
-from sot_tui.engine.mail.filer import FilingFailure, FilingRequest
+from sot_tui.engine.mail.filer import DeliveryRequest, InboxDeliveryFailure
 from sot_tui.engine.ops.request import (
     OpContext,
     OpReply,
@@ -26,7 +26,7 @@ from sot_tui.session import operators
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.engine.mail.filer import FilingSuccess
+    from sot_tui.engine.mail.filer import InboxDeliverySuccess
 
 NOTICE_CHARS = 300
 """The most characters that a window shows of a notice, and of its sender's name."""
@@ -36,7 +36,7 @@ async def deliver_message_to_inbox(context: OpContext, request: OpRequest) -> Op
     """Deliver a message to an inbox. Replies ok only once the line is flushed to disk."""
     message = parse_delivery_request(request.payload)
     return await refuse_impersonation(context, request, request.get_string("from")) or build_delivery_reply(
-        await context.filer.file(message)
+        await context.filer.deliver_message(message)
     )
 
 
@@ -52,9 +52,9 @@ async def refuse_impersonation(context: OpContext, request: OpRequest, name: str
     return build_error_reply("not_a_person", reason) if reason else None
 
 
-def parse_delivery_request(payload: object) -> FilingRequest:
+def parse_delivery_request(payload: object) -> DeliveryRequest:
     """Parse the payload of a request to deliver a message (`comm.file`)."""
-    return FilingRequest(
+    return DeliveryRequest(
         get_string_field(payload, "from"),
         get_string_field(payload, "to"),
         get_string_field(payload, "text"),
@@ -63,10 +63,10 @@ def parse_delivery_request(payload: object) -> FilingRequest:
     )
 
 
-def build_delivery_reply(outcome: FilingSuccess | FilingFailure) -> OpReply:
+def build_delivery_reply(outcome: InboxDeliverySuccess | InboxDeliveryFailure) -> OpReply:
     return (
         build_error_reply(outcome.code, outcome.sentence)
-        if isinstance(outcome, FilingFailure)
+        if isinstance(outcome, InboxDeliveryFailure)
         else OpReply({"ok": True})
     )
 

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.engine.ops import fleet_deltas, window_ops
 from sot_tui.engine.ops.command_receipts import CommandFate
-from sot_tui.engine.ops.request import BadPayload, OpReply
+from sot_tui.engine.ops.request import InvalidRequestPayload, OpReply
 from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.fleet.values import Fleet
 from sot_tui.wire import client as wire
@@ -41,7 +41,7 @@ async def get_command_fate(context: OpContext, request: OpRequest) -> OpReply:
         return refusal
     age, now = request.as_dict().get("age"), context.client.now()
     if not isinstance(age, int | float):
-        raise BadPayload("`age` is not a number")
+        raise InvalidRequestPayload("`age` is not a number")
     receipt = await context.receipts.look_up_or_cancel(window_ops.get_command_id(request), now - age - _DELAY_SECS, now)
     result = window_ops.split_long_reply(request.peer, receipt.result) if receipt.fate is CommandFate.RAN else {}
     return OpReply({"fate": receipt.fate.value, **result})

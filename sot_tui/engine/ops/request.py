@@ -1,7 +1,7 @@
 """The types that handlers of control socket requests (ops) work with: the request, the context and the reply.
 
 A refusal is a payload with `error` and `code`; each op has its own keys for success (docs/reference/socket.md). An
-invalid payload raises `BadPayload`, which the server answers as a `handler_error`. Unknown keys are ignored. No op does
+invalid payload raises `InvalidRequestPayload`, which the server answers as a `handler_error`. Unknown keys are ignored. No op does
 disk I/O on the event loop.
 """
 
@@ -19,14 +19,14 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import LocalEngine
     from sot_tui.engine.control.admission import ClientHello
     from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.mail.filer import MessageFiler
-    from sot_tui.engine.rows.row import Row, RowRefusal, RowSpec
+    from sot_tui.engine.mail.filer import InboxDeliverer
+    from sot_tui.engine.rows.row import NewTerminalSpec, Row, TerminalRequestRefused
     from sot_tui.engine.rows.terminal_values import TerminalSnapshot
     from sot_tui.fleet.values import Fleet
     from sot_tui.wire.links import LinkStatus
 
 
-class BadPayload(Exception):
+class InvalidRequestPayload(Exception):
     """A request's payload lacks a field that its handler needs, or has one of the wrong type."""
 
 
@@ -41,7 +41,7 @@ def build_error_reply(code: str, message: str, **extra: object) -> OpReply:
     return OpReply({"error": message, "code": code, **extra})
 
 
-def build_row_error_reply(error: RowRefusal) -> OpReply:
+def build_row_error_reply(error: TerminalRequestRefused) -> OpReply:
     """Convert a refusal from the supervisor of agent terminals (rows) to an error reply."""
     return build_error_reply(error.code, error.sentence, **dict(error.extra))
 
@@ -77,25 +77,25 @@ class RowOperations(Protocol):
     def find_handle_holder(self, handle: str) -> str:
         """Return the id of the agent terminal that has this address (handle), or "" if none does."""
 
-    async def create(self, wanted: RowSpec) -> Row | RowRefusal:
+    async def create(self, wanted: NewTerminalSpec) -> Row | TerminalRequestRefused:
         """Create a terminal (row) and start an agent in it."""
 
-    async def destroy(self, key: str) -> object | RowRefusal:
+    async def destroy(self, key: str) -> object | TerminalRequestRefused:
         """Stop an agent terminal's process and remove the terminal."""
 
-    async def declare_handle(self, row_id: str, handle: str) -> RowRefusal | None:
+    async def declare_handle(self, row_id: str, handle: str) -> TerminalRequestRefused | None:
         """Assign an address (handle) to an agent terminal, taking it from any other terminal."""
 
     async def mark_viewed(self, key: str) -> str:
         """Mark an agent's finished turn as seen. Return its terminal's id, or "" if there is no such terminal."""
 
-    async def resume(self, key: str) -> Row | RowRefusal:
+    async def resume(self, key: str) -> Row | TerminalRequestRefused:
         """Restart the agent in a terminal (row)."""
 
-    async def type(self, key: str, data: bytes, *, enter: bool) -> TypedInputResult | RowRefusal:
+    async def type(self, key: str, data: bytes, *, enter: bool) -> TypedInputResult | TerminalRequestRefused:
         """Type bytes into an agent's terminal and, with `enter`, press Enter once the screen stops changing."""
 
-    async def screen(self, key: str) -> TerminalSnapshot | RowRefusal:
+    async def screen(self, key: str) -> TerminalSnapshot | TerminalRequestRefused:
         """Return a snapshot of an agent's terminal screen."""
 
     def listen(self, changed: Callable[[str, Row], None]) -> Callable[[], None]:
@@ -145,7 +145,7 @@ class ConnectedClient(Protocol):
         """Run `work` until the connection ends. Return False if it has ended, or a task of this name is running."""
 
 
-class ConnectionRoster(Protocol):
+class ConnectedClientRegistry(Protocol):
     """Lists the connected clients and broadcasts events to them."""
 
     revision: int
@@ -179,11 +179,11 @@ class OpContext:
     host: str
     version: str
     rows: RowOperations
-    filer: MessageFiler
+    filer: InboxDeliverer
     client: LocalEngine
     in_thread: ThreadRunner
     """Runs blocking work, each call in its own thread."""
-    roster: ConnectionRoster
+    roster: ConnectedClientRegistry
     started_at: float
     """When this daemon started, on the monotonic clock."""
     why_not_user: Callable[[CommHome, int], str]
@@ -218,7 +218,7 @@ class OpRequest(NamedTuple):
 def require_object(payload: object) -> dict[str, Any]:
     """Return the payload as a dict. Raises BadPayload if it is not a JSON object."""
     if not isinstance(payload, dict):
-        raise BadPayload("it is no object")
+        raise InvalidRequestPayload("it is no object")
     return payload
 
 
@@ -237,7 +237,7 @@ def _get_field(payload: object, key: str, kind: type[Any], type_name: str, defau
     if value is None:
         value = default
     if value is None:
-        raise BadPayload(f"missing field `{key}`")
+        raise InvalidRequestPayload(f"missing field `{key}`")
     if not isinstance(value, kind):
-        raise BadPayload(f"`{key}` is not {type_name}")
+        raise InvalidRequestPayload(f"`{key}` is not {type_name}")
     return value

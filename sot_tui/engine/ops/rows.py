@@ -20,7 +20,7 @@ from sot_tui.base.errors import SotError
 from sot_tui.comm import names, registry
 from sot_tui.engine.ops.mail import refuse_impersonation
 from sot_tui.engine.ops.request import (
-    BadPayload,
+    InvalidRequestPayload,
     OpContext,
     OpReply,
     OpRequest,
@@ -28,7 +28,7 @@ from sot_tui.engine.ops.request import (
     build_row_error_reply,
 )
 from sot_tui.engine.ops.window_ops import get_peer_origin, refuse_unless_user
-from sot_tui.engine.rows.row import Row, RowPhase, RowRefusal, RowSpec
+from sot_tui.engine.rows.row import NewTerminalSpec, Row, TerminalPhase, TerminalRequestRefused
 from sot_tui.fleet import prompts
 from sot_tui.session import start_defaults, user_check
 from sot_tui.wake import dialog
@@ -43,7 +43,7 @@ READY_SECS = 5.0
 READY_POLL_SECS = 0.05
 
 
-async def assign_handle(context: OpContext, request: OpRequest) -> OpReply:
+async def assign_terminal_address(context: OpContext, request: OpRequest) -> OpReply:
     """Assign an address (handle) to an agent terminal (row).
 
     For a process outside any row, only check that no row has that address. See docs/reference/socket.md.
@@ -77,13 +77,13 @@ async def list_rows(context: OpContext, _request: OpRequest) -> OpReply:
     read_result = await context.in_thread(lambda: registry.read(context.home))
     parsed = None if isinstance(read_result, registry.RegistryReadFailed) else read_result
     return OpReply(
-        {"workspaces": [_describe_row(context, row, parsed) for row in context.rows.list_rows() if not row.beside]}
+        {"workspaces": [_describe_terminal(context, row, parsed) for row in context.rows.list_rows() if not row.beside]}
     )
 
 
 async def create_row(context: OpContext, request: OpRequest) -> OpReply:
     """Create a terminal (row) and start an agent in it (docs/reference/socket.md)."""
-    wanted = RowSpec(
+    wanted = NewTerminalSpec(
         label=request.get_string("label"),
         root=request.get_string("project_root"),
         agent=request.get_string("agent", ""),
@@ -106,7 +106,7 @@ async def create_row(context: OpContext, request: OpRequest) -> OpReply:
     if problem := arguments.find_argument_error(table, wanted.arguments, from_user=from_user):
         return build_error_reply("bad_arguments", problem)
     row = await context.rows.create(wanted)
-    if isinstance(row, RowRefusal):
+    if isinstance(row, TerminalRequestRefused):
         return build_row_error_reply(row)
     _log_session_action(context, author, "started", row)
     if from_user:
@@ -122,7 +122,7 @@ async def create_row(context: OpContext, request: OpRequest) -> OpReply:
 def _parse_agent_arguments(request: OpRequest) -> tuple[str, ...]:
     values = request.as_dict().get("arguments", [])
     if not isinstance(values, list) or not all(isinstance(value, str) for value in values):
-        raise BadPayload("arguments must be a list of strings")
+        raise InvalidRequestPayload("arguments must be a list of strings")
     return tuple(values)
 
 
@@ -131,11 +131,13 @@ async def destroy_row(context: OpContext, request: OpRequest) -> OpReply:
     key = request.get_string("workspace_id")
     row = context.rows.find(key)
     if row is None:
-        return _build_unknown_row_reply(key)
+        return _build_unknown_terminal_reply(key)
     author = await _describe_calling_session(context, request)
     result = await context.rows.destroy(row.id)
-    _log_session_action(context, author, "tried to remove" if isinstance(result, RowRefusal) else "removed", row)
-    if isinstance(result, RowRefusal):
+    _log_session_action(
+        context, author, "tried to remove" if isinstance(result, TerminalRequestRefused) else "removed", row
+    )
+    if isinstance(result, TerminalRequestRefused):
         return build_row_error_reply(result)
     removed = {"workspace_id": row.id, "slug": row.slug, "label": row.label}
     return OpReply({**removed, "tmux_killed": False, "toml_removed": True}, context.roster.revision)
@@ -156,7 +158,7 @@ async def activate_row(context: OpContext, request: OpRequest) -> OpReply:
     return OpReply({"workspace_id": row.id})
 
 
-class TypeInputOp:
+class TypeIntoTerminalOp:
     """Handles requests to type into an agent terminal (row). A lock per terminal keeps inputs from interleaving."""
 
     def __init__(self) -> None:
@@ -167,7 +169,7 @@ class TypeInputOp:
         key, enter = request.get_string("workspace_id"), request.get_bool("enter")
         row = context.rows.find(key)
         if row is None:
-            return _build_unknown_row_reply(key)
+            return _build_unknown_terminal_reply(key)
         try:
             data = base64.b64decode(request.get_string("data_b64"), validate=True)
         except (binascii.Error, ValueError):
@@ -189,17 +191,17 @@ class TypeInputOp:
     ) -> OpReply:
         if await _is_stopped(context, row.id):
             resumed = await context.rows.resume(row.id)
-            if isinstance(resumed, RowRefusal):
+            if isinstance(resumed, TerminalRequestRefused):
                 return build_error_reply("capsule_not_ready", resumed.sentence, phase=row.phase.value)
             await _wait_until_ready(context, row.id)
         fleet_row = context.client.fleet.rows.get(row.id)
         if fleet_row and by_session:  # the fleet learns of a dialog a moment after it is drawn
             snapshot = await context.rows.screen(row.id)
-            if not isinstance(snapshot, RowRefusal) and dialog.detect_dialog(snapshot.screen):
+            if not isinstance(snapshot, TerminalRequestRefused) and dialog.detect_dialog(snapshot.screen):
                 fleet_row = fleet_row._replace(screen=fleet_row.screen._replace(state=BLOCKED))
         # In an agent's terminal a key answers a dialog or becomes a prompt.
         is_guarded = fleet_row and (
-            fleet_row.report.is_blocked or fleet_row.screen.is_blocked or prompts.agent_kind_in_row(fleet_row)
+            fleet_row.report.is_blocked or fleet_row.screen.is_blocked or prompts.agent_kind_in_terminal(fleet_row)
         )
         if (is_guarded or row.agent != catalog.SHELL.key) and (
             denied := await refuse_unless_user(context, request.peer)
@@ -209,7 +211,7 @@ class TypeInputOp:
             )
             return denied
         result = await context.rows.type(row.id, data, enter=request.get_bool("enter"))
-        if isinstance(result, RowRefusal):
+        if isinstance(result, TerminalRequestRefused):
             return build_row_error_reply(result)
         return OpReply({"ok": True, "runtime": "capsule", "bytes": result.count, "enter": result.enter})
 
@@ -217,7 +219,7 @@ class TypeInputOp:
 async def read_row_screen(context: OpContext, request: OpRequest) -> OpReply:
     """Return the text and cursor position of an agent terminal (docs/reference/socket.md)."""
     snapshot = await context.rows.screen(request.get_string("workspace_id"))
-    if isinstance(snapshot, RowRefusal):
+    if isinstance(snapshot, TerminalRequestRefused):
         return build_row_error_reply(snapshot)
     terminal = snapshot.screen
     lines = ["".join(cell.data for cell in row).rstrip(" ") for row in terminal.rows]
@@ -253,7 +255,7 @@ async def _is_stopped(context: OpContext, row_id: str) -> bool:
     deadline = context.home.clock.monotonic() + READY_SECS
     while True:
         row = context.rows.find(row_id)
-        if row is None or row.phase is not RowPhase.STOPPED:
+        if row is None or row.phase is not TerminalPhase.STOPPED:
             return False
         if context.rows.has_started:
             return True
@@ -267,16 +269,16 @@ async def _wait_until_ready(context: OpContext, row_id: str) -> None:
     deadline = context.home.clock.monotonic() + READY_SECS
     while context.home.clock.monotonic() < deadline:
         row = context.rows.find(row_id)
-        if row is None or row.phase is not RowPhase.STARTING:
+        if row is None or row.phase is not TerminalPhase.STARTING:
             return
         await asyncio.sleep(READY_POLL_SECS)
 
 
-def _build_unknown_row_reply(key: str) -> OpReply:
+def _build_unknown_terminal_reply(key: str) -> OpReply:
     return build_error_reply("unknown_workspace", f"unknown workspace: {key}")
 
 
-def _describe_row(context: OpContext, row: Row, parsed_registry: Registry | None) -> dict[str, object]:
+def _describe_terminal(context: OpContext, row: Row, parsed_registry: Registry | None) -> dict[str, object]:
     handle = context.rows.row_handle(row)
     entry = (parsed_registry.entry(handle) if parsed_registry is not None and handle else None) or {}
     if not registry.belongs_to_host(entry, context.host):

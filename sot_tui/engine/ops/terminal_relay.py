@@ -19,7 +19,7 @@ from sot_tui.base import paths, peers
 from sot_tui.comm import names
 from sot_tui.engine.client import TerminalUnavailable
 from sot_tui.engine.ops import window_ops
-from sot_tui.engine.ops.request import BadPayload, OpReply, build_error_reply
+from sot_tui.engine.ops.request import InvalidRequestPayload, OpReply, build_error_reply
 from sot_tui.engine.rows import capsule_protocol, last_screen
 from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.wire import client as wire
@@ -175,5 +175,5 @@ async def _describe_stopped_terminal(context: OpContext, peer: ConnectedClient, 
 def _get_number(request: OpRequest, key: str) -> int:
     value = request.as_dict().get(key)
     if not isinstance(value, int) or value < 0:
-        raise BadPayload(f"`{key}` is not a whole number")
+        raise InvalidRequestPayload(f"`{key}` is not a whole number")
     return value

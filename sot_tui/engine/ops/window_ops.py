@@ -15,7 +15,7 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, cast
 
-from sot_tui.agents.doors.request_form import as_list
+from sot_tui.agents.doors.request_form import list_or_empty
 from sot_tui.base import processes
 from sot_tui.base.text import sanitize
 from sot_tui.engine.client import (
@@ -30,7 +30,7 @@ from sot_tui.engine.client import (
 )
 from sot_tui.engine.ops import fleet_deltas, json_values
 from sot_tui.engine.ops.command_receipts import CommandFate, CommandReceipt
-from sot_tui.engine.ops.request import BadPayload, OpContext, OpReply, OpRequest, build_error_reply
+from sot_tui.engine.ops.request import InvalidRequestPayload, OpContext, OpReply, OpRequest, build_error_reply
 from sot_tui.fleet import as_json, state as rules
 from sot_tui.fleet.needs import list_items_needing_user as listed_needs
 from sot_tui.fleet.user_marks import MarksFile
@@ -66,7 +66,7 @@ async def get_rows(context: OpContext, _request: OpRequest) -> OpReply:
 async def get_needs(context: OpContext, request: OpRequest) -> OpReply:
     """Return what agents are waiting on the user for, except items the caller has; as many as fit in one reply."""
     terminal_dialogs = dict((await context.client.run_command(ReadKeyOnlyDialogs())).requests)
-    have, batch, chars_left = as_list(request.as_dict().get("have")), list[object](), PART_CHARS
+    have, batch, chars_left = list_or_empty(request.as_dict().get("have")), list[object](), PART_CHARS
     for need in listed_needs(context.client.fleet, terminal_dialogs, context.client.now()):
         if need["id"] not in have:
             chars_left -= len(json.dumps(need))
@@ -79,7 +79,9 @@ async def get_needs(context: OpContext, request: OpRequest) -> OpReply:
 async def get_user_reachability(context: OpContext, _request: OpRequest) -> OpReply:
     """Report whether a question would reach the user, through an open window or on the phone."""
     home, environ, fleet = context.home, context.environ, context.client.fleet
-    phone = await context.in_thread(lambda: switch.read(home, environ, settings.read_push_target(home, environ)))
+    phone = await context.in_thread(
+        lambda: switch.read_phone_answer_settings(home, environ, settings.read_push_target(home, environ))
+    )
     is_open = bool(context.own_window) or any(peer.window for peer in context.roster.list_clients())
     is_live = fleet.operator in fleet.agents and rules.is_live(fleet, fleet.agents[fleet.operator], home.clock.now())
     works = phone and not any(fault.duty == "answers" for fault in fleet.faults)
@@ -170,7 +172,7 @@ def get_command_id(request: OpRequest) -> str:
     """Return the id that a caller on another machine has given its command. Raises BadPayload."""
     command_id = request.get_string("once")
     if not 0 < len(command_id) <= _ID_CHARS:
-        raise BadPayload(f"`once` is not a text of 1 to {_ID_CHARS} characters")
+        raise InvalidRequestPayload(f"`once` is not a text of 1 to {_ID_CHARS} characters")
     return command_id
 
 
@@ -219,7 +221,7 @@ async def get_next_reply_part(_context: OpContext, request: OpRequest) -> OpRepl
     """Return the next part of a long reply."""
     ticket = request.as_dict().get("ticket")
     if not isinstance(ticket, int) or ticket not in request.peer.parts:
-        raise BadPayload("there is nothing left of such a ticket")
+        raise InvalidRequestPayload("there is nothing left of such a ticket")
     return OpReply(split_long_reply(request.peer, request.peer.parts.pop(ticket), ticket))
 
 

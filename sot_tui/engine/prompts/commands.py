@@ -23,21 +23,21 @@ async def _send_prompt(context: CommandContext, command: SendPrompt) -> PromptOu
 
 @handles(EditPrompt, log=EventTopic.ROW)
 async def _edit_prompt(context: CommandContext, command: EditPrompt) -> CommandOutcome:
-    async with context.running.prompts().editing() as queues:
+    async with context.running.prompts().open_queues_for_editing() as queues:
         await queues.edit_prompt(command.id, text=validate_prompt_text(command.text))
     return CommandOutcome(good=True, sentence="Changed the queued prompt")
 
 
 @handles(MovePrompt)
 async def _move_prompt(context: CommandContext, command: MovePrompt) -> CommandOutcome:
-    async with context.running.prompts().editing() as queues:
+    async with context.running.prompts().open_queues_for_editing() as queues:
         await queues.edit_prompt(command.id, position=command.position)
     return CommandOutcome(good=True)
 
 
 @handles(RemovePrompt, log=EventTopic.ROW)
 async def _remove_prompt(context: CommandContext, command: RemovePrompt) -> CommandOutcome:
-    async with context.running.prompts().editing() as queues:
+    async with context.running.prompts().open_queues_for_editing() as queues:
         await queues.edit_prompt(command.id)
     return CommandOutcome(good=True, sentence="Removed the queued prompt")
 
@@ -45,5 +45,5 @@ async def _remove_prompt(context: CommandContext, command: RemovePrompt) -> Comm
 @handles(PauseQueue, log=EventTopic.ROW)
 async def _pause_queue(context: CommandContext, command: PauseQueue) -> CommandOutcome:
     dispatcher = context.running.prompts()
-    async with dispatcher.editing():
+    async with dispatcher.open_queues_for_editing():
         return await dispatcher.pause(command.to, paused=command.paused)

@@ -118,7 +118,7 @@ class PromptDispatcher:
             return command.refused(refused.message)
 
     @asynccontextmanager
-    async def editing(self) -> AsyncIterator[PromptQueueStore]:
+    async def open_queues_for_editing(self) -> AsyncIterator[PromptQueueStore]:
         """Yield the queues for editing. Raises RefusedError if they are unavailable or the edit is refused."""
         try:
             await self._require_queues_available()
@@ -136,7 +136,7 @@ class PromptDispatcher:
             raise RefusedError("a prompt's id has up to 64 letters, digits, dashes and underscores")
         text, (agent, key) = validate_prompt_text(command.text), await self._find_agent_and_queue(command.to)
         name, owner = labels.display_name(self._core.fleet, agent), await self._agent_identity(agent)
-        if rules.describe_how_row_ended(rules.find_row(self._core.fleet, agent)):
+        if rules.describe_how_program_ended(rules.find_terminal(self._core.fleet, agent)):
             raise RefusedError(f"{name} has ended; run it again first")
         await self._discard_replaced_agent_queue(key, owner)
         runner, before = self._get_or_create_runner(key), self._queues.all.get(key, StoredQueue())
@@ -192,7 +192,7 @@ class PromptDispatcher:
         name = labels.display_name(self._core.fleet, agent)
         if key not in self._queues.all:
             raise RefusedError(f"nothing is queued for {name}")
-        if not paused and rules.describe_how_row_ended(rules.find_row(self._core.fleet, agent)):
+        if not paused and rules.describe_how_program_ended(rules.find_terminal(self._core.fleet, agent)):
             raise RefusedError(f"{name} has ended; run it again first")
 
         def change(queue: StoredQueue) -> StoredQueue:
@@ -223,7 +223,7 @@ class PromptDispatcher:
 
     def _get_or_create_runner(self, key: str) -> _QueueRunner:
         if key not in self._runners:
-            delivered = partial(self._forget_turn, key.removeprefix(rules.row_key("")))
+            delivered = partial(self._forget_turn, key.removeprefix(rules.terminal_list_key("")))
             self._runners[key] = _QueueRunner(PromptQueueWorker(self._core, self._queues, self._routes, key, delivered))
         return self._runners[key]
 
@@ -261,9 +261,9 @@ class PromptDispatcher:
                 if runner.agent and self._rows.has_started:
                     last_seen = self._clock.monotonic()
                     await self._discard_replaced_agent_queue(key, await self._agent_identity(runner.agent))
-                    pause = await runner.worker.step(runner.agent)
+                    pause = await runner.worker.deliver_next_if_ready(runner.agent)
                 elif self._rows.has_started and (
-                    self._is_row_removed(key) or self._clock.monotonic() > last_seen + GONE_SECS
+                    self._is_terminal_removed(key) or self._clock.monotonic() > last_seen + GONE_SECS
                 ):
                     await self._convert_queue_to_drafts(key)
             except RefusedError as refused:
@@ -277,12 +277,15 @@ class PromptDispatcher:
 
     # -- queues without an agent -------------------------------------------------------------------------------------
 
-    def _is_row_removed(self, key: str) -> bool:
-        return key.startswith(rules.row_key("")) and self._rows.find(key.removeprefix(rules.row_key(""))) is None
+    def _is_terminal_removed(self, key: str) -> bool:
+        return (
+            key.startswith(rules.terminal_list_key(""))
+            and self._rows.find(key.removeprefix(rules.terminal_list_key(""))) is None
+        )
 
     async def _agent_identity(self, agent: Agent) -> str:
         """Return a value that changes when an agent is replaced: its terminal's creation time, or else its process."""
-        row_view, session = rules.find_row(self._core.fleet, agent), rules.find_session(self._core.fleet, agent)
+        row_view, session = rules.find_terminal(self._core.fleet, agent), rules.find_session(self._core.fleet, agent)
         if row_view and row_view.is_agent:
             row = self._rows.find(row_view.id)
             return f"created {row.created}" if row else ""

@@ -54,7 +54,7 @@ class FirstTaskSender:
         outcome = await self._dispatcher.send(prompt, wait=False)
         if outcome.good:
             return PromptOutcome(good=True, sentence=outcome.sentence, id=prompt.id)
-        row = self._core.fleet.rows.get(command.to.removeprefix(rules.row_key("")))
+        row = self._core.fleet.rows.get(command.to.removeprefix(rules.terminal_list_key("")))
         draft = SavedDraft(UNSENT_PROMPT + prompt.id, "", prompt.text, "First task", outcome.sentence)
         draft_outcome = await self._do(SaveDraft(draft))
         if row is None or not row.is_agent or self._accepts_prompts(prompt.to):
@@ -71,7 +71,7 @@ class FirstTaskSender:
         clock = self._core.home.clock
         began, handle = clock.monotonic(), ""
         while not self._accepts_prompts(prompt.to) and (waited := clock.monotonic() - began) < JOIN_SECS:
-            if waited > SESSION_SECS and (handle := rules.live_handle_in_row(self._core.fleet, row, clock.now())):
+            if waited > SESSION_SECS and (handle := rules.live_address_in_terminal(self._core.fleet, row, clock.now())):
                 break
             await asyncio.sleep(POLL_SECS)
         outcome = await self._do(SendMessage(handle, prompt.text) if handle else replace(prompt, first_task=False))

@@ -18,7 +18,7 @@ from sot_tui.engine.rows import keys
 from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable
 from sot_tui.engine.rows.capsule_protocol import QUEUE_LIMIT
 from sot_tui.engine.rows.emulation import input_modes
-from sot_tui.engine.rows.row import RowRefusal
+from sot_tui.engine.rows.row import TerminalRequestRefused
 from sot_tui.engine.rows.terminal_values import InputModes
 from sot_tui.wake import dialog, input_box, pastes
 from sot_tui.wake.policy import USER_TYPING_SECS
@@ -73,7 +73,7 @@ async def check_ready_for_prompt(rows: RowManager, row_id: str, agent: str) -> s
     An agent with an unknown input box also returns "", because waiting would not help; `type_prompt` then fails.
     """
     snapshot = await rows.screen(row_id)
-    if isinstance(snapshot, RowRefusal):
+    if isinstance(snapshot, TerminalRequestRefused):
         return NOT_RUNNING
     obstacle = _find_typing_obstacle(snapshot, agent)
     return "" if obstacle == UNKNOWN_BOX else obstacle
@@ -148,7 +148,7 @@ async def _poll_screens(
     now = asyncio.get_running_loop().time
     began = changed = now()
     last = None
-    while not isinstance(snapshot := await rows.screen(row_id), RowRefusal):
+    while not isinstance(snapshot := await rows.screen(row_id), TerminalRequestRefused):
         if last != (snapshot.screen.revision, snapshot.queued):
             last, changed = (snapshot.screen.revision, snapshot.queued), now()
         if not (snapshot.lag or snapshot.synchronizing or snapshot.queued):
@@ -292,7 +292,7 @@ class _TypingAttempt:
                 return
             if input_box.is_text_gone_from_input_box(snapshot.screen, self._style, self._text):
                 return
-        if isinstance(await self._rows.screen(self._row_id), RowRefusal):
+        if isinstance(await self._rows.screen(self._row_id), TerminalRequestRefused):
             if not self._text.startswith("/"):  # /exit closes the terminal, which is expected
                 raise _TypingAborted(DeliveryStatus.UNKNOWN, "its terminal closed as the prompt was sent")
             return

@@ -12,8 +12,8 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-from sot_tui.agents.doors.request_form import as_list
-from sot_tui.agents.sessions.session import get_nested_value, get_text, parse_json_object
+from sot_tui.agents.doors.request_form import list_or_empty
+from sot_tui.agents.sessions.session import get_nested_text, get_nested_value, parse_json_object
 from sot_tui.engine.prompts import route
 from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
 from sot_tui.engine.prompts.route import PromptReadiness
@@ -44,33 +44,33 @@ class PluginRoute:
     @property
     def attempt(self) -> str:
         """Identifies this instance of the plugin, which remembers the prompts that it has accepted."""
-        return ATTEMPT_PREFIX + get_text(self.state, "instance")
+        return ATTEMPT_PREFIX + get_nested_text(self.state, "instance")
 
     @property
-    def is_refusing(self) -> bool:
+    def is_refusing_prompts(self) -> bool:
         """Whether Claude Code rejects plugin prompts, as it does after Esc until the user submits in its terminal."""
         return self.state.get("refusing") is True
 
     async def check_readiness(self) -> PromptReadiness:
         """Return whether the agent can accept a prompt, according to the plugin's latest report."""
-        status = get_text(self.state, "status")
+        status = get_nested_text(self.state, "status")
         if status != "idle":
             return PromptReadiness(status != "waiting", "a dialog is open in its terminal" * (status == "waiting"))
         turns = (
             (
                 f"{self.attempt}:{get_nested_value(turn, 'number')}",
-                _STOPS.get(get_text(turn, "reason"), ""),
-                get_text(turn, "ending"),
+                _STOPS.get(get_nested_text(turn, "reason"), ""),
+                get_nested_text(turn, "ending"),
             )
-            for turn in as_list(self.state.get("turns"))
+            for turn in list_or_empty(self.state.get("turns"))
         )
-        return replace(route.check_idle_agent_readiness(turns), obstacle=_AFTER_ESC * self.is_refusing)
+        return replace(route.check_idle_agent_readiness(turns), obstacle=_AFTER_ESC * self.is_refusing_prompts)
 
     async def deliver(self, prompt: StoredPrompt) -> DeliveryResult:
         """Submit a prompt, or run a slash command."""
         return await self._request({"type": "prompt", "id": prompt.id, "text": prompt.text})
 
-    async def recover(self, prompt: StoredPrompt) -> DeliveryResult:
+    async def recover_delivery_result(self, prompt: StoredPrompt) -> DeliveryResult:
         """Ask the plugin for the result of an earlier delivery attempt."""
         return await self._request({"type": "result", "id": prompt.id})
 
@@ -90,14 +90,14 @@ class PluginRoute:
             with suppress(OSError, ValueError):
                 while line := await reader.readline():
                     message = parse_json_object(line)
-                    if get_text(message, "type") == "state":
+                    if get_nested_text(message, "type") == "state":
                         self.state = message
                         changed()
                     else:
-                        status = _STATUSES.get(get_text(message, "result"), DeliveryStatus.UNKNOWN)
+                        status = _STATUSES.get(get_nested_text(message, "result"), DeliveryStatus.UNKNOWN)
                         self._set_delivery_result(
-                            get_text(message, "id"),
-                            DeliveryResult(status, _clean_plugin_error(get_text(message, "reason"))),
+                            get_nested_text(message, "id"),
+                            DeliveryResult(status, _clean_plugin_error(get_nested_text(message, "reason"))),
                         )
         finally:
             self.state = {}

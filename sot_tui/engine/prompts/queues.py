@@ -46,7 +46,9 @@ class PromptQueueStore:
         """Read the queue file. Raises UnreadableError. A corrupt file is renamed and reported, never overwritten."""
         home, path = self._core.home, queue_file.queue_file_path(self._core.environ)
         try:
-            self._stored = await self._core.run_in_thread("prompts", partial(queue_file.read, home, self._core.environ))
+            self._stored = await self._core.run_in_thread(
+                "prompts", partial(queue_file.read_queue_file, home, self._core.environ)
+            )
         except OSError as error:
             if error.errno != errno.EBADMSG:
                 raise UnreadableError(f"the queued prompts in {path} could not be read: {error.strerror}") from error
@@ -83,7 +85,7 @@ class PromptQueueStore:
                 return
             try:
                 await self._core.run_in_thread(
-                    "prompts", partial(queue_file.write, self._core.home, self._core.environ, updated)
+                    "prompts", partial(queue_file.write_queue_file, self._core.home, self._core.environ, updated)
                 )
             except OSError as error:
                 raise RefusedError(f"the queue could not be saved: {error.strerror}") from error

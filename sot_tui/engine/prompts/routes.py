@@ -12,7 +12,7 @@ from sot_tui.agents.sessions.session import BY_SERVER, INTERRUPTED
 from sot_tui.engine.prompts import keyboard, plugin_route, route, server_route
 from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
 from sot_tui.engine.prompts.route import PromptReadiness
-from sot_tui.engine.rows.row import RowRefusal
+from sot_tui.engine.rows.row import TerminalRequestRefused
 from sot_tui.fleet import prompts, state as rules
 from sot_tui.wake import input_box
 
@@ -60,7 +60,9 @@ class TypingRoute:
             return replace(await self.plugin.check_readiness(), obstacle=obstacle)
         snapshot = await self.rows.screen(self.row)
         stop = (
-            "" if isinstance(snapshot, RowRefusal) else input_box.detect_why_turn_stopped(snapshot.screen, self.agent)
+            ""
+            if isinstance(snapshot, TerminalRequestRefused)
+            else input_box.detect_why_turn_stopped(snapshot.screen, self.agent)
         )
         stop = stop or "esc" * (self.report.kind == INTERRUPTED)
         return PromptReadiness(obstacle=obstacle, stop={"esc": route.ESC, "error": route.ERROR}.get(stop, ""))
@@ -101,11 +103,15 @@ class PromptRouter:
 
     def choose_route(self, agent: Agent, prompt: StoredPrompt) -> PromptRoute:
         fleet = self._core.fleet
-        row, session = rules.find_row(fleet, agent), rules.find_session(fleet, agent)
-        key = session.agent if session else prompts.agent_kind_in_row(row)
+        row, session = rules.find_terminal(fleet, agent), rules.find_session(fleet, agent)
+        key = session.agent if session else prompts.agent_kind_in_terminal(row)
         channel = catalog.get_agent_definition(key).prompts_by
         if plugin := session and self._plugins.route_for_pid(session.pid):
-            return TypingRoute(self._rows, row.id, key, NO_REPORT, plugin) if row and plugin.is_refusing else plugin
+            return (
+                TypingRoute(self._rows, row.id, key, NO_REPORT, plugin)
+                if row and plugin.is_refusing_prompts
+                else plugin
+            )
         if session and channel == prompts.SERVER and (direct := self._choose_codex_route(session, row, prompt)):
             return direct
         report = rules.collect_state_evidence(fleet, agent).best_report
@@ -145,7 +151,10 @@ class PromptRouter:
         )
         if prompt.attempt.startswith(server_route.ATTEMPT_PREFIX):
             thread = prompt.attempt.removeprefix(server_route.ATTEMPT_PREFIX)
-            result = await server_route.CodexServerRoute(self._sessions, thread).recover(prompt)
+            result = await server_route.CodexServerRoute(self._sessions, thread).recover_delivery_result(prompt)
         elif plugin := session and self._plugins.route_for_pid(session.pid):
-            result, may_reconnect = await plugin.recover(prompt) if plugin.attempt == prompt.attempt else None, False
+            result, may_reconnect = (
+                await plugin.recover_delivery_result(prompt) if plugin.attempt == prompt.attempt else None,
+                False,
+            )
         return result or (None if may_reconnect else DeliveryResult(DeliveryStatus.UNKNOWN, "its delivery was cut off"))

@@ -68,7 +68,7 @@ class CodexServerRoute:
             return DeliveryResult(DeliveryStatus.UNKNOWN, _NO_SERVER)
         return DeliveryResult(DeliveryStatus.DELIVERED if started else DeliveryStatus.NOT_NOW)
 
-    async def recover(self, prompt: StoredPrompt) -> DeliveryResult | None:
+    async def recover_delivery_result(self, prompt: StoredPrompt) -> DeliveryResult | None:
         """Look for the prompt in the thread's turns. Return None if the server cannot tell yet."""
         if codex_turns.parse_slash_command(prompt.text):
             return DeliveryResult(DeliveryStatus.UNKNOWN, "Codex did not confirm it")

@@ -60,7 +60,7 @@ class PromptQueueWorker:
         self._blocked_since: float | None = None
         self._recovering_since: float | None = None
 
-    async def step(self, agent: Agent) -> float:
+    async def deliver_next_if_ready(self, agent: Agent) -> float:
         """Deliver the next prompt if the agent is ready. Return the seconds until the next step."""
         queue = self._queues.all.get(self._key)
         if queue is None:
@@ -68,7 +68,7 @@ class PromptQueueWorker:
         prompt = queue.prompts[0]
         if prompt.attempt:
             return await self._recover_delivery(agent, prompt)
-        if rules.describe_how_row_ended(rules.find_row(self._core.fleet, agent)):
+        if rules.describe_how_program_ended(rules.find_terminal(self._core.fleet, agent)):
             self.readiness = PromptReadiness(busy=True)
             if not prompt.first_task:  # a first task waits for the agent's restart
                 await self._queues.update(self._key, _pause_for_ended_agent)

@@ -34,7 +34,7 @@ from sot_tui.engine.rows.capsule_loop import AgentRun, CapsuleLoop
 from sot_tui.engine.rows.capsule_requests import CapsuleIdentity
 from sot_tui.engine.rows.emulation import QueuedEmulator
 from sot_tui.engine.rows.orphans import stop_orphaned_agent
-from sot_tui.engine.rows.run_folder import RunRecord, RunWriter
+from sot_tui.engine.rows.run_folder import RunFolderWriter, RunRecord
 
 EXIT_REFUSED, EXIT_ROW_LOCKED = 69, 70
 """Exit codes (docs/reference/socket.md)."""
@@ -213,7 +213,7 @@ def _start_agent(
     clock, procs, run_writer = (
         SystemClock(),
         SystemProcessInfo(),
-        RunWriter(disk, args.row, args.run, recorded=recorded),
+        RunFolderWriter(disk, args.row, args.run, recorded=recorded),
     )
     if orphan_error := stop_orphaned_agent(disk, clock, procs, args.row):
         return None, "", CapsuleStartReport(EXIT_ROW_LOCKED, f"refused: {orphan_error}")
@@ -242,7 +242,7 @@ def _start_agent(
     )
     try:
         run_writer.write_record(record)
-        run_writer.make_current()
+        run_writer.mark_as_current_run()
     except OSError as error:
         with suppress(ProcessLookupError, PermissionError):
             os.killpg(child.pid, signal.SIGKILL)

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from sot_tui.base.clock import Clock
     from sot_tui.engine.rows.agent_process import AgentExitStatus, AgentProcess
     from sot_tui.engine.rows.emulation import QueuedEmulator
-    from sot_tui.engine.rows.run_folder import AsciicastRecorder, RunRecord, RunWriter
+    from sot_tui.engine.rows.run_folder import AsciicastRecorder, RunFolderWriter, RunRecord
     from sot_tui.wake.terminal import ScreenSnapshot
 
 READY_SECS = 2.0
@@ -54,7 +54,7 @@ class AgentRun:
         child: AgentProcess,
         emulation: QueuedEmulator,
         recording: AsciicastRecorder,
-        run_writer: RunWriter,
+        run_writer: RunFolderWriter,
         record: RunRecord,
         size: tuple[int, int],
     ) -> None:  # fmt: skip
@@ -246,7 +246,7 @@ class AgentRun:
             self._write_at,
             self._reopen_poll_at,
             self.foreground.due,
-            self.suspend_guard.due,
+            self.suspend_guard.next_check_time,
         ]
         if self._ended_at is not None and not self._is_drained:
             deadlines += [min(self._quiet_since + DRAIN_SECS, self._ended_at + DRAIN_LIMIT_SECS)]

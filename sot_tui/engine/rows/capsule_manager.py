@@ -24,7 +24,7 @@ from sot_tui.base.clock import format_age
 from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.rows import capsule_start, environment_origin, launch, orphans, run_folder
 from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable, CapsuleVersionMismatch
-from sot_tui.engine.rows.row import FINAL_PHASES, Row, RowPhase, RowRefusal, new_run_id
+from sot_tui.engine.rows.row import FINAL_PHASES, Row, TerminalPhase, TerminalRequestRefused, new_run_id
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -44,11 +44,16 @@ _LONG_AGO_SECS = 60.0
 EXIT_POLL_SECS = 0.2
 """Poll interval after a capsule's socket has closed. The capsule writes the run's exit to disk before it quits."""
 
-_PHASES = {"starting": RowPhase.STARTING, "ready": RowPhase.READY, "ending": RowPhase.ENDING, "ended": RowPhase.ENDING}
+_PHASES = {
+    "starting": TerminalPhase.STARTING,
+    "ready": TerminalPhase.READY,
+    "ending": TerminalPhase.ENDING,
+    "ended": TerminalPhase.ENDING,
+}
 
 
 @dataclass(slots=True)
-class ManagedRow:
+class ManagedTerminal:
     """An agent terminal (row), with the engine's runtime state for the process that owns it."""
 
     row: Row
@@ -88,7 +93,7 @@ class CapsuleManager:
         self._environ = dict(environ)
         self.engine_info = replace(engine_info, path=environ.get("PATH", ""))
         self._blocking, self._starting, self._log = blocking, starting, log
-        self._rows: dict[str, ManagedRow] = {}
+        self._rows: dict[str, ManagedTerminal] = {}
         self._listeners: list[Callable[[str, Row], None]] = []
 
     # -- starting ------------------------------------------------------------------------------------------------------
@@ -98,13 +103,13 @@ class CapsuleManager:
             lambda: environment_origin.resolve_environment(self._home, self._environ, caller_pid)
         )
 
-    async def _start_capsule(self, managed: ManagedRow, *, resumes: bool) -> RowRefusal | None:
+    async def _start_capsule(self, managed: ManagedTerminal, *, resumes: bool) -> TerminalRequestRefused | None:
         """Start the process that owns an agent's terminal, and return the error if that fails.
 
         The caller holds the terminal's lock.
         """
         row = managed.row
-        self._update_row(managed, phase=RowPhase.STARTING, activation_error="")
+        self._update_terminal_record(managed, phase=TerminalPhase.STARTING, activation_error="")
         run = new_run_id(self._home.clock.now(), secrets.token_bytes(10))
         columns, lines = capsule_start.initial_terminal_size(managed.size)
         managed.environ = managed.environ or await self._resolve_environment(0)
@@ -130,10 +135,12 @@ class CapsuleManager:
                 f"{error.filename or paths.state_root(self._environ)} cannot be used: {error.strerror}"
             )
         if isinstance(started, capsule_start.CapsuleStartFailure):
-            phase = RowPhase.UNREACHABLE if started.row_locked else RowPhase.TERMINAL
-            self._update_row(managed, phase=phase, activation_error=started.reason)
-            return RowRefusal("capsule_spawn_failed", f"capsule workspace could not be started: {started.reason}")
-        self._update_row(managed, run=run, ended="", ended_at=0.0, crashed=False, past=None)
+            phase = TerminalPhase.UNREACHABLE if started.row_locked else TerminalPhase.TERMINAL
+            self._update_terminal_record(managed, phase=phase, activation_error=started.reason)
+            return TerminalRequestRefused(
+                "capsule_spawn_failed", f"capsule workspace could not be started: {started.reason}"
+            )
+        self._update_terminal_record(managed, run=run, ended="", ended_at=0.0, crashed=False, past=None)
         managed.failures = 0
         await self._refresh_status(managed)
         managed.poll_now.set()
@@ -141,24 +148,24 @@ class CapsuleManager:
 
     # -- monitoring ----------------------------------------------------------------------------------------------------
 
-    async def _reconnect_or_resume_agent(self, managed: ManagedRow) -> None:
+    async def _reconnect_or_resume_agent(self, managed: ManagedTerminal) -> None:
         """At engine startup, reconnect to an agent that is still running, or restart one that was interrupted.
 
         An agent that has ended is not restarted.
         """
         async with managed.lock:
-            folder = self._row_folder(managed)
+            folder = self._terminal_folder(managed)
             if self._rows.get(managed.row.id) is not managed:
                 return  # the row was removed in the meantime
             try:
                 run = await self._blocking(lambda: run_folder.read_current_run_id(self._home.disk, folder))
             except UnreadableError as error:
-                self._update_row(managed, phase=RowPhase.UNREACHABLE)
-                self._record_row_error(managed, error.message)
+                self._update_terminal_record(managed, phase=TerminalPhase.UNREACHABLE)
+                self._record_terminal_error(managed, error.message)
                 return
             if not run:
                 return
-            self._update_row(managed, run=run)
+            self._update_terminal_record(managed, run=run)
             if await self._ensure_connected(managed):
                 if await self._refresh_status(managed) and managed.status:
                     managed.environ = await self._blocking(
@@ -167,17 +174,17 @@ class CapsuleManager:
                 return
             if await self._apply_run_record(managed):
                 return
-            if managed.client is None and managed.row.phase is not RowPhase.FOREIGN:
+            if managed.client is None and managed.row.phase is not TerminalPhase.FOREIGN:
                 self._log(f"agent '{managed.row.slug}' stopped responding and was resumed", True)
                 await self._start_capsule(managed, resumes=True)
 
-    def _record_row_error(self, managed: ManagedRow, message: str) -> None:
+    def _record_terminal_error(self, managed: ManagedTerminal, message: str) -> None:
         """Store an error on the terminal and log it, unless it repeats the previous error."""
         if managed.row.activation_error != message:
-            self._update_row(managed, activation_error=message)
+            self._update_terminal_record(managed, activation_error=message)
             self._log(f"agent '{managed.row.slug}': {message}", False)
 
-    async def _check_capsule(self, managed: ManagedRow) -> float | None:
+    async def _check_capsule(self, managed: ManagedTerminal) -> float | None:
         """Check a terminal host process once. If it has crashed, return the delay before its restart, otherwise None."""
         async with managed.lock:
             if not managed.row.run or (managed.row.phase in FINAL_PHASES and managed.client is None):
@@ -191,48 +198,52 @@ class CapsuleManager:
                 managed.poll_now.set()
                 await asyncio.sleep(EXIT_POLL_SECS)
                 return None
-            folder = self._row_folder(managed)
+            folder = self._terminal_folder(managed)
             if await self._blocking(lambda: capsule_start.is_row_locked(self._home.disk, folder)):
-                self._update_row(managed, phase=RowPhase.UNREACHABLE)
+                self._update_terminal_record(managed, phase=TerminalPhase.UNREACHABLE)
                 return None
             return await self._handle_capsule_crash(managed)
 
-    async def _handle_capsule_crash(self, managed: ManagedRow) -> float | None:
+    async def _handle_capsule_crash(self, managed: ManagedTerminal) -> float | None:
         now = self._home.clock.monotonic()
         while managed.crashes and now - managed.crashes[0] > CRASH_WINDOW_SECS:
             managed.crashes.popleft()
         if len(managed.crashes) >= len(self._crash_pauses):
             # A row that is no longer restarted releases its handle, so its agent must be gone first.
-            home, folder = self._home, self._row_folder(managed)
+            home, folder = self._home, self._terminal_folder(managed)
             orphan_error = await self._starting(
                 lambda: orphans.stop_orphaned_agent(home.disk, home.clock, home.procs, folder)
             )
             if orphan_error:
-                self._update_row(managed, phase=RowPhase.UNREACHABLE)
-                self._record_row_error(managed, orphan_error)
+                self._update_terminal_record(managed, phase=TerminalPhase.UNREACHABLE)
+                self._record_terminal_error(managed, orphan_error)
                 return None
             reason = f"its capsule crashed {len(managed.crashes)} times within {CRASH_WINDOW_SECS:g} s"
-            self._update_row(
-                managed, phase=RowPhase.TERMINAL, activation_error=reason, ended_at=self._home.clock.now(), crashed=True
+            self._update_terminal_record(
+                managed,
+                phase=TerminalPhase.TERMINAL,
+                activation_error=reason,
+                ended_at=self._home.clock.now(),
+                crashed=True,
             )
             self._log(f"agent '{managed.row.slug}' will not be restarted: {reason}", False)
             return None
         pause = self._crash_pauses[len(managed.crashes)]
         managed.crashes.append(now)
-        self._update_row(managed, phase=RowPhase.UNREACHABLE)
+        self._update_terminal_record(managed, phase=TerminalPhase.UNREACHABLE)
         self._log(f"agent '{managed.row.slug}': its terminal process is gone; restarting in {pause:g} s", False)
         return pause
 
-    async def _restart_capsule(self, managed: ManagedRow) -> None:
+    async def _restart_capsule(self, managed: ManagedTerminal) -> None:
         async with managed.lock:
             if (
-                managed.row.phase is RowPhase.UNREACHABLE
+                managed.row.phase is TerminalPhase.UNREACHABLE
                 and managed.row.id in self._rows
                 and not await self._apply_run_record(managed)
             ):
                 await self._start_capsule(managed, resumes=True)
 
-    async def _ensure_connected(self, managed: ManagedRow) -> bool:
+    async def _ensure_connected(self, managed: ManagedTerminal) -> bool:
         """Connect to the terminal host process if needed, and return whether connected.
 
         If it uses another protocol version, its terminal is marked as foreign and left alone.
@@ -242,10 +253,10 @@ class CapsuleManager:
         await self._disconnect(managed)
         try:
             client = await CapsuleClient.open(
-                paths.capsule_socket_path(self._row_folder(managed)), RESPONSE_TIMEOUT_SECS
+                paths.capsule_socket_path(self._terminal_folder(managed)), RESPONSE_TIMEOUT_SECS
             )
         except CapsuleVersionMismatch:
-            self._update_row(managed, phase=RowPhase.FOREIGN)
+            self._update_terminal_record(managed, phase=TerminalPhase.FOREIGN)
             return False
         except CapsuleUnreachable:
             return False
@@ -254,7 +265,7 @@ class CapsuleManager:
         self.on_connected(managed.row.id, client)
         return True
 
-    async def _refresh_status(self, managed: ManagedRow) -> bool:
+    async def _refresh_status(self, managed: ManagedTerminal) -> bool:
         """Fetch the terminal host process's status and update the terminal's phase.
 
         Return whether the capsule responded.
@@ -267,10 +278,12 @@ class CapsuleManager:
             await self._disconnect(managed)
             return False
         managed.status, managed.failures = status, 0
-        self._update_row(managed, phase=_PHASES.get(status.phase, RowPhase.UNREACHABLE), run=status.run)
+        self._update_terminal_record(
+            managed, phase=_PHASES.get(status.phase, TerminalPhase.UNREACHABLE), run=status.run
+        )
         return True
 
-    async def _apply_run_record(self, managed: ManagedRow) -> bool:
+    async def _apply_run_record(self, managed: ManagedTerminal) -> bool:
         """Update an agent terminal's state from its `run.json`, and return whether it must not be restarted.
 
         That is so if the agent run has ended, another implementation started it, or the file is unreadable.
@@ -280,16 +293,16 @@ class CapsuleManager:
         try:
             record = await self._blocking(lambda: run_folder.read_record(self._home.disk, folder, row.run))
         except UnreadableError as error:  # the run may or may not have ended: start and stop nothing on a guess
-            self._update_row(managed, phase=RowPhase.UNREACHABLE)
-            self._record_row_error(managed, error.message)
+            self._update_terminal_record(managed, phase=TerminalPhase.UNREACHABLE)
+            self._record_terminal_error(managed, error.message)
             return True
         if record is None:
-            self._update_row(managed, phase=RowPhase.FOREIGN)
+            self._update_terminal_record(managed, phase=TerminalPhase.FOREIGN)
             return True
         if record.ended is None:
-            return row.phase is RowPhase.FOREIGN
+            return row.phase is TerminalPhase.FOREIGN
         description, ended = record.exit_description, record
-        if row.phase is not RowPhase.ENDED and await self._blocking(
+        if row.phase is not TerminalPhase.ENDED and await self._blocking(
             lambda: run_folder.mark_run_end_reported(self._home.disk, folder, ended)
         ):
             ago = self._home.clock.now() - record.ended
@@ -298,9 +311,9 @@ class CapsuleManager:
         # A shell exits with the status of its last command, so a non-zero status is not a crash.
         failed = record.signal or (record.exit and (row.agent != catalog.SHELL.key or row.command))
         crashed = bool(failed) and not record.reason and signal.SIGINT not in {record.signal, (record.exit or 0) - 128}
-        self._update_row(
+        self._update_terminal_record(
             managed,
-            phase=RowPhase.ENDED,
+            phase=TerminalPhase.ENDED,
             ended=description,
             activation_error="",
             ended_at=record.ended,
@@ -311,7 +324,7 @@ class CapsuleManager:
 
     # -- stopping ------------------------------------------------------------------------------------------------------
 
-    async def _stop_agent_run(self, managed: ManagedRow, reason: str) -> str:
+    async def _stop_agent_run(self, managed: ManagedTerminal, reason: str) -> str:
         """Stop a terminal's agent and verify that it has exited. Return an error message, or "" on success.
 
         The caller holds the terminal's lock.
@@ -319,19 +332,19 @@ class CapsuleManager:
         if not managed.row.run:  # not polled yet, or never started
             try:
                 run = await self._blocking(
-                    lambda: run_folder.read_current_run_id(self._home.disk, self._row_folder(managed))
+                    lambda: run_folder.read_current_run_id(self._home.disk, self._terminal_folder(managed))
                 )
             except UnreadableError as unreadable:
                 return unreadable.message
-            if not run and managed.row.phase is RowPhase.STOPPED:
+            if not run and managed.row.phase is TerminalPhase.STOPPED:
                 return ""
-            self._update_row(managed, run=run)
-        if managed.row.phase is RowPhase.FOREIGN:
+            self._update_terminal_record(managed, run=run)
+        if managed.row.phase is TerminalPhase.FOREIGN:
             return "its run belongs to another implementation"
         clock = self._home.clock
         deadline = clock.monotonic() + self.end_secs
         if await self._ensure_connected(managed) and managed.client is not None:
-            self._update_row(managed, phase=RowPhase.ENDING)
+            self._update_terminal_record(managed, phase=TerminalPhase.ENDING)
             with suppress(CapsuleUnreachable, TimeoutError):
                 await managed.client.end(reason)
                 async with asyncio.timeout(self.end_secs):
@@ -348,37 +361,37 @@ class CapsuleManager:
             )
             return f"its capsule is there, and does not end{f': {capsule_error}' if capsule_error else ''}"
         await self._disconnect(managed)
-        if managed.row.phase is not RowPhase.ENDED:
+        if managed.row.phase is not TerminalPhase.ENDED:
             # The capsule was killed before recording an exit, so the agent may have outlived it.
-            home, folder = self._home, self._row_folder(managed)
+            home, folder = self._home, self._terminal_folder(managed)
             orphan_error = await self._starting(
                 lambda: orphans.stop_orphan_and_record_exit(home.disk, home.clock, home.procs, folder, reason)
             )
             if orphan_error:
                 managed.poll_now.set()
                 return orphan_error
-            self._update_row(managed, phase=RowPhase.ENDED, ended=reason)
+            self._update_terminal_record(managed, phase=TerminalPhase.ENDED, ended=reason)
         return ""
 
-    async def _has_capsule_exited(self, managed: ManagedRow) -> bool:
+    async def _has_capsule_exited(self, managed: ManagedTerminal) -> bool:
         """Return whether the capsule has exited, judged by the row's lock file, which it holds while it lives."""
-        folder = self._row_folder(managed)
+        folder = self._terminal_folder(managed)
         if await self._blocking(lambda: capsule_start.is_row_locked(self._home.disk, folder)):
             return False
         await self._apply_run_record(managed)
         return True
 
-    async def _disconnect(self, managed: ManagedRow) -> None:
+    async def _disconnect(self, managed: ManagedTerminal) -> None:
         client, managed.client, managed.status = managed.client, None, None
         if client is not None:
             await client.close()
 
     # -- row state -----------------------------------------------------------------------------------------------------
 
-    def _row_folder(self, managed: ManagedRow) -> str:
+    def _terminal_folder(self, managed: ManagedTerminal) -> str:
         return paths.row_folder(self._environ, managed.row.id)
 
-    def _update_row(self, managed: ManagedRow, **changes: object) -> None:
+    def _update_terminal_record(self, managed: ManagedTerminal, **changes: object) -> None:
         """Change fields of a terminal in memory, and notify the listeners if anything changed."""
         updated = replace(managed.row, **changes)  # type: ignore[arg-type]  # the names are those of a row
         if updated != managed.row:

@@ -19,7 +19,7 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.engine.client import AnswerDialog, CommandOutcome, RowDialog
 from sot_tui.engine.rows import capsule_protocol
 from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable
-from sot_tui.engine.rows.row import RowPhase
+from sot_tui.engine.rows.row import TerminalPhase
 from sot_tui.engine.rows.terminal_values import KeyPress
 from sot_tui.wake import choices
 from sot_tui.wake.choices import ParsedDialog
@@ -167,7 +167,10 @@ def _get_capsule_client(rows: RowManager, key: str) -> CapsuleClient | str:
     row, client = rows.find(key), rows.capsule_client(key)
     if row is None:
         return f"unknown workspace: {key}"
-    is_running = row.phase in {RowPhase.STARTING, RowPhase.READY}  # an agent may ask a question while still starting
+    is_running = row.phase in {
+        TerminalPhase.STARTING,
+        TerminalPhase.READY,
+    }  # an agent may ask a question while still starting
     return client if client and is_running else f"its run is not ready yet (phase: {row.phase.value})"
 
 

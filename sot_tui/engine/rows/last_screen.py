@@ -99,7 +99,7 @@ def decode_saved_screen(fields: Mapping[str, Any]) -> ScreenSnapshot:
     return decode_screen(fields, tuple(rows[index] for index in range(len(rows))))
 
 
-def read(disk: Disk, folder: str) -> ScreenSnapshot | None:
+def read_last_screen(disk: Disk, folder: str) -> ScreenSnapshot | None:
     """Return the last screen of the agent run in `folder`, or None if none was saved. Raises UnreadableError."""
     path = f"{folder}/{FILE}"
     try:

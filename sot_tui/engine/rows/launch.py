@@ -186,7 +186,7 @@ def plan_launch(
         else:
             argv = (*own_server.private_server_command_prefix(table.key, paths.answer_socket_path(row_folder)), *argv)
     if table.joins_as:
-        name = row.agent_name or default_handle(row, table.joins_as, engine_info)
+        name = row.agent_name or default_agent_address(row, table.joins_as, engine_info)
         argv = ("/bin/sh", "-c", _JOIN_FIRST, "sh", f"{engine_info.program}/sot-tui", name, *argv)
     return LaunchPlan(argv, agent_env, "" if forks else conversation, agent_argv)
 
@@ -226,7 +226,7 @@ def _private_server_option(table: AgentDefinition, program: str, options: Argv, 
     return (option,) if program_help.supports_option(program, option, environ) else ()
 
 
-def default_handle(row: Row, joins_as: str, engine_info: EnginePaths) -> str:
+def default_agent_address(row: Row, joins_as: str, engine_info: EnginePaths) -> str:
     """Return the default mail address (handle) for an agent that was given none and has no hook to register one.
 
     See NAM-09.
@@ -279,7 +279,7 @@ def _select_conversation(
         conversations.set_config_folder(table, agent_env, row.past.folder)
         return row.past.id
     try:
-        return resuming.find_row_conversation(home, row, table, agent_env, row_folder)
+        return resuming.find_terminal_conversation(home, row, table, agent_env, row_folder)
     except OSError as error:
         raise AgentUnavailable(
             f"which conversation it had could not be read in {row_folder}: {error.strerror}"
@@ -305,7 +305,7 @@ def build_environment(
         "SOT_WORKSPACE_ID": row.id,
         "SOT_WORKSPACE_ROOT": row.root,
         "SOT_COMM_HOME": engine_info.home,
-        "SOT_COMM_SELF_FILE": self_file_path(engine_info, row.id),
+        "SOT_COMM_SELF_FILE": identity_file_path(engine_info, row.id),
         "SOTD_BIN": f"{engine_info.program}/sotd",
         **({"SOT_SOCKET": engine_info.socket} if engine_info.socket else {}),
         **({"SOT_COMM_NAME": row.agent_name} if row.agent_name else {}),
@@ -321,7 +321,7 @@ def build_environment(
     return inherited | row_variables | {"PATH": ":".join([*first, searched, *ours]), "PWD": row.cwd}
 
 
-def self_file_path(engine_info: EnginePaths, row_id: str) -> str:
+def identity_file_path(engine_info: EnginePaths, row_id: str) -> str:
     """Return the path of the file that stores an agent's mail address (the identity file)."""
     return f"{engine_info.home}/self/{engine_info.host}__{row_id}.txt"
 

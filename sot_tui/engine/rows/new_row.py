@@ -20,10 +20,10 @@ from sot_tui.base.errors import SotError
 from sot_tui.comm import names, registry
 from sot_tui.engine.client import FOLDERS_LIMIT, BranchSuggestions, CreateRow, FolderSuggestions
 from sot_tui.engine.rows import launch, start_checks
-from sot_tui.engine.rows.row import Row, RowRefusal, RowSpec
+from sot_tui.engine.rows.row import NewTerminalSpec, Row, TerminalRequestRefused
 from sot_tui.fleet import state as rules
 from sot_tui.session import identity, spawning, start_defaults
-from sot_tui.session.handle_owners import HandleOwners
+from sot_tui.session.handle_owners import AddressOwnership
 from sot_tui.work import new_worktree
 from sot_tui.work.branches import start_point
 
@@ -54,40 +54,40 @@ def detect_agent_command(home: CommHome, environ: Mapping[str, str], request: Cr
     return replace(request, agent=table.key, command=(), arguments=request.command[1:]), request.command[0]
 
 
-def plan_new_row(
+def plan_new_terminal(
     home: CommHome, environ: Mapping[str, str], request: CreateRow, present: Iterable[Row] = ()
-) -> spawning.SpawnPlan | RowRefusal:
+) -> spawning.SpawnPlan | TerminalRequestRefused:
     """Choose the project, label and mail address for a new agent terminal, or return the first reason to refuse it."""
     folder = expand_home(request.root.strip(), environ)
     if refused := start_checks.check_folder(folder):
         return refused
     project = identity.find_project(home, {}, folder)
-    if error := spawning.row_label_error(request.label, project.repo):
-        return RowRefusal("task_named_label", f"{error}; say the task as the first task")
+    if error := spawning.terminal_label_error(request.label, project.repo):
+        return TerminalRequestRefused("task_named_label", f"{error}; say the task as the first task")
     label = request.label or project.repo
     host = names.declared_host(environ, home.procs)
     if request.agent == "none" and not request.agent_name:
         return spawning.SpawnPlan(project, host, label, "", spawning.subfolder_or_empty(project, folder))
     entries = registry.read(home)
     if isinstance(entries, registry.RegistryReadFailed):
-        return RowRefusal("registry_unread", "FAILED: the registry could not be read; nothing was spawned")
-    if ended := start_checks.find_ended_row(present, project.root):
+        return TerminalRequestRefused("registry_unread", "FAILED: the registry could not be read; nothing was spawned")
+    if ended := start_checks.find_ended_terminal(present, project.root):
         registry.remove_row_entries(
             entries, ended.id, ended.agent_name, host
         )  # in memory only: the row will be removed
-    ended_handles = spawning.ended_handles(home, environ, entries, project)
-    owners = HandleOwners(home, environ, project)
+    ended_handles = spawning.addresses_of_ended_agents(home, environ, entries, project)
+    owners = AddressOwnership(home, environ, project)
     handle = request.agent_name or owners.first_free_handle(
         entries, names.raw_host_name(environ, home.procs), ended_handles
     )
     if error := spawning.handle_reuse_error(entries, owners, handle):
-        return RowRefusal("handle_in_use", f"{error}. If it is an orphan: remove it in the dashboard")
+        return TerminalRequestRefused("handle_in_use", f"{error}. If it is an orphan: remove it in the dashboard")
     return spawning.SpawnPlan(project, host, label, handle, spawning.subfolder_or_empty(project, folder))
 
 
 def create_worktree(
     home: CommHome, environ: Mapping[str, str], request: CreateRow
-) -> new_worktree.NewWorktree | RowRefusal:
+) -> new_worktree.NewWorktree | TerminalRequestRefused:
     """Create the requested git worktree. The returned path includes the requested subfolder, if it exists there."""
     folder = expand_home(request.root.strip(), environ)
     if refused := start_checks.check_folder(folder):
@@ -96,7 +96,7 @@ def create_worktree(
     try:
         added = new_worktree.create_worktree(folder, request.worktree, request.base)
     except SotError as error:
-        return RowRefusal("no_worktree", error.message)
+        return TerminalRequestRefused("no_worktree", error.message)
     return added._replace(path=added.path + subfolder) if os.path.isdir(added.path + subfolder) else added
 
 
@@ -111,8 +111,8 @@ def list_branches(environ: Mapping[str, str], typed_folder: str) -> BranchSugges
         return BranchSuggestions(fault=error.message)
 
 
-def build_row_spec(planned: spawning.SpawnPlan, request: CreateRow) -> RowSpec:
-    return RowSpec(
+def build_terminal_spec(planned: spawning.SpawnPlan, request: CreateRow) -> NewTerminalSpec:
+    return NewTerminalSpec(
         label=planned.label,
         root=planned.project.root,
         agent=request.agent,
@@ -184,7 +184,7 @@ def _recent_projects(fleet: Fleet) -> Iterable[str]:
     taken = {
         os.path.realpath(row.root)
         for row in fleet.rows.values()
-        if not row.beside and not rules.describe_how_row_ended(row)
+        if not row.beside and not rules.describe_how_program_ended(row)
     }
     local_agents = (
         agent

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.executors import ThreadRunner
 
 
-async def open_row_terminal(
+async def open_terminal_viewer(
     disk: Disk, environ: Mapping[str, str], row_id: str, blocking: ThreadRunner
 ) -> CapsuleClient | TerminalUnavailable:
     """Connect to an agent's terminal. If it does not respond, return the status and saved screen of its last run."""
@@ -36,10 +36,10 @@ async def open_row_terminal(
         return TerminalUnavailable(f"{error.message}; this dashboard speaks another one")
     except CapsuleUnreachable as unreachable:
         reason = unreachable.message
-    return await blocking(lambda: _read_last_run(disk, folder, reason))
+    return await blocking(lambda: _read_last_screen_and_exit(disk, folder, reason))
 
 
-def _read_last_run(disk: Disk, folder: str, reason: str) -> TerminalUnavailable:
+def _read_last_screen_and_exit(disk: Disk, folder: str, reason: str) -> TerminalUnavailable:
     try:
         if capsule_start.is_row_locked(disk, folder):
             return TerminalUnavailable(reason)
@@ -49,7 +49,7 @@ def _read_last_run(disk: Disk, folder: str, reason: str) -> TerminalUnavailable:
         record = run_folder.read_record(disk, folder, run)
         if record is None or record.ended is None:
             return TerminalUnavailable("its terminal process is gone and left no exit status or last screen")
-        screen = last_screen.read(disk, run_folder.run_path(folder, run))
+        screen = last_screen.read_last_screen(disk, run_folder.run_path(folder, run))
     except SotError as unreadable:
         return TerminalUnavailable(unreadable.message)
     except OSError as error:  # the row's lock could not be checked

@@ -91,7 +91,7 @@ def _is_agent_gone(procs: ProcessInfo, record: RunRecord) -> bool:
 
 
 def _write_run_record(disk: Disk, row: str, record: RunRecord) -> str:
-    run_writer = run_folder.RunWriter(disk, row, record.run)
+    run_writer = run_folder.RunFolderWriter(disk, row, record.run)
     try:
         if run_writer.open() is not None:
             return "another process writes its run"

@@ -15,9 +15,9 @@ from sot_tui.base import paths
 from sot_tui.comm import names, registry
 from sot_tui.engine.client import StartRowResult
 from sot_tui.engine.rows import environment_origin, launch, start_checks
-from sot_tui.engine.rows.row import Row, RowRefusal
+from sot_tui.engine.rows.row import Row, TerminalRequestRefused
 from sot_tui.session import identity, spawning
-from sot_tui.session.handle_owners import HandleOwners
+from sot_tui.session.handle_owners import AddressOwnership
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -33,13 +33,13 @@ def complete_resume_request(
     engine_info: launch.EnginePaths,
     request: CreateRow,
     present: Iterable[Row],
-) -> CreateRow | RowRefusal:
+) -> CreateRow | TerminalRequestRefused:
     """Validate a request to resume a conversation, and fill in its folder, account, arguments and mail address."""
     past, table = request.past, catalog.get_agent_definition(request.agent)
     if past is None or not conversations.is_valid_conversation_id(past.id) or not past.folder.isprintable():
-        return RowRefusal("no_conversation", "That is no conversation's id")
+        return TerminalRequestRefused("no_conversation", "That is no conversation's id")
     if not conversations.can_resume_conversation(table, past.folder, past.id):
-        return RowRefusal("no_conversation", f"{table.name} has deleted or archived this conversation")
+        return TerminalRequestRefused("no_conversation", f"{table.name} has deleted or archived this conversation")
     if refused := start_checks.check_folder(request.root):
         return refused
     try:
@@ -48,16 +48,16 @@ def complete_resume_request(
             home, row, environment_origin.resolve_environment(home, environ, request.asker), engine_info, resumes=False
         )
     except launch.AgentUnavailable as unavailable:
-        return RowRefusal("unsupported_agent_on_this_host", str(unavailable))
+        return TerminalRequestRefused("unsupported_agent_on_this_host", str(unavailable))
     accounts = {os.path.realpath(folder): name for name, folder in catalog.list_accounts(table, environ).items()}
     project, entries, handle = identity.find_project(home, {}, request.root), registry.read(home), ""
     if not request.worktree and not isinstance(entries, registry.RegistryReadFailed):
-        if ended := start_checks.find_ended_row(present, project.root):
+        if ended := start_checks.find_ended_terminal(present, project.root):
             registry.remove_row_entries(
                 entries, ended.id, ended.agent_name, engine_info.host
             )  # in memory only, to free its handle
         # The session that began the conversation may have joined, and keeps its handle.
-        handle = HandleOwners(home, environ, project).first_free_handle(
+        handle = AddressOwnership(home, environ, project).first_free_handle(
             entries, names.raw_host_name(environ, home.procs), entries.agents
         )
     root = spawning.subfolder_or_empty(project, request.root) or project.root
@@ -66,7 +66,9 @@ def complete_resume_request(
             home, os.path.dirname(paths.row_folder(environ, "x")), request.agent, past.id
         )
     except OSError as error:
-        return RowRefusal("no_conversation", f"Its arguments could not be read: {error.filename}: {error.strerror}")
+        return TerminalRequestRefused(
+            "no_conversation", f"Its arguments could not be read: {error.filename}: {error.strerror}"
+        )
     account = accounts.get(past.folder, "")
     return replace(request, root=root, agent_name=handle, account=account, arguments=request.arguments or extra)
 
@@ -74,13 +76,13 @@ def complete_resume_request(
 async def switch_conversation(rows: RowManager, request: CreateRow) -> StartRowResult:
     """Stop the agent in the terminal `instead_of`, and restart it in the requested conversation."""
     row = await rows.end(request.instead_of, "another conversation was taken up")
-    if not isinstance(row, RowRefusal):
+    if not isinstance(row, TerminalRequestRefused):
         folder = "" if request.root == row.root else request.root
         changes = {"agent": request.agent, "account": request.account, "folder": folder, "command": (), "task": ""}
         changes |= {"arguments": request.arguments, "program": row.program if row.agent == request.agent else ""}
         row = await rows.reconfigure(row.id, past=request.past, **changes) or await rows.resume(
             row.id, request.asker, request.size
         )
-    if isinstance(row, RowRefusal):
+    if isinstance(row, TerminalRequestRefused):
         return StartRowResult(good=False, sentence=row.sentence, code=row.code)
     return StartRowResult(good=True, sentence=f"agent '{row.label}' switched to another conversation", row=row.id)

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from sot_tui.agents.conversations import PastConversation
 
 
-class RowPhase(Enum):
+class TerminalPhase(Enum):
     """The lifecycle state of an agent terminal (row). The values are those of the socket protocol."""
 
     STOPPED = "stopped"
@@ -35,9 +35,9 @@ class RowPhase(Enum):
     """The run was started by another implementation, and is left alone."""
 
 
-RUNNING_PHASES = frozenset({RowPhase.STARTING, RowPhase.READY})
+RUNNING_PHASES = frozenset({TerminalPhase.STARTING, TerminalPhase.READY})
 """The phases in which the daemon keeps a row's handle live (LIV-04)."""
-FINAL_PHASES = frozenset({RowPhase.TERMINAL, RowPhase.ENDED})
+FINAL_PHASES = frozenset({TerminalPhase.TERMINAL, TerminalPhase.ENDED})
 """The phases in which a row holds no handle (docs/reference/socket.md)."""
 STARTUP_CONCURRENCY = 4
 """The number of rows adopted or resumed concurrently at daemon startup (docs/reference/socket.md)."""
@@ -68,7 +68,7 @@ class Row:
     """Extra arguments for the agent, as given for the first start."""
     program: str = ""
     """The agent's program as the user typed it; empty to use the catalog's."""
-    phase: RowPhase = RowPhase.STOPPED
+    phase: TerminalPhase = TerminalPhase.STOPPED
     activation_error: str = ""
     """Why the last start failed."""
     run: str = ""
@@ -92,7 +92,7 @@ class Row:
     def is_obsolete_side_shell(self, ids: Container[str]) -> bool:
         """Return whether this is a shell opened next to an agent, and it has stopped or that agent is not in `ids`."""
         is_orphan = not self.beside.startswith("/") and self.beside not in ids
-        return bool(self.beside) and (is_orphan or self.phase in FINAL_PHASES or self.phase is RowPhase.STOPPED)
+        return bool(self.beside) and (is_orphan or self.phase in FINAL_PHASES or self.phase is TerminalPhase.STOPPED)
 
     @property
     def session_name(self) -> str:
@@ -110,7 +110,7 @@ def new_run_id(now: float, random: bytes) -> str:
 
 
 @frozen
-class RowRefusal:
+class TerminalRequestRefused:
     """The reason why a request about an agent terminal (row) was refused. Nothing was changed."""
 
     code: str
@@ -120,7 +120,7 @@ class RowRefusal:
 
 
 @frozen
-class RowSpec:
+class NewTerminalSpec:
     """The parameters for creating an agent terminal (docs/reference/socket.md)."""
 
     label: str

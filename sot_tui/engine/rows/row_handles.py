@@ -23,18 +23,18 @@ if TYPE_CHECKING:
     from sot_tui.engine.rows.row import Row
 
 
-def read_identity_file_handles(home: CommHome, engine_info: launch.EnginePaths, ids: Iterable[str]) -> dict[str, str]:
+def read_identity_file_addresses(home: CommHome, engine_info: launch.EnginePaths, ids: Iterable[str]) -> dict[str, str]:
     """Return the mail address (handle) stored in each agent's identity file, keyed by terminal id."""
     handles: dict[str, str] = {}
     for row_id in ids:
         with suppress(SotError):
-            handle = identity.read_self_file_handle(home, launch.self_file_path(engine_info, row_id))
+            handle = identity.read_self_file_handle(home, launch.identity_file_path(engine_info, row_id))
             if names.is_file_safe_handle(handle):
                 handles[row_id] = handle
     return handles
 
 
-def read_registered_row_ids(home: CommHome, host: str, rows: Iterable[Row]) -> dict[str, str]:
+def read_registered_terminal_ids(home: CommHome, host: str, rows: Iterable[Row]) -> dict[str, str]:
     """Map each mail address (handle) that these terminals claim on this host to its terminal id in the registry."""
     current = registry.read(home)
     if not isinstance(current, Registry):

@@ -18,17 +18,17 @@ from sot_tui.comm import names, registry
 from sot_tui.engine.client import ResumeCommandLine
 from sot_tui.engine.rows import capsule_start, environment_origin, launch, row_handles, start_checks
 from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable, wait_for_stable_screen
-from sot_tui.engine.rows.capsule_manager import CapsuleManager, ManagedRow
+from sot_tui.engine.rows.capsule_manager import CapsuleManager, ManagedTerminal
 from sot_tui.engine.rows.row import (
     FINAL_PHASES,
     RUNNING_PHASES,
     STARTUP_CONCURRENCY,
+    NewTerminalSpec,
     Row,
-    RowPhase,
-    RowRefusal,
-    RowSpec,
+    TerminalPhase,
+    TerminalRequestRefused,
 )
-from sot_tui.engine.rows.store import RowStore, resolve_duplicate_handles
+from sot_tui.engine.rows.store import TerminalRecordStore, resolve_duplicate_addresses
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.session.rows import SIDE_SHELL_HAS_NO_HANDLE
 
@@ -49,7 +49,7 @@ CRASH_PAUSES = (1.0, 3.0, 7.0, 15.0, 30.0)
 
 
 @dataclass(frozen=True, slots=True)
-class RowInputResult:
+class TerminalInputResult:
     """The result of typing into an agent's terminal: the number of bytes, and whether Enter was sent."""
 
     count: int
@@ -58,7 +58,7 @@ class RowInputResult:
 
 
 @dataclass(frozen=True, slots=True)
-class RowRemoved:
+class TerminalRemoved:
     """The result of removing an agent terminal (row)."""
 
     row: Row
@@ -81,7 +81,7 @@ class RowManager(CapsuleManager):
         super().__init__(
             home, environ, engine_info, blocking=blocking, starting=starting, log=log, crash_pauses=crash_pauses
         )
-        self._store = RowStore(home, environ, engine_info.host)
+        self._store = TerminalRecordStore(home, environ, engine_info.host)
         self._self_file_handles: dict[str, str] = {}
         self._create_lock = asyncio.Lock()
         self._loaded = False
@@ -99,26 +99,26 @@ class RowManager(CapsuleManager):
         for error in errors:
             self._log(error, False)
         registered = await self._blocking(
-            lambda: row_handles.read_registered_row_ids(self._home, self.engine_info.host, rows)
+            lambda: row_handles.read_registered_terminal_ids(self._home, self.engine_info.host, rows)
         )
-        for row in resolve_duplicate_handles(rows, registered):
-            self._rows[row.id] = ManagedRow(row)
+        for row in resolve_duplicate_addresses(rows, registered):
+            self._rows[row.id] = ManagedTerminal(row)
         await self._read_identity_files()
         self._loaded = True
 
-    async def begin(self) -> None:
+    async def start_monitoring(self) -> None:
         """Reconnect to every agent that is still running and restart the interrupted ones, a few at a time."""
         if not self._loaded:
             await self.load()
         semaphore = asyncio.Semaphore(STARTUP_CONCURRENCY)
 
-        async def boot(managed: ManagedRow) -> None:
+        async def boot(managed: ManagedTerminal) -> None:
             async with semaphore:
                 await self._reconnect_or_resume_agent(managed)
 
         await asyncio.gather(*(boot(managed) for managed in self._rows.values()))
         for managed in self._rows.values():
-            self._start_monitoring_row(managed)
+            self._start_monitoring_terminal(managed)
         self.has_started = True
 
     async def close(self) -> None:
@@ -143,16 +143,16 @@ class RowManager(CapsuleManager):
 
     def find(self, key: str) -> Row | None:
         """Return the agent terminal with this id or short name (slug)."""
-        managed = self._find_managed_row(key)
+        managed = self._find_managed_terminal(key)
         return managed.row if managed else None
 
     def status(self, key: str) -> CapsuleStatus | None:
         """Return the last status that an agent terminal's process reported, or None if it did not respond."""
-        managed = self._find_managed_row(key)
+        managed = self._find_managed_terminal(key)
         return managed.status if managed else None
 
     def capsule_client(self, key: str) -> CapsuleClient | None:
-        managed = self._find_managed_row(key)
+        managed = self._find_managed_terminal(key)
         return managed.client if managed else None
 
     def row_handle(self, row: Row) -> str:
@@ -187,37 +187,37 @@ class RowManager(CapsuleManager):
 
     # -- creating and stopping -----------------------------------------------------------------------------------------
 
-    async def create(self, spec: RowSpec) -> Row | RowRefusal:
+    async def create(self, spec: NewTerminalSpec) -> Row | TerminalRequestRefused:
         """Create a terminal and start its agent. A refused request changes nothing (docs/reference/socket.md)."""
         environ = await self._resolve_environment(spec.asker)
         async with self._create_lock:
             present = self.list_rows()
             checked = await self._blocking(
-                lambda: start_checks.validate_new_row(self._home, environ, self.engine_info, present, spec)
+                lambda: start_checks.validate_new_terminal(self._home, environ, self.engine_info, present, spec)
             )
-            if isinstance(checked, RowRefusal):
+            if isinstance(checked, TerminalRequestRefused):
                 return checked
-            ended = await self._blocking(lambda: start_checks.find_ended_row(present, spec.root))
-            if spec.replaces_ended and ended and (refused := await self._remove_ended_row(ended)):
+            ended = await self._blocking(lambda: start_checks.find_ended_terminal(present, spec.root))
+            if spec.replaces_ended and ended and (refused := await self._remove_ended_terminal(ended)):
                 return refused
             before = self._rows.get(checked.id)
-            managed = before or ManagedRow(checked)
+            managed = before or ManagedTerminal(checked)
             async with managed.lock:
                 previous = managed.row
                 managed.row, managed.environ, managed.size = checked, environ, spec.size
                 self._rows[checked.id] = managed
-                refused = await self._save_and_start_row(managed)
+                refused = await self._save_and_start_terminal(managed)
                 if refused is not None:
-                    await self._undo_row_creation(managed, previous if before else None)
+                    await self._undo_terminal_creation(managed, previous if before else None)
                     return refused
-        self._start_monitoring_row(managed)
+        self._start_monitoring_terminal(managed)
         self._notify_listeners("created", managed.row)
         for shell in self.list_rows():
             if spec.replaces_ended and ended and shell.beside == ended.cwd:
                 await self.reconfigure(shell.id, beside=checked.id)
         return managed.row
 
-    async def _remove_ended_row(self, old: Row) -> RowRefusal | None:
+    async def _remove_ended_terminal(self, old: Row) -> TerminalRequestRefused | None:
         """Remove the terminal of an agent that has ended.
 
         A shell opened next to it may hold unsaved work, so that is kept and attached to the folder.
@@ -226,21 +226,21 @@ class RowManager(CapsuleManager):
             if shell.beside == old.id and (refused := await self.reconfigure(shell.id, beside=old.cwd)):
                 return refused
         result = await self.destroy(old.id, only_if_ended=True)
-        return result if isinstance(result, RowRefusal) else None
+        return result if isinstance(result, TerminalRequestRefused) else None
 
-    async def destroy(self, key: str, *, only_if_ended: bool = False) -> RowRemoved | RowRefusal:
+    async def destroy(self, key: str, *, only_if_ended: bool = False) -> TerminalRemoved | TerminalRequestRefused:
         """Stop an agent, verify that it has exited, and remove its terminal (docs/reference/socket.md)."""
-        if (managed := self._find_managed_row(key)) is None:
-            return _unknown_row_refusal(key)
+        if (managed := self._find_managed_terminal(key)) is None:
+            return _build_unknown_terminal_refusal(key)
         async with managed.lock:
             row = managed.row
             if row.id not in self._rows:  # removed while this call waited for the lock
-                return RowRemoved(row)
+                return TerminalRemoved(row)
             if only_if_ended and row.phase not in FINAL_PHASES:
-                return RowRefusal("duplicate_root", f"agent '{row.slug}' has just been started again")
+                return TerminalRequestRefused("duplicate_root", f"agent '{row.slug}' has just been started again")
             stop_error = await self._stop_agent_run(managed, f"workspace '{row.slug}' deleted")
             if stop_error:
-                return RowRefusal(
+                return TerminalRequestRefused(
                     "capsule_end_not_reached", f"capsule workspace could not be safely deleted: {stop_error}"
                 )
             registry_error = (
@@ -255,7 +255,7 @@ class RowManager(CapsuleManager):
             try:
                 await self._blocking(lambda: self._store.remove(row))
             except OSError as error:
-                return RowRefusal(
+                return TerminalRequestRefused(
                     "persist_failed", f"the file of agent '{row.slug}' could not be removed: {error.strerror}"
                 )
             self._rows.pop(row.id, None)
@@ -264,16 +264,18 @@ class RowManager(CapsuleManager):
             managed.monitor_task.cancel()
         self._notify_listeners("destroyed", row)
         await self._close_side_shells(row.id)
-        return RowRemoved(row)
+        return TerminalRemoved(row)
 
-    async def end(self, key: str, reason: str) -> Row | RowRefusal:
+    async def end(self, key: str, reason: str) -> Row | TerminalRequestRefused:
         """Stop an agent but keep its terminal (row) in the list."""
-        if (managed := self._find_managed_row(key)) is None:
-            return _unknown_row_refusal(key)
+        if (managed := self._find_managed_terminal(key)) is None:
+            return _build_unknown_terminal_refusal(key)
         async with managed.lock:
             stop_error = await self._stop_agent_run(managed, reason)
             if stop_error:
-                return RowRefusal("capsule_end_not_reached", f"agent '{managed.row.slug}' has not ended: {stop_error}")
+                return TerminalRequestRefused(
+                    "capsule_end_not_reached", f"agent '{managed.row.slug}' has not ended: {stop_error}"
+                )
         await self._close_side_shells(managed.row.id)
         return managed.row
 
@@ -282,14 +284,16 @@ class RowManager(CapsuleManager):
             if shell.beside == beside:
                 await self.destroy(shell.id)
 
-    async def resume(self, key: str, caller_pid: int = 0, size: tuple[int, int] | None = None) -> Row | RowRefusal:
+    async def resume(
+        self, key: str, caller_pid: int = 0, size: tuple[int, int] | None = None
+    ) -> Row | TerminalRequestRefused:
         """Restart an agent in its previous conversation, with the environment of process `caller_pid`."""
-        if (managed := self._find_managed_row(key)) is None:
-            return _unknown_row_refusal(key)
+        if (managed := self._find_managed_terminal(key)) is None:
+            return _build_unknown_terminal_refusal(key)
         async with managed.lock:
             phase = managed.row.phase
-            if phase not in FINAL_PHASES and phase is not RowPhase.STOPPED:
-                return RowRefusal(
+            if phase not in FINAL_PHASES and phase is not TerminalPhase.STOPPED:
+                return TerminalRequestRefused(
                     "capsule_not_ready", f"agent '{managed.row.slug}' has not ended (phase: {phase.value})"
                 )
             managed.crashes.clear()
@@ -299,45 +303,49 @@ class RowManager(CapsuleManager):
 
     async def change_account(
         self, key: str, account: str, caller_pid: int, copy_conversation: Callable[[Mapping[str, str]], None]
-    ) -> RowRefusal | None:
+    ) -> TerminalRequestRefused | None:
         """Stop an agent, copy its conversation to another account, and resume it there.
 
         If copying or saving fails, the agent is resumed under its old account.
         """
-        managed, refused = self._find_managed_row(key), None
+        managed, refused = self._find_managed_terminal(key), None
         if managed is None:
-            return _unknown_row_refusal(key)
+            return _build_unknown_terminal_refusal(key)
         async with managed.lock:
             if managed.row.id not in self._rows:
-                return _unknown_row_refusal(key)
+                return _build_unknown_terminal_refusal(key)
             if stop_error := await self._stop_agent_run(managed, "moved to another account"):
-                return RowRefusal("capsule_end_not_reached", f"agent '{managed.row.slug}' has not ended: {stop_error}")
+                return TerminalRequestRefused(
+                    "capsule_end_not_reached", f"agent '{managed.row.slug}' has not ended: {stop_error}"
+                )
             managed.environ = await self._resolve_environment(caller_pid)
             try:
                 await self._blocking(partial(copy_conversation, managed.environ))
                 await self._blocking(partial(self._store.save, replace(managed.row, account=account)))
                 managed.row = replace(managed.row, account=account)
             except OSError as error:
-                refused = RowRefusal(
+                refused = TerminalRequestRefused(
                     "persist_failed", f"{managed.row.label} keeps its account: {error.strerror or error}"
                 )
             return await self._start_capsule(managed, resumes=True) or refused
 
-    async def reconfigure(self, key: str, **changes: Any) -> RowRefusal | None:
+    async def reconfigure(self, key: str, **changes: Any) -> TerminalRequestRefused | None:
         """Change and save the settings that an agent uses at its next start."""
-        if (managed := self._find_managed_row(key)) is None:
-            return _unknown_row_refusal(key)
+        if (managed := self._find_managed_terminal(key)) is None:
+            return _build_unknown_terminal_refusal(key)
         async with managed.lock:
             try:
-                await self._save_row_changes(managed, **changes)
+                await self._save_terminal_changes(managed, **changes)
             except OSError as error:
-                return RowRefusal("persist_failed", f"agent '{managed.row.slug}' could not be saved: {error.strerror}")
+                return TerminalRequestRefused(
+                    "persist_failed", f"agent '{managed.row.slug}' could not be saved: {error.strerror}"
+                )
         return None
 
     def resume_command(self, key: str, caller_pid: int = 0) -> ResumeCommandLine:
         """Return the command that would resume an agent, for display, or an error message."""
-        if (managed := self._find_managed_row(key)) is None:
-            return ResumeCommandLine("", _unknown_row_refusal(key).sentence)
+        if (managed := self._find_managed_terminal(key)) is None:
+            return ResumeCommandLine("", _build_unknown_terminal_refusal(key).sentence)
         try:
             environ = environment_origin.resolve_environment(self._home, self._environ, caller_pid)
             planned = launch.plan_launch(
@@ -349,29 +357,29 @@ class RowManager(CapsuleManager):
 
     # -- requests from sessions and screens ----------------------------------------------------------------------------
 
-    async def declare_handle(self, row_id: str, handle: str) -> RowRefusal | None:
+    async def declare_handle(self, row_id: str, handle: str) -> TerminalRequestRefused | None:
         """Assign a mail address (handle) to an agent terminal, and remove it from any other.
 
         See docs/reference/socket.md.
         """
         if not names.is_file_safe_handle(handle):
-            return RowRefusal("bad_handle", f'invalid handle: "{handle}"')
+            return TerminalRequestRefused("bad_handle", f'invalid handle: "{handle}"')
         managed = self._rows.get(row_id)
         if managed is None:
-            return RowRefusal("unknown_workspace", f'unknown workspace: "{row_id}"')
+            return TerminalRequestRefused("unknown_workspace", f'unknown workspace: "{row_id}"')
         if managed.row.beside:
-            return RowRefusal("bad_handle", SIDE_SHELL_HAS_NO_HANDLE)
+            return TerminalRequestRefused("bad_handle", SIDE_SHELL_HAS_NO_HANDLE)
         async with managed.lock:
             if managed.row.agent_handle == handle:
                 return None
             try:
-                await self._save_row_changes(managed, agent_handle=handle)
+                await self._save_terminal_changes(managed, agent_handle=handle)
                 for other in list(self._rows.values()):
                     # The handle's previous row gets no notice (DEL-07); only its file is updated.
                     if other is not managed and other.row.agent_handle == handle:
-                        await self._save_row_changes(other, agent_handle="")
+                        await self._save_terminal_changes(other, agent_handle="")
             except OSError as error:
-                return RowRefusal("persist_failed", error.strerror or "the row could not be saved")
+                return TerminalRequestRefused("persist_failed", error.strerror or "the row could not be saved")
         self._notify_listeners("agent_joined", managed.row)
         return None
 
@@ -380,7 +388,7 @@ class RowManager(CapsuleManager):
 
         See docs/reference/socket.md.
         """
-        if (managed := self._find_managed_row(key)) is None:
+        if (managed := self._find_managed_terminal(key)) is None:
             return ""
         handle, host = self.row_handle(managed.row), self.engine_info.host
         if handle:
@@ -390,40 +398,40 @@ class RowManager(CapsuleManager):
                 await managed.client.mark_viewed()
         return managed.row.id
 
-    async def type(self, key: str, data: bytes, *, enter: bool) -> RowInputResult | RowRefusal:
+    async def type(self, key: str, data: bytes, *, enter: bool) -> TerminalInputResult | TerminalRequestRefused:
         """Type bytes into an agent's terminal. With `enter`, press Enter once the screen has stopped changing.
 
         See docs/reference/socket.md.
         """
-        if (managed := self._find_managed_row(key)) is None:
-            return _unknown_row_refusal(key)
-        if managed.row.phase is not RowPhase.READY or managed.client is None:
-            return _not_ready_refusal(managed.row)
+        if (managed := self._find_managed_terminal(key)) is None:
+            return _build_unknown_terminal_refusal(key)
+        if managed.row.phase is not TerminalPhase.READY or managed.client is None:
+            return _build_not_ready_refusal(managed.row)
         client = managed.client
         try:
             if data and (refused := await client.type(data)):
-                return RowRefusal("capsule_input_failed", refused)
+                return TerminalRequestRefused("capsule_input_failed", refused)
         except CapsuleUnreachable as error:
             phase = (("phase", managed.row.phase.value), ("submitted", False))
-            return RowRefusal("capsule_input_unknown", error.message, phase)
+            return TerminalRequestRefused("capsule_input_unknown", error.message, phase)
         if not enter:
-            return RowInputResult(len(data), "not_sent")
+            return TerminalInputResult(len(data), "not_sent")
         try:
             await wait_for_stable_screen(client, self._home.clock)
             refused = await client.type(b"\r")
         except CapsuleUnreachable:
-            return RowInputResult(len(data), "unknown")
-        return RowInputResult(len(data), "not_sent" if refused else "sent")
+            return TerminalInputResult(len(data), "unknown")
+        return TerminalInputResult(len(data), "not_sent" if refused else "sent")
 
-    async def screen(self, key: str) -> TerminalSnapshot | RowRefusal:
-        if (managed := self._find_managed_row(key)) is None:
-            return _unknown_row_refusal(key)
+    async def screen(self, key: str) -> TerminalSnapshot | TerminalRequestRefused:
+        if (managed := self._find_managed_terminal(key)) is None:
+            return _build_unknown_terminal_refusal(key)
         if managed.client is None:
-            return _not_ready_refusal(managed.row)
+            return _build_not_ready_refusal(managed.row)
         try:
             return await managed.client.snapshot()
         except CapsuleUnreachable as error:
-            return RowRefusal("capsule_screen_failed", error.message)
+            return TerminalRequestRefused("capsule_screen_failed", error.message)
 
     async def type_if_unchanged(self, key: str, data: bytes, snapshot: TerminalSnapshot) -> str | None:
         """Type bytes into an agent's terminal only if its screen still matches a snapshot.
@@ -431,8 +439,8 @@ class RowManager(CapsuleManager):
         Returns "" on success, an error message on refusal, or None if the terminal host process did not respond and the
         outcome is unknown.
         """
-        managed = self._find_managed_row(key)
-        if managed is None or managed.row.phase is not RowPhase.READY or managed.client is None:
+        managed = self._find_managed_terminal(key)
+        if managed is None or managed.row.phase is not TerminalPhase.READY or managed.client is None:
             return "the row is not ready"
         try:
             return await managed.client.type_if_unchanged(data, snapshot)
@@ -441,15 +449,15 @@ class RowManager(CapsuleManager):
 
     # -- starting ------------------------------------------------------------------------------------------------------
 
-    async def _save_and_start_row(self, managed: ManagedRow) -> RowRefusal | None:
+    async def _save_and_start_terminal(self, managed: ManagedTerminal) -> TerminalRequestRefused | None:
         row = managed.row
         try:
             await self._blocking(lambda: self._store.save(row))
         except OSError as error:
-            return RowRefusal("persist_failed", f"agent '{row.slug}' could not be saved: {error.strerror}")
+            return TerminalRequestRefused("persist_failed", f"agent '{row.slug}' could not be saved: {error.strerror}")
         return await self._start_capsule(managed, resumes=False)
 
-    async def _undo_row_creation(self, managed: ManagedRow, previous: Row | None) -> None:
+    async def _undo_terminal_creation(self, managed: ManagedTerminal, previous: Row | None) -> None:
         row = managed.row
         with suppress(OSError):
             if previous is None:
@@ -466,14 +474,16 @@ class RowManager(CapsuleManager):
 
     # -- monitoring ----------------------------------------------------------------------------------------------------
 
-    def _start_monitoring_row(self, managed: ManagedRow) -> None:
+    def _start_monitoring_terminal(self, managed: ManagedTerminal) -> None:
         if managed.monitor_task is None or managed.monitor_task.done():
-            managed.monitor_task = asyncio.create_task(self._monitor_row(managed), name=f"sot-row-{managed.row.slug}")
+            managed.monitor_task = asyncio.create_task(
+                self._monitor_terminal(managed), name=f"sot-row-{managed.row.slug}"
+            )
 
-    async def _monitor_row(self, managed: ManagedRow) -> None:
+    async def _monitor_terminal(self, managed: ManagedTerminal) -> None:
         """Poll an agent terminal's process until the terminal is removed. Errors are reported and polling continues."""
         while True:
-            steady = managed.client is not None and managed.row.phase is RowPhase.READY
+            steady = managed.client is not None and managed.row.phase is TerminalPhase.READY
             await wait_for_event(managed.poll_now, HEALTHY_POLL_SECS if steady else POLL_SECS)
             managed.poll_now.clear()
             try:
@@ -484,19 +494,19 @@ class RowManager(CapsuleManager):
                     await asyncio.sleep(pause)
                     await self._restart_capsule(managed)
             except SotError as error:
-                self._record_row_error(managed, error.message)
+                self._record_terminal_error(managed, error.message)
             except Exception as error:  # noqa: BLE001  (top level of the row's task: report any error to the user)
                 message = (error.strerror if isinstance(error, OSError) else "") or f"{type(error).__name__}: {error}"
-                self._record_row_error(managed, message)
+                self._record_terminal_error(managed, message)
 
     # -- row state -----------------------------------------------------------------------------------------------------
 
-    def _find_managed_row(self, key: str) -> ManagedRow | None:
+    def _find_managed_terminal(self, key: str) -> ManagedTerminal | None:
         return self._rows.get(key) or next(
             (managed for managed in self._rows.values() if managed.row.slug == key), None
         )
 
-    async def _save_row_changes(self, managed: ManagedRow, **changes: Any) -> None:
+    async def _save_terminal_changes(self, managed: ManagedTerminal, **changes: Any) -> None:
         """Save changes to an agent terminal's settings, and apply them in memory only if that succeeds."""
         updated = replace(managed.row, **changes)
         await self._blocking(lambda: self._store.save(updated))
@@ -505,14 +515,14 @@ class RowManager(CapsuleManager):
     async def _read_identity_files(self) -> None:
         ids = tuple(self._rows)
         self._self_file_handles = await self._blocking(
-            lambda: row_handles.read_identity_file_handles(self._home, self.engine_info, ids)
+            lambda: row_handles.read_identity_file_addresses(self._home, self.engine_info, ids)
         )
 
 
-def _unknown_row_refusal(key: str) -> RowRefusal:
-    return RowRefusal("unknown_workspace", f"unknown workspace: {key}")
+def _build_unknown_terminal_refusal(key: str) -> TerminalRequestRefused:
+    return TerminalRequestRefused("unknown_workspace", f"unknown workspace: {key}")
 
 
-def _not_ready_refusal(row: Row) -> RowRefusal:
+def _build_not_ready_refusal(row: Row) -> TerminalRequestRefused:
     phase = row.phase.value
-    return RowRefusal("capsule_not_ready", f"capsule row not ready (phase: {phase})", (("phase", phase),))
+    return TerminalRequestRefused("capsule_not_ready", f"capsule row not ready (phase: {phase})", (("phase", phase),))

@@ -173,11 +173,11 @@ def _is_valid_record_field(name: str, value: object) -> bool:
             return value is None or (isinstance(value, (int, float)) and not isinstance(value, bool))
 
 
-class RunLocked(NamedTuple):
+class TerminalAlreadyRunning(NamedTuple):
     """Another process holds this run's writer lock."""
 
 
-class RunWriter:
+class RunFolderWriter:
     """Writes the files in one run's folder, while holding that folder's lock."""
 
     def __init__(self, disk: Disk, row: str, run: str, *, recorded: bool | None = None) -> None:
@@ -187,7 +187,7 @@ class RunWriter:
         self._lock = -1
         self._is_recorded = is_recording_enabled(disk) if recorded is None else recorded
 
-    def open(self) -> RunLocked | None:
+    def open(self) -> TerminalAlreadyRunning | None:
         """Create the folder and take its lock. Raises OSError."""
         path = run_path(self.row, self._run)
         make_folder(self.disk, path)
@@ -196,7 +196,7 @@ class RunWriter:
             self.disk.lock(self._lock, _LOCK_EX_NB)
         except BlockingIOError:
             self.close()
-            return RunLocked()
+            return TerminalAlreadyRunning()
         self.disk.flush_folder(os.path.dirname(path))
         return None
 
@@ -223,7 +223,7 @@ class RunWriter:
             _write_atomically(self.disk, f"{path}/{last_screen.FILE}", text)
             self.disk.flush_folder(path)
 
-    def make_current(self) -> None:
+    def mark_as_current_run(self) -> None:
         """Record this run as the agent terminal's current one. Raises OSError."""
         _write_atomically(self.disk, f"{self.row}/{_POINTER}", self._run + "\n")
         self.disk.flush_folder(self.row)

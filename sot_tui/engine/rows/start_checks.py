@@ -14,7 +14,7 @@ from sot_tui.agents import arguments, catalog
 from sot_tui.base import paths
 from sot_tui.comm import names
 from sot_tui.engine.rows import launch, store
-from sot_tui.engine.rows.row import FINAL_PHASES, Row, RowPhase, RowRefusal, RowSpec
+from sot_tui.engine.rows.row import FINAL_PHASES, NewTerminalSpec, Row, TerminalPhase, TerminalRequestRefused
 from sot_tui.session import spawning
 from sot_tui.session.rows import SIDE_SHELL_SUFFIX
 
@@ -29,9 +29,13 @@ _SLUG_CHARS = 200
 """Maximum length of a slug, which is used as a file name."""
 
 
-def validate_new_row(
-    home: CommHome, environ: Mapping[str, str], engine_info: launch.EnginePaths, existing: Sequence[Row], spec: RowSpec
-) -> Row | RowRefusal:
+def validate_new_terminal(
+    home: CommHome,
+    environ: Mapping[str, str],
+    engine_info: launch.EnginePaths,
+    existing: Sequence[Row],
+    spec: NewTerminalSpec,
+) -> Row | TerminalRequestRefused:
     """Return the agent terminal (row) to create, or the first reason to refuse it."""
     if refused := check_folder(spec.root) or _check_subfolder(spec):
         return refused
@@ -40,18 +44,18 @@ def validate_new_row(
     existing = [row for row in existing if not row.beside]
     slug = _choose_slug(spec, existing)
     ids = {row.id for row in existing}
-    ended = find_ended_row(existing, spec.root) if spec.replaces_ended else None
+    ended = find_ended_terminal(existing, spec.root) if spec.replaces_ended else None
     existing = [row for row in existing if row is not ended]
     same = next((row for row in existing if row.slug == slug), None)
     refused = (
         _check_folder_free(spec.root, slug, existing)
         or (None if ended and ended.slug == slug else _check_label_free(home, environ, engine_info, slug, same))
-        or _check_row_spec_fields(spec, environ)
+        or _check_terminal_spec_fields(spec, environ)
     )
     if refused:
         return refused
     row = Row(
-        id=same.id if same else _new_row_id(home, environ, slug, ids),
+        id=same.id if same else _new_terminal_id(home, environ, slug, ids),
         slug=slug,
         label=spec.label,
         root=spec.root,
@@ -65,31 +69,33 @@ def validate_new_row(
         program=spec.program,
         folder=spec.folder,
         past=spec.past,
-        phase=RowPhase.STARTING,
+        phase=TerminalPhase.STARTING,
     )
     others = [other for other in existing if other is not same]
-    return _check_agent_can_start(home, environ, engine_info, row) or _resolve_handle_conflict(
+    return _check_agent_can_start(home, environ, engine_info, row) or _resolve_address_conflict(
         row, others, engine_info, names.raw_host_name(environ, home.procs)
     )
 
 
-def find_ended_row(existing: Iterable[Row], root: str) -> Row | None:
+def find_ended_terminal(existing: Iterable[Row], root: str) -> Row | None:
     """Return the project's terminal (row) if its agent has ended, in which case a new one may replace it."""
     ended = (row for row in existing if row.phase in FINAL_PHASES and not row.beside)
     return next((row for row in ended if os.path.realpath(row.root) == os.path.realpath(root)), None)
 
 
-def _build_side_shell(home: CommHome, environ: Mapping[str, str], existing: Sequence[Row], spec: RowSpec) -> Row:
+def _build_side_shell(
+    home: CommHome, environ: Mapping[str, str], existing: Sequence[Row], spec: NewTerminalSpec
+) -> Row:
     """Describe a shell to open next to an agent. It claims no folder, label or mail address, so it is never refused."""
-    row_id = _new_row_id(home, environ, names.slugify(spec.label), {row.id for row in existing}, SIDE_SHELL_SUFFIX)
+    row_id = _new_terminal_id(home, environ, names.slugify(spec.label), {row.id for row in existing}, SIDE_SHELL_SUFFIX)
     row = Row(row_id, row_id, f"{spec.label} shell", spec.root, int(home.clock.now()))
-    return replace(row, folder=spec.folder, beside=spec.beside, phase=RowPhase.STARTING)
+    return replace(row, folder=spec.folder, beside=spec.beside, phase=TerminalPhase.STARTING)
 
 
-def _choose_slug(spec: RowSpec, existing: Sequence[Row]) -> str:
+def _choose_slug(spec: NewTerminalSpec, existing: Sequence[Row]) -> str:
     """Return a terminal's short name. If another repository has that name, append the parent folder or a hash."""
     real, plain = os.path.realpath(spec.root), names.slugify(spec.label)[:_SLUG_CHARS]
-    if spawning.row_label_error(spec.label, os.path.basename(real)):
+    if spawning.terminal_label_error(spec.label, os.path.basename(real)):
         return plain
     parent = names.slugify(os.path.basename(os.path.dirname(real))[: names.BASE_LIMIT])
     tiers = (plain, f"{plain}-{parent}", f"{plain}-{names.short_name_hash(real)}")
@@ -97,107 +103,119 @@ def _choose_slug(spec: RowSpec, existing: Sequence[Row]) -> str:
     return min(tiers, key=lambda slug: (roots.get(slug) != real, slug in roots))
 
 
-def _resolve_handle_conflict(
+def _resolve_address_conflict(
     row: Row, others: Sequence[Row], engine_info: launch.EnginePaths, raw_host: str
-) -> Row | RowRefusal:
+) -> Row | TerminalRequestRefused:
     """Keep a new agent from taking the mail address (handle) that was derived for another agent.
 
     This is checked here because concurrent starts are serialized nowhere else.
     """
     tiers = [names.derive_handle(os.path.realpath(row.root), raw_host, tier) for tier in names.TIERS]
     if row.agent_name in tiers and any(row.agent_name in {other.agent_name, other.agent_handle} for other in others):
-        return RowRefusal("handle_in_use", f"@{row.agent_name} {spawning.HANDLE_TAKEN_SUFFIX}")
+        return TerminalRequestRefused("handle_in_use", f"@{row.agent_name} {spawning.HANDLE_TAKEN_SUFFIX}")
     joins_as = "" if row.agent_name else catalog.get_agent_definition(row.agent).joins_as
     other_handles = (
-        launch.default_handle(other, joins_as, engine_info) for other in others if other.agent == row.agent
+        launch.default_agent_address(other, joins_as, engine_info) for other in others if other.agent == row.agent
     )
     return (
         replace(row, agent_name=tiers[-1])
-        if joins_as and launch.default_handle(row, joins_as, engine_info) in other_handles
+        if joins_as and launch.default_agent_address(row, joins_as, engine_info) in other_handles
         else row
     )
 
 
-def check_folder(root: str) -> RowRefusal | None:
+def check_folder(root: str) -> TerminalRequestRefused | None:
     """Return a refusal unless the path is an absolute, printable path to an existing folder."""
     if root.startswith("/") and not root.isprintable():
-        return RowRefusal("no_such_path", f"project_root holds a sign that no row's file can carry: {root}")
+        return TerminalRequestRefused("no_such_path", f"project_root holds a sign that no row's file can carry: {root}")
     if not root.startswith("/") or not os.path.lexists(root):
-        return RowRefusal("no_such_path", f"project_root does not exist: {root}")
+        return TerminalRequestRefused("no_such_path", f"project_root does not exist: {root}")
     if not os.path.isdir(root):
-        return RowRefusal("not_a_directory", f"project_root is not a directory: {root}")
+        return TerminalRequestRefused("not_a_directory", f"project_root is not a directory: {root}")
     return None
 
 
-def _check_subfolder(spec: RowSpec) -> RowRefusal | None:
+def _check_subfolder(spec: NewTerminalSpec) -> TerminalRequestRefused | None:
     if not spec.folder:
         return None
     if refused := check_folder(spec.folder):
         return refused
     inside = f"{os.path.realpath(spec.folder)}/".startswith(f"{os.path.realpath(spec.root)}/")
-    return None if inside else RowRefusal("no_such_path", f"folder is not inside project_root: {spec.folder}")
+    return (
+        None if inside else TerminalRequestRefused("no_such_path", f"folder is not inside project_root: {spec.folder}")
+    )
 
 
-def _check_folder_free(root: str, slug: str, existing: Sequence[Row]) -> RowRefusal | None:
+def _check_folder_free(root: str, slug: str, existing: Sequence[Row]) -> TerminalRequestRefused | None:
     real = os.path.realpath(root)
     for other in existing:
         if other.slug != slug and os.path.realpath(other.root) == real:
             message = f"project_root is already registered as workspace '{other.label}' (slug '{other.slug}')"
-            return RowRefusal("duplicate_root", message, (("existing", _describe_existing_row(other)),))
+            return TerminalRequestRefused(
+                "duplicate_root", message, (("existing", _describe_existing_terminal(other)),)
+            )
     return None
 
 
 def _check_label_free(
     home: CommHome, environ: Mapping[str, str], engine_info: launch.EnginePaths, slug: str, same: Row | None
-) -> RowRefusal | None:
-    if same is not None and same.phase is not RowPhase.STOPPED:
+) -> TerminalRequestRefused | None:
+    if same is not None and same.phase is not TerminalPhase.STOPPED:
         phase = same.phase.value
         message = (
             f"workspace '{same.label}' (slug '{slug}') is in use (capsule row, phase '{phase}'): attach to it, or "
             "destroy it before creating it again"
         )
-        return RowRefusal("label_in_use", message, (("existing", {**_describe_existing_row(same), "phase": phase}),))
-    if same is None and store.RowStore(home, environ, engine_info.host).has_file(slug):
-        return RowRefusal("label_in_use", f"there is a row's file with the slug '{slug}' that is not understood")
+        return TerminalRequestRefused(
+            "label_in_use", message, (("existing", {**_describe_existing_terminal(same), "phase": phase}),)
+        )
+    if same is None and store.TerminalRecordStore(home, environ, engine_info.host).has_file(slug):
+        return TerminalRequestRefused(
+            "label_in_use", f"there is a row's file with the slug '{slug}' that is not understood"
+        )
     return None
 
 
-def _check_row_spec_fields(spec: RowSpec, environ: Mapping[str, str]) -> RowRefusal | None:
+def _check_terminal_spec_fields(spec: NewTerminalSpec, environ: Mapping[str, str]) -> TerminalRequestRefused | None:
     if spec.agent_name and not names.is_file_safe_handle(spec.agent_name):
         message = f'invalid agent_name "{spec.agent_name}" (want 1-64 chars of [A-Za-z0-9._-])'
-        return RowRefusal("bad_agent_name", message)
+        return TerminalRequestRefused("bad_agent_name", message)
     if spec.agent and not catalog.is_known_agent(spec.agent, environ):
-        return RowRefusal("bad_agent", f"unknown agent kind '{spec.agent}' (want {' | '.join(catalog.BUILT_IN)})")
+        return TerminalRequestRefused(
+            "bad_agent", f"unknown agent kind '{spec.agent}' (want {' | '.join(catalog.BUILT_IN)})"
+        )
     if spec.arguments and (spec.agent == catalog.SHELL.key or not (spec.agent or spec.autostart_claude)):
-        return RowRefusal("bad_arguments", "a shell takes no arguments")
+        return TerminalRequestRefused("bad_arguments", "a shell takes no arguments")
     if problem := arguments.find_argument_error(
         catalog.get_agent_definition(spec.agent), spec.arguments, from_user=True
     ):
-        return RowRefusal("bad_arguments", problem)
+        return TerminalRequestRefused("bad_arguments", problem)
     if spec.runtime not in {"", "capsule"}:
-        return RowRefusal("bad_runtime", f'unknown runtime "{spec.runtime}" (want "capsule" or "")')
+        return TerminalRequestRefused("bad_runtime", f'unknown runtime "{spec.runtime}" (want "capsule" or "")')
     if spec.account and not names.is_file_safe_handle(spec.account):
-        return RowRefusal("unknown_account", f"'{spec.account}' is no account's name")
+        return TerminalRequestRefused("unknown_account", f"'{spec.account}' is no account's name")
     return None
 
 
 def _check_agent_can_start(
     home: CommHome, environ: Mapping[str, str], engine_info: launch.EnginePaths, row: Row
-) -> RowRefusal | None:
+) -> TerminalRequestRefused | None:
     try:
         launch.plan_launch(home, row, environ, engine_info, resumes=False)
     except launch.AgentUnavailable as error:
-        return RowRefusal("unsupported_agent_on_this_host", str(error))
+        return TerminalRequestRefused("unsupported_agent_on_this_host", str(error))
     folder = paths.row_folder(environ, row.id)
     if f"{os.path.realpath(folder)}/".startswith(f"{os.path.realpath(row.root).rstrip('/')}/"):
-        return RowRefusal("state_root_inside_project", f"the state root lies inside the project: {folder}")
+        return TerminalRequestRefused("state_root_inside_project", f"the state root lies inside the project: {folder}")
     login = launch.account_folder(environ, row.account)
     if row.account and (not catalog.get_agent_definition(row.agent).accounts or not os.path.isdir(login)):
-        return RowRefusal("unknown_account", f"there is no account '{row.account}' for {row.agent}: {login}")
+        return TerminalRequestRefused(
+            "unknown_account", f"there is no account '{row.account}' for {row.agent}: {login}"
+        )
     return None
 
 
-def _new_row_id(home: CommHome, environ: Mapping[str, str], slug: str, taken: set[str], ending: str = "") -> str:
+def _new_terminal_id(home: CommHome, environ: Mapping[str, str], slug: str, taken: set[str], ending: str = "") -> str:
     """Return an id of the form `ws-<slug>-<hex>` that no terminal on this machine has ever had.
 
     See docs/reference/socket.md.
@@ -210,5 +228,5 @@ def _new_row_id(home: CommHome, environ: Mapping[str, str], slug: str, taken: se
         number += 1
 
 
-def _describe_existing_row(row: Row) -> dict[str, str]:
+def _describe_existing_terminal(row: Row) -> dict[str, str]:
     return {"workspace_id": row.id, "slug": row.slug, "label": row.label}

@@ -27,7 +27,7 @@ _OWN_TABLE = "tui"
 """The TOML table for the keys that only sot-tui writes."""
 
 
-class RowStore:
+class TerminalRecordStore:
     """The TOML files that store the settings of this machine's agent terminals (rows)."""
 
     def __init__(self, home: CommHome, environ: Mapping[str, str], host: str) -> None:
@@ -52,7 +52,7 @@ class RowStore:
                 continue
             try:
                 text = text_encoding.decode_text(self._home.disk.read_up_to(f"{self._folder}/{name}", FILE_LIMIT))
-                row = parse_row(text, slug)
+                row = parse_terminal_record(text, slug)
             except (OSError, ValueError) as error:
                 errors.append(f"{self._folder}/{name} is not used: {_describe_load_error(error)}")
                 continue
@@ -69,7 +69,7 @@ class RowStore:
         paths.make_folder(disk, self._folder)
         path = self._path(row.slug)
         temp_path = f"{self._folder}/.{row.slug}.{self._home.procs.pid()}.{self._home.procs.next_serial()}"
-        disk.replace(temp_path, path, format_row(row, self._other_tables.get(row.slug, "")).encode())
+        disk.replace(temp_path, path, format_terminal_record(row, self._other_tables.get(row.slug, "")).encode())
         disk.flush_folder(self._folder)
 
     def remove(self, row: Row) -> None:
@@ -93,7 +93,7 @@ class RowStore:
         return f"{self._folder}/{slug}.toml"
 
 
-def parse_row(text: str, slug: str) -> Row:
+def parse_terminal_record(text: str, slug: str) -> Row:
     """Parse an agent terminal's TOML file. Raises ValueError if it is invalid."""
     data = config.parse_toml(text)
     own = data.get(_OWN_TABLE)
@@ -141,7 +141,7 @@ def parse_row(text: str, slug: str) -> Row:
     )
 
 
-def format_row(row: Row, other_tables: str = "") -> str:
+def format_terminal_record(row: Row, other_tables: str = "") -> str:
     """Format an agent terminal as TOML: our keys as in docs/reference/socket.md, then other programs' tables."""
     keys: list[tuple[str, str | bool | int]] = [
         ("workspace_id", row.id),
@@ -169,7 +169,7 @@ def format_row(row: Row, other_tables: str = "") -> str:
 
 def extract_other_toml_tables(text: str) -> str:
     """Return the TOML tables that other programs wrote, verbatim. A table named like one of our keys is dropped."""
-    ours = config.parse_toml(format_row(Row("", "", "", "", 0)))
+    ours = config.parse_toml(format_terminal_record(Row("", "", "", "", 0)))
     lines: list[str] = []
     is_other_table, depth = False, 0
     for line, bare in zip(text.split("\n"), config.strip_toml_strings_and_comments(text).split("\n"), strict=True):
@@ -181,7 +181,7 @@ def extract_other_toml_tables(text: str) -> str:
     return "\n".join(lines)
 
 
-def resolve_duplicate_handles(rows: list[Row], registered: Mapping[str, str]) -> list[Row]:
+def resolve_duplicate_addresses(rows: list[Row], registered: Mapping[str, str]) -> list[Row]:
     """If several agent terminals (rows) claim one mail address (handle), let only the registered one keep it.
 
     `registered` maps each handle on this host to its row id in the registry. If it names none of the rows, they all

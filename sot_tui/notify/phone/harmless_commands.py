@@ -43,7 +43,7 @@ class _CommandChecker:
         self._folders = {folder}
 
     def is_command_line_allowed(self, line: str) -> bool:
-        commands = shell_syntax.parse(line)
+        commands = shell_syntax.parse_shell_command(line)
         return bool(commands) and all(
             self._is_simple_command_allowed(self._expand_wildcards(words, folder))
             for words in commands
@@ -108,7 +108,7 @@ class _CommandChecker:
 
     def _matches_user_allow_list(self, entry: str, words: list[str]) -> bool:
         try:
-            (listed,) = shell_syntax.parse(entry)
+            (listed,) = shell_syntax.parse_shell_command(entry)
         except ValueError:
             return False
         start = [word.text for word in listed]

@@ -58,7 +58,7 @@ class PhoneTapListener(Thread):
         tries, pause, limit = 0, 0.0, RateLimitPause()
         with suppress(RuntimeError):  # the event loop that receives the callbacks has closed
             while not self._stopped.wait(pause):
-                started_at, outcome = monotonic(), self._listen()
+                started_at, outcome = monotonic(), self._listen_for_taps()
                 if outcome.delivered:
                     tries, limit = 0 if monotonic() - started_at > PAUSES[-1] else min(tries, 3), RateLimitPause()
                 else:
@@ -67,7 +67,7 @@ class PhoneTapListener(Thread):
                     limit = limit.extend_after_refusal(monotonic(), "")
                 pause, tries = max(PAUSES[tries], limit.seconds_left(monotonic())), min(tries + 1, len(PAUSES) - 1)
 
-    def _listen(self) -> SendResult:
+    def _listen_for_taps(self) -> SendResult:
         """Read the topic until the connection ends, and return whether the subscription was accepted."""
         status = 0
         try:

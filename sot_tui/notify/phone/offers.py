@@ -30,7 +30,7 @@ INTERRUPTED = "The daemon stopped while it passed on your answer. If the agent s
 
 
 @dataclass(slots=True)
-class ButtonOffer:
+class PushedButtons:
     """The stored record of one push notification with answer buttons (an offer)."""
 
     need: str
@@ -54,12 +54,12 @@ class ButtonOffer:
     """Whether this is a confirmation push."""
 
 
-class ButtonOfferLedger:
+class PushedButtonRegistry:
     """The ledger of pushes with buttons. Damaged saved data is discarded, which only disables old buttons."""
 
     def __init__(self, saved: Any) -> None:
         try:
-            self.all = [ButtonOffer(**fields) for fields in saved["offers"]]
+            self.all = [PushedButtons(**fields) for fields in saved["offers"]]
             self.notes = [(str(title), str(note)) for title, note in saved["notes"]]
             """Feedback about taps that has yet to be pushed to the user."""
         except (KeyError, TypeError, ValueError):
@@ -76,10 +76,10 @@ class ButtonOfferLedger:
         """Return the keys of the agent requests that already have an active push and must not be pushed again."""
         return {offer.need for offer in self.all if offer.stands or offer.under_way}
 
-    def add(self, need: str, title: str, numbers: Iterable[int], now: float) -> tuple[ButtonOffer, list[str]]:
+    def add(self, need: str, title: str, numbers: Iterable[int], now: float) -> tuple[PushedButtons, list[str]]:
         """Record a new push, and return it with a random code for each button."""
         codes = {new_button_code(): number for number in numbers}
-        offer = ButtonOffer(
+        offer = PushedButtons(
             need, title, now, {hash_secret(code): number for code, number in codes.items()}, sequence=new_button_code()
         )
         for earlier in self.all:
@@ -88,7 +88,7 @@ class ButtonOfferLedger:
         self.all.append(offer)
         return offer, list(codes)
 
-    def mark_delivered(self, offer: ButtonOffer) -> None:
+    def mark_delivered(self, offer: PushedButtons) -> None:
         """Record that the server accepted a push."""
         offer.stands = not offer.used
         for earlier in self.all:
@@ -108,7 +108,7 @@ class ButtonOfferLedger:
         last = next((offer.tag for offer in reversed(self.all) if offer.tag), 1)
         return last % MAX_TAG + 1 if others or need in self.request_keys_to_confirm() else 0
 
-    def pushes_to_remove_from_phone(self, waiting: Container[str]) -> list[ButtonOffer]:
+    def pushes_to_remove_from_phone(self, waiting: Container[str]) -> list[PushedButtons]:
         """Return the pushes to remove from the phone, because a button was used or the request is gone."""
         return [offer for offer in self.all if offer.sequence and (offer.used or offer.need not in waiting)]
 
@@ -116,13 +116,13 @@ class ButtonOfferLedger:
         """Forget the oldest pushes, except active ones whose request is still unanswered."""
         self.all[:-MAX_OFFERS] = [offer for offer in self.all[:-MAX_OFFERS] if offer.stands and offer.need in waiting]
 
-    def find_push_for_button_tap(self, message_id: str, code: str) -> ButtonOffer | None:
+    def find_push_for_button_tap(self, message_id: str, code: str) -> PushedButtons | None:
         """Return the push whose button was tapped, or None if the tap is unknown, replayed or one too many."""
         code_hash = hash_secret(code)
         match = next((offer for offer in self.all if code_hash in offer.answers), None)
         return match if match and message_id not in match.taps and len(match.taps) < MAX_TAPS else None
 
-    def accept_button_tap(self, offer: ButtonOffer, message_id: str, waiting: Container[str], now: float) -> str:
+    def accept_button_tap(self, offer: PushedButtons, message_id: str, waiting: Container[str], now: float) -> str:
         """Mark a push's buttons as used. Return an error message if the tap is too late, otherwise "".
 
         On success the caller must act on the tap and then call `finish_button_tap`.
@@ -137,7 +137,7 @@ class ButtonOfferLedger:
         offer.under_way = not reason
         return reason
 
-    def finish_button_tap(self, offer: ButtonOffer, note: str) -> None:
+    def finish_button_tap(self, offer: PushedButtons, note: str) -> None:
         """Finish handling a tap, and queue `note` as feedback for the user unless it is empty."""
         offer.under_way = False
         self.notes += [(offer.title, note)] if note else []

@@ -39,7 +39,7 @@ class ShellWord(NamedTuple):
     """The pattern for `glob`, if the word has an unquoted wildcard."""
 
 
-def parse(line: str) -> list[list[ShellWord]]:
+def parse_shell_command(line: str) -> list[list[ShellWord]]:
     """Split a command line into simple commands, and return the words of each. Raises UnsupportedShellSyntax."""
     if not line.replace("\n", " ").replace("\t", " ").isprintable():
         raise UnsupportedShellSyntax("invisible character")

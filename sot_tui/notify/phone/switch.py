@@ -57,7 +57,9 @@ def settings_path(environ: Mapping[str, str]) -> str:
     return f"{paths.tui_state_folder(environ)}/answers.json"
 
 
-def read(home: CommHome, environ: Mapping[str, str], pushes: PushTarget | None) -> PhoneAnswerSettings | None:
+def read_phone_answer_settings(
+    home: CommHome, environ: Mapping[str, str], pushes: PushTarget | None
+) -> PhoneAnswerSettings | None:
     """Return the stored settings if phone answers are enabled for this topic. An unreadable file means disabled."""
     match JsonFile(home.disk, settings_path(environ)).fields_or_empty():
         case {"pushes": str(of), "topic": str(topic), "trial": str(trial), "share_login": bool(share_login)}:

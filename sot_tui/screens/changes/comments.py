@@ -93,7 +93,7 @@ class ReviewComments:
             if self._unsaved[key] is write:
                 del self._unsaved[key]
 
-    async def flush(self) -> None:
+    async def save_pending_comments(self) -> None:
         """Wait for any send in progress and for all pending saves."""
         if self.send_task:
             await asyncio.wait([self.send_task])

@@ -34,7 +34,7 @@ from sot_tui.screens.messages import editor
 from sot_tui.screens.prompts.field import SubmitField
 from sot_tui.screens.prompts.recipients import recipient_for_agent
 from sot_tui.screens.widgets.lines import LineList
-from sot_tui.screens.widgets.status_lines import KeyLine, LockBanner, MessageLine
+from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine, StuckLockBanner
 from sot_tui.work import diff
 from sot_tui.work.review.comments import format_comments, new_comment
 from sot_tui.work.review.values import DiffRange, FileDiff, ReviewComment
@@ -77,7 +77,7 @@ class ChangesScreen(BaseScreen[None]):
         self._initial_load = asyncio.create_task(self._load_initial_diff())  # git runs while the screen is built
 
     def compose(self) -> ComposeResult:
-        yield LockBanner(self.window_state)
+        yield StuckLockBanner(self.window_state)
         above = (show.Buttons(id="changes-views"), show.SafeText(id="changes-facts"), show.SafeText(id="changes-note"))
         yield Container(
             Vertical(show.SafeText(id="changes-name"), self.files, id="changes-side"),
@@ -210,7 +210,7 @@ class ChangesScreen(BaseScreen[None]):
     async def on_unmount(self) -> None:
         """Save the comments, however the screen was closed."""
         self._initial_load.cancel()
-        await self.comments.flush()
+        await self.comments.save_pending_comments()
 
     # -- display -------------------------------------------------------------------------------------------------------
 

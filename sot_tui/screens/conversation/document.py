@@ -25,7 +25,7 @@ from sot_tui.agents.transcripts.reading.entries import (
 )
 from sot_tui.screens.conversation.rendering import BLANK, EntryRenderer
 from sot_tui.screens.conversation.values import ConversationFrame
-from sot_tui.screens.conversation.window import ConversationBlock, EntryKey, LogWindow
+from sot_tui.screens.conversation.window import ConversationBlock, EntryKey, LoadedConversationRange
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -64,7 +64,7 @@ class ConversationDocument:
     def __init__(self, transcript: Transcript, options: RenderOptions, remote: TranscriptReader | None = None) -> None:
         """`remote` reads the log if it is on another machine."""
         self._transcript, self._options = transcript, options
-        self._window = LogWindow(remote or _open_local_log(transcript))
+        self._window = LoadedConversationRange(remote or _open_local_log(transcript))
         self._last_frame: ConversationFrame | None = None
         self._renderer = EntryRenderer(options, transcript.speaker)
         self._rendered: dict[ConversationBlock, list[Strip]] = {}

@@ -89,7 +89,7 @@ def _sanitize_text(text: str) -> str:
     return "\n".join(map(show.sanitize_long_line, text.replace("\r\n", "\n").split("\n")))
 
 
-def warm_up() -> None:
+def preload_markdown_renderer() -> None:
     """Preload the Markdown parser and syntax highlighter, so that the first message renders quickly."""
     _ChatMarkdown("*a* [b](c)\n\n- `d`")
     Syntax("", "python").highlight("pass")

@@ -63,7 +63,7 @@ def _apply_commands_and_render(
 def _load_renderer() -> None:
     from sot_tui.screens.conversation import rendering  # noqa: PLC0415  (as above)
 
-    rendering.warm_up()
+    rendering.preload_markdown_renderer()
 
 
 class ConversationView(ScrollKeysMixin, Widget, can_focus=True):

@@ -35,7 +35,7 @@ class ConversationBlock(NamedTuple):
     """Whether a blank line follows this block."""
 
 
-class LogWindow:
+class LoadedConversationRange:
     """The part of a conversation log that is in memory. It grows by pages and is trimmed around the visible blocks."""
 
     def __init__(self, log: TranscriptReader) -> None:

@@ -59,7 +59,7 @@ class FullScreenQuestion(BaseScreen[str]):
 
     def show_push_inline(self, words: str, *, good: bool) -> bool:
         """Show a notification in the message line instead of a toast."""
-        self.window_state.show_outcome(CommandOutcome(good, words))
+        self.window_state.show_command_result(CommandOutcome(good, words))
         return True
 
     @on(RequestView.Scrolled)

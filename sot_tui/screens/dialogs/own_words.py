@@ -88,7 +88,7 @@ class TextAnswerDialog(Dialog[bool]):
             window_state.unsent_answers.pop(self._request.id, None)
             if draft := window_state.drafts.get(self._slot):
                 await window_state.drafts.delete(draft)
-            window_state.show_outcome(outcome)
+            window_state.show_command_result(outcome)
             if self.is_active:
                 self.dismiss(result=True)
             return

@@ -180,7 +180,7 @@ class LockRecoveryDialog(Dialog[None]):
             answer = await self.window_state.client.run_command(RecoverLock(self._lock.record))
         finally:
             self._busy = False
-        self.window_state.show_outcome(
+        self.window_state.show_command_result(
             CommandOutcome(good=answer.what is not LockRecoveryStatus.REFUSED, sentence=answer.sentence)
         )
         if not self.is_open:

@@ -73,7 +73,7 @@ def _report_outcome(window_state: WindowState, outcome: CommandOutcome, complete
         outcome = CommandOutcome(outcome.good, f"{window_state.machine}: {outcome.sentence}")
     if outcome.good and not window_state.machine:
         window_state.setup_hints.pop(completes, None)
-    window_state.show_outcome(outcome)
+    window_state.show_command_result(outcome)
 
 
 async def confirm_hook_setup(app: App[object], window_state: WindowState) -> None:

@@ -450,8 +450,8 @@ class StartAgentDialog(Dialog[str]):
         for line in (
             self.window_state.overview.entries.values() if project and self._listed_path == self._form.folder else ()
         ):
-            if row := rules.find_row(fleet, line.agent):
-                root = "" if row.beside or rules.describe_how_row_ended(row) else row.root
+            if row := rules.find_terminal(fleet, line.agent):
+                root = "" if row.beside or rules.describe_how_program_ended(row) else row.root
             else:
                 has_ended = (link := fleet.links.get(line.agent.handle)) is not None and link.gone
                 counts = self._form.is_agent and line.agent.handle != fleet.operator and not has_ended
@@ -613,7 +613,7 @@ class StartAgentDialog(Dialog[str]):
 
     async def _handle_agent_started(self, result: StartRowResult, folder: str) -> None:
         row = result.row
-        window_state, key = self.window_state, rules.row_key(row)
+        window_state, key = self.window_state, rules.terminal_list_key(row)
         window_state.form = StartAgentForm(agent=self._form.agent)  # default to the same agent next time
         if name := self._form.name.strip():
             window_state.update_marks(key, name=name)

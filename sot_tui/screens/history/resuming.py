@@ -26,7 +26,7 @@ def find_open_session(window_state: WindowState, hit: FoundConversation) -> Sess
     sessions = (
         session
         for session in window_state.fleet.sessions.values()
-        if session.id == conversation_id and not rules.describe_how_row_ended(rows.get(session.row))
+        if session.id == conversation_id and not rules.describe_how_program_ended(rows.get(session.row))
     )
     return max(sessions, key=lambda session: session.row in rows, default=None)
 
@@ -39,7 +39,7 @@ async def resume_conversation(
     if not fork and (session := find_open_session(window_state, hit)):
         if session.row in window_state.fleet.rows:
             window_state.show_success("This conversation is open here already")
-            return rules.row_key(session.row)
+            return rules.terminal_list_key(session.row)
         lines = (
             ("Where", explanation.describe_location(session)),
             ("Fork", "Continues here in a copy."),
@@ -80,7 +80,7 @@ async def _start_agent(
         f"{'Forked' if past.fork else 'Resumed'} the conversation in "
         f"{_abbreviate_home(screen, result.worktree or request.root)}"
     )
-    return rules.row_key(result.row)
+    return rules.terminal_list_key(result.row)
 
 
 async def _choose_resume_folder(screen: BaseScreen[None], request: CreateRow, repository: str) -> CreateRow | None:
@@ -113,11 +113,11 @@ async def _choose_resume_folder(screen: BaseScreen[None], request: CreateRow, re
     if row is None:
         return request
     has_shell = any(other.beside == row.id for other in window_state.fleet.rows.values())
-    if rules.describe_how_row_ended(row) and (has_shell or row.agent != request.agent):
+    if rules.describe_how_program_ended(row) and (has_shell or row.agent != request.agent):
         return request  # the engine replaces the ended row and keeps the shell
     choice = (
         2
-        if rules.describe_how_row_ended(row)
+        if rules.describe_how_program_ended(row)
         else await _ask_worktree_or_replace(screen, row, can_branch=folders.in_git)
     )
     if choice == 1:
@@ -138,7 +138,7 @@ async def _offer_dedicated_folder(screen: BaseScreen[None], old_folder: str, fol
     ):
         return ""
     outcome = await screen.window_state.client.run_command(CreateSubstituteFolder(folder))
-    screen.window_state.show_outcome(outcome)
+    screen.window_state.show_command_result(outcome)
     return folder if outcome.good else ""
 
 
@@ -148,7 +148,7 @@ def _abbreviate_home(screen: BaseScreen[None], folder: str) -> str:
 
 async def _ask_worktree_or_replace(screen: BaseScreen[None], row: RowSnapshot, *, can_branch: bool) -> int:
     """Ask how to start in a folder that is in use. Return 1 for a new worktree, 2 to replace its agent, 0 to cancel."""
-    name = line.name if (line := screen.window_state.find_entry(rules.row_key(row.id))) else row.label
+    name = line.name if (line := screen.window_state.find_entry(rules.terminal_list_key(row.id))) else row.label
     options = (
         ("Worktree", "Continues in a new worktree, without the changes that are not committed."),
         ("Replace", f"Ends {name} and any shell beside it, and continues in its place. No conversation is deleted."),

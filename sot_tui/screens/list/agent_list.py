@@ -20,7 +20,7 @@ from sot_tui.fleet.values import MailCountStatus, RegistryReadStatus, State
 from sot_tui.screens import show
 from sot_tui.screens.changes import status_text
 from sot_tui.screens.list import columns, layout, wording
-from sot_tui.screens.list.columns import EntryHeading, EntryHeight
+from sot_tui.screens.list.columns import EntryHeight, ListEntryHeading
 from sot_tui.screens.list.layout import ListRow, ListRowKind
 from sot_tui.screens.merging import progress_text
 from sot_tui.screens.prompts.wording import format_queue_count
@@ -54,7 +54,7 @@ def _summary_style(line: AgentListEntry) -> str:
     return "" if line.why else _title_style(line) or "second"
 
 
-def _heading_spans(line: AgentListEntry, heading: EntryHeading, cells: int) -> list[LineSpan]:
+def _heading_spans(line: AgentListEntry, heading: ListEntryHeading, cells: int) -> list[LineSpan]:
     name, title = heading.fit_to_width(cells)
     name_style = ("blocked" if line.state is State.BLOCKED else "strong") if line.why else _title_style(line)
     return [LineSpan(name, name_style), LineSpan(title, _title_style(line))]
@@ -197,7 +197,7 @@ class AgentList(LineList):
             return [bar, LineSpan(f"  {show.fit_to_width(summary, room)}", _summary_style(line)), *last]
         name = show.sanitize(self._display_name(row - slot.part, line))
         title, pin = show.sanitize(line.label.title), " *" * line.mark.pinned
-        heading = EntryHeading(name, title + pin) if title else EntryHeading(name + pin, "")
+        heading = ListEntryHeading(name, title + pin) if title else ListEntryHeading(name + pin, "")
         tail, narrow = self._render_counts_and_age(line), self.size.width < layout.BELOW_FROM
         tail[-1:-1] = self._render_diff_stat(line) if slot.kind is ListRowKind.LINE and not narrow else []
         room = width - 3 - _total_width(tail)
@@ -207,7 +207,7 @@ class AgentList(LineList):
             middle = _heading_spans(line, columns.split_title(heading, room, keep_whole=bool(line.mark.name))[0], room)
         elif heading_rows > 1:
             rest = columns.split_title(heading, room, keep_whole=bool(line.mark.name))[1]
-            location = columns.location_beside_heading(line.label, EntryHeading(rest, ""), width - 3, narrow=narrow)
+            location = columns.location_beside_heading(line.label, ListEntryHeading(rest, ""), width - 3, narrow=narrow)
             text = show.fit_to_width(rest, width - 3 - show.cell_width(location))
             return [bar, LineSpan(f"  {text}", _title_style(line)), LineSpan(location, "dim")]
         else:
@@ -219,7 +219,9 @@ class AgentList(LineList):
         )
         return [bar, LineSpan(*wording.state_symbol(line)), marked, *middle, *tail]
 
-    def _render_single_row(self, line: AgentListEntry, heading: EntryHeading, room: int, width: int) -> list[LineSpan]:
+    def _render_single_row(
+        self, line: AgentListEntry, heading: ListEntryHeading, room: int, width: int
+    ) -> list[LineSpan]:
         """Render heading, summary and location side by side, in `room` of the row's `width` cells."""
         summary, location, narrow = self._summary_text(line), "", self.size.width < layout.BELOW_FROM
         column = columns.shared_heading_width(self._longest, width, titled=self._any_title)

@@ -109,7 +109,7 @@ class QuestionAnswerer:
         if line.state is not State.BLOCKED:
             return f"{line.name} is not asking anything"
         by_mail = rules.get_state_with_source(fleet, line.agent, now).fact == "question" and asked.question is None
-        if asked.request is None and (by_mail or rules.find_row(fleet, line.agent) is None):
+        if asked.request is None and (by_mail or rules.find_terminal(fleet, line.agent) is None):
             return wording.answer_instructions(fleet, line, now)
         return ""
 
@@ -184,9 +184,9 @@ class QuestionAnswerer:
 
     async def _read_dialog(self, line: AgentListEntry, *, whole: bool) -> AgentQuestion | None:
         machine = self._window_state.for_entry(line)
-        row = rules.find_row(machine.fleet, line.agent)
+        row = rules.find_terminal(machine.fleet, line.agent)
         if row is None:
-            self._window_state.show_outcome(sending.question_closed_outcome(line))
+            self._window_state.show_command_result(sending.question_closed_outcome(line))
             return None
         dialog = await machine.client.run_command(ReadWholeDialog(row.id) if whole else ReadDialog(row.id))
         if dialog.fault:
@@ -215,7 +215,7 @@ class QuestionAnswerer:
             return False
         keys = window_state.ticks.ticked_keys(question) if answer.key == SUBMIT_KEY else (answer.key,)
         outcome = await sending.send_answer(window_state, line, question, keys)
-        window_state.show_outcome(outcome)
+        window_state.show_command_result(outcome)
         return outcome.good
 
     async def _confirm_answer(self, line: AgentListEntry, question: AgentQuestion, answer: AnswerOption) -> bool:
@@ -263,5 +263,5 @@ class QuestionAnswerer:
     def select_next_waiting_agent(self, answered: str) -> None:
         """Select the next agent that needs the user, unless the user has left the answered one meanwhile."""
         if self._selection.key == answered and self._screen.list_has_focus():
-            self._selection.select(self._selection.next_need(shown_only=True))
+            self._selection.select(self._selection.find_next_waiting_agent(shown_only=True))
             self._selection.by_user, self._advanced_at = False, monotonic()

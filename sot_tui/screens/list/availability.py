@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.actions import UserAction
     from sot_tui.screens.list.answering import QuestionAnswerer
-    from sot_tui.screens.list.seen import SeenMarks
+    from sot_tui.screens.list.seen import SeenWorkTracker
     from sot_tui.screens.list.selection import AgentSelection
     from sot_tui.screens.terminal.pane import Pane
 
@@ -58,7 +58,7 @@ class ActionAvailability:
         self,
         selection: AgentSelection,
         pane: Pane,
-        seen: SeenMarks,
+        seen: SeenWorkTracker,
         answerer: QuestionAnswerer,
     ) -> None:
         self._selection, self._pane, self._seen, self._answerer = selection, pane, seen, answerer
@@ -70,8 +70,8 @@ class ActionAvailability:
             return f"{window_state.outage.explain(window_state.clock())}. Nothing was sent"
         if name in {"continue_agents", "account"}:
             return self._usage_limit_refusal_reason(name)
-        if name == "next_waiting" and not selection.next_need(shown_only=True):
-            hidden = selection.next_need(shown_only=False)
+        if name == "next_waiting" and not selection.find_next_waiting_agent(shown_only=True):
+            hidden = selection.find_next_waiting_agent(shown_only=False)
             return (
                 f"The filter hides those who need you; {key_for('back')} shows all"
                 if hidden
@@ -110,7 +110,7 @@ class ActionAvailability:
         if name == "continue_agents":
             stopped = rules.local_limited_agents(fleet, now) or rules.local_interrupted_agents(fleet, now)
             return "" if stopped else "No agent on this machine is interrupted or stopped by a limit"
-        row = rules.find_row(fleet, line.agent) if line else None
+        row = rules.find_terminal(fleet, line.agent) if line else None
         return (
             ""
             if row and catalog.get_agent_definition(row.agent).accounts
@@ -130,42 +130,46 @@ class ActionAvailability:
             return f"{line.name} cannot get messages until it runs sot-tui join"
         if name == "mark_seen" and not self._seen.has_unseen_work(line):
             return f"{line.name} has no finished work to mark as seen"
-        if name == "snooze" and rules.get_state_with_source(fleet, agent, now).has_reset(now):
+        if name == "snooze" and rules.get_state_with_source(fleet, agent, now).has_limit_reset(now):
             return f"Its limit has reset. Press {key_for('continue_agents')} to continue"
         if name == "snooze" and not rules.get_need_ignoring_snooze(fleet, agent, now):
             return f"Press {key_for('mark_seen')} to mark it as seen" if line.why else "There is nothing to snooze"
         if name in {"shell", "changes"} and not (
-            rules.is_local(fleet, agent) and (agent.root or rules.find_row(fleet, agent))
+            rules.is_local(fleet, agent) and (agent.root or rules.find_terminal(fleet, agent))
         ):
             return f"{line.name} has no folder on this machine"
         return "That is not a valid address" if name == "copy" and not is_handle(agent.handle) else ""
 
     def _terminal_refusal_reason(self, name: str, line: AgentListEntry) -> str:
         fleet, agent = self._selection.machine.fleet, line.agent
-        row = rules.find_row(fleet, agent)
+        row = rules.find_terminal(fleet, agent)
         if name == "switch_view" and not transcript_for_agent(self._selection.machine, line):
             return f"{line.name} has no conversation to show"
         if row is None:
             is_possible = (
-                (name == "type" and self._selection.outside_session)
+                (name == "type" and self._selection.session_in_other_terminal)
                 or (name in _READING and transcript_for_agent(self._selection.machine, line))
                 or (
                     name == "end" and not agent.label and not rules.is_live(fleet, agent, self._selection.machine.now())
                 )
-                or (name in {"scroll_back", "to_terminal"} and rules.is_remote_row(fleet, agent))
+                or (name in {"scroll_back", "to_terminal"} and rules.is_terminal_on_other_machine(fleet, agent))
             )
             return "" if is_possible else wording.describe_location(fleet, line)
-        if name == "run_again" and not rules.describe_how_row_ended(row):
+        if name == "run_again" and not rules.describe_how_program_ended(row):
             return f"{line.name} is still running"
         return (
             f"{line.name} has ended. Press {key_for('run_again')} to run it again"
-            if name == "type" and rules.describe_how_row_ended(row)
+            if name == "type" and rules.describe_how_program_ended(row)
             else ""
         )
 
     def is_suggested(self, name: str) -> bool:  # noqa: PLR0911  (one case for each action)
         """Return whether a possible action is useful enough to get a key hint."""
-        window_state, line, outside = self._selection.machine, self._selection.line, self._selection.outside_session
+        window_state, line, outside = (
+            self._selection.machine,
+            self._selection.line,
+            self._selection.session_in_other_terminal,
+        )
         match name:
             case "open" if self._answerer.has_ticked_options:
                 return False
@@ -204,7 +208,7 @@ class ActionAvailability:
 
     def label_for_action(self, action: UserAction) -> str:
         """Return the label of an action's key hint, adapted to its effect on the selected agent."""
-        if action.name in {"open", "type"} and self._selection.outside_session:
+        if action.name in {"open", "type"} and self._selection.session_in_other_terminal:
             return "go to pane"
         if action.name == "switch_view" and self._pane.shows_conversation:
             return "terminal"

@@ -22,7 +22,7 @@ _MIN_HEADING_CELLS, _MIN_SUMMARY_CELLS = 18, 24
 """The widths that heading and summary keep before the kind of agent is dropped."""
 
 
-class EntryHeading(NamedTuple):
+class ListEntryHeading(NamedTuple):
     """An agent's sanitised name and title."""
 
     name: str
@@ -48,7 +48,7 @@ class EntryHeight(NamedTuple):
     words: int
 
 
-def split_title(heading: EntryHeading, room: int, *, keep_whole: bool) -> tuple[EntryHeading, str]:
+def split_title(heading: ListEntryHeading, room: int, *, keep_whole: bool) -> tuple[ListEntryHeading, str]:
     """Split an agent's heading into the part that fits in one row and the rest of its title (possibly all of it)."""
     if keep_whole and show.cell_width(heading.title) <= room:
         return heading._replace(title=""), heading.title
@@ -56,7 +56,7 @@ def split_title(heading: EntryHeading, room: int, *, keep_whole: bool) -> tuple[
     return heading._replace(title=start), rest
 
 
-def location_beside_heading(label: AgentLabel, heading: EntryHeading, room: int, *, narrow: bool) -> str:
+def location_beside_heading(label: AgentLabel, heading: ListEntryHeading, room: int, *, narrow: bool) -> str:
     """Return the agent kind and location, with leading spaces, for the first row of a multi-row entry."""
     free = room - heading.width
     forms = ((label.kind_and_location, 0 if narrow else free), (label.short_kind_and_location, free))
@@ -85,7 +85,7 @@ def shared_heading_width(longest: int, width: int, *, titled: bool) -> int:
     return max(_NAME_CELLS, min(longest + 1, share))
 
 
-def choose_heading_width(heading: EntryHeading, summary: str, column: int, room: int, *, narrow: bool) -> int:
+def choose_heading_width(heading: ListEntryHeading, summary: str, column: int, room: int, *, narrow: bool) -> int:
     """Return the width for an agent's heading.
 
     This is the shared column width, adjusted if the heading or the summary needs space that the other leaves free.

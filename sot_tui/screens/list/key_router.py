@@ -38,7 +38,7 @@ class KeyRouter:
         self._exit: _TerminalExit | None = None
         self._overdue: set[object] = set()
 
-    def blockers(self) -> set[object]:
+    def tasks_delaying_keys(self) -> set[object]:
         """Return the tasks that the next key waits for: an opening screen or terminal, or unsent terminal input."""
         view = self._view
         waits = (self._focus.agent and view.is_opening) or (view.is_sending and not view.typing)

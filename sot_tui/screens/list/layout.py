@@ -101,7 +101,7 @@ class ListRow(NamedTuple):
 EMPTY = ListRow(ListRowKind.EMPTY)
 
 
-def _roomiest_rows_that_fit(sections: Sequence[list[ListRow]], height: int) -> list[ListRow]:
+def _tallest_layout_that_fits(sections: Sequence[list[ListRow]], height: int) -> list[ListRow]:
     """Return the most spacious arrangement in which all entries fit."""
     for limits in _ROW_LIMITS:
         if len(slots := _arrange_with_height_limits(sections, limits, spaced=True)) < height:
@@ -155,7 +155,7 @@ class RowArranger:
         rest = working + quiet
         if len(needs) + len(rest) <= height:
             needs = [need._replace(rows=max(need.rows, 1 + narrow)) for need in needs]
-            return _roomiest_rows_that_fit((needs, working, quiet), height)
+            return _tallest_layout_that_fits((needs, working, quiet), height)
         if any(need.key == selected for need in needs):
             self._tops["rest"] = 0
             return self._visible_rows("needs", needs + rest, height, selected)

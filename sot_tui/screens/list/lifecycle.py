@@ -32,7 +32,7 @@ async def start_agent(
     root = line.agent.root if line and line.state is not State.YOU and rules.is_local(machine.fleet, line.agent) else ""
     dialog = StartAgentDialog(machine, root, size)
     if row := await screen.push_and_wait(dialog):
-        selection.select(dialog.window_state.qualify_key(rules.row_key(row)))
+        selection.select(dialog.window_state.qualify_key(rules.terminal_list_key(row)))
 
 
 async def open_shell(
@@ -40,11 +40,11 @@ async def open_shell(
 ) -> None:
     """Open a shell in the selected agent's folder, and focus it."""
     agent, origin = selection.require_entry().agent, ReturnTarget(line=selection.identity)
-    row = rules.find_row(window_state.fleet, agent)
+    row = rules.find_terminal(window_state.fleet, agent)
     beside = (row.beside or row.id) if row else work_folder(window_state.fleet, agent)
     outcome = await window_state.client.run_command(OpenShell(beside, size))
     if outcome.good and await window_state.wait_until_listed(outcome.row):
-        focus.go_to_entry(window_state.qualify_key(rules.row_key(outcome.row)))
+        focus.go_to_entry(window_state.qualify_key(rules.terminal_list_key(outcome.row)))
         focus.enter_terminal(origin=origin)
     else:
         focus.ignore_keys_until_pause()
@@ -54,8 +54,8 @@ async def open_shell(
 async def end_agent(screen: BaseScreen[None], line: AgentListEntry) -> None:
     """End an agent, or remove one that has ended or is offline. Asks first."""
     window_state = screen.window_state.for_entry(line)
-    row = rules.find_row(window_state.fleet, line.agent)
-    verbs = ("End", "End and remove") if row is not None and not rules.describe_how_row_ended(row) else ("Remove",)
+    row = rules.find_terminal(window_state.fleet, line.agent)
+    verbs = ("End", "End and remove") if row is not None and not rules.describe_how_program_ended(row) else ("Remove",)
     facts = wording.describe_ending_an_agent(window_state.fleet, line, window_state.now())
     if choice := await screen.push_and_wait(
         ConfirmDialog(window_state, f"{verbs[0]} {line.label.heading}?", facts, *verbs)
@@ -64,7 +64,7 @@ async def end_agent(screen: BaseScreen[None], line: AgentListEntry) -> None:
         outcome = await window_state.client.run_command(
             EndRow(row.id, remove) if row else RemoveStaleHandle(line.agent.handle)
         )
-        window_state.report_outcome(
+        window_state.show_success_or_error(
             outcome,
             f"Removed {line.name}" if remove else f"Ended {line.name}. Press {key_for('run_again')} to run it again",
         )
@@ -73,7 +73,7 @@ async def end_agent(screen: BaseScreen[None], line: AgentListEntry) -> None:
 async def run_again(screen: BaseScreen[None], line: AgentListEntry, size: Callable[[], tuple[int, int]]) -> None:
     """Restart an agent that has ended, after showing its command. The window may be resized while that is shown."""
     window_state = screen.window_state.for_entry(line)
-    if row := rules.find_row(window_state.fleet, line.agent):
+    if row := rules.find_terminal(window_state.fleet, line.agent):
         command = await window_state.client.run_command(GetResumeCommand(row.id))
         facts = (
             ("Command", command.text),
@@ -85,6 +85,6 @@ async def run_again(screen: BaseScreen[None], line: AgentListEntry, size: Callab
         elif await screen.push_and_wait(
             ConfirmDialog(window_state, f"Run {line.name} again?", facts, "Run", focus_confirm=True)
         ):
-            window_state.report_outcome(
+            window_state.show_success_or_error(
                 await window_state.client.run_command(ResumeRow(row.id, size())), f"{line.name} is running again"
             )

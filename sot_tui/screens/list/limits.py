@@ -28,7 +28,7 @@ async def continue_agents(screen: BaseScreen[None], line: AgentListEntry | None,
     now = window_state.now()
     limited = rules.local_limited_agents(window_state.fleet, now)
     if line and wording.is_interrupted(window_state.fleet, line, now):
-        window_state.report_outcome(
+        window_state.show_success_or_error(
             await window_state.client.run_command(ContinueStoppedAgents(only=window_state.resolve_key(identity)[1])),
             f"Told {line.name} to continue",
         )
@@ -40,14 +40,16 @@ async def continue_agents(screen: BaseScreen[None], line: AgentListEntry | None,
         )
         question = f"Continue {show.pluralize(len(interrupted) + len(ready), 'agent')}?"
         if await screen.push_and_wait(ConfirmDialog(window_state, question, names, "Continue")):
-            window_state.show_outcome(await window_state.client.run_command(ContinueStoppedAgents()))
+            window_state.show_command_result(await window_state.client.run_command(ContinueStoppedAgents()))
     else:
         reset = min((limit.until for _, limit in limited), default=0.0)
         facts = (("Resets", usage.format_local_time(reset, now)), ("Stopped", show.pluralize(len(limited), "agent")))
         question = "The limit has not reset yet. Try anyway?"
         if reset > now and not await screen.push_and_wait(ConfirmDialog(window_state, question, facts, "Continue")):
             return
-        window_state.show_outcome(await window_state.client.run_command(ContinueStoppedAgents(early=reset > now)))
+        window_state.show_command_result(
+            await window_state.client.run_command(ContinueStoppedAgents(early=reset > now))
+        )
 
 
 async def change_account(screen: BaseScreen[None], line: AgentListEntry, identity: str) -> None:
@@ -69,7 +71,7 @@ async def _move_to_account(
         return
     line = window_state.find_entry(identity) or line  # a session may have joined in its terminal meanwhile
     agents = (line.agent, *rules.agents_sharing_limit(window_state.fleet, line.agent, window_state.now()))
-    rows = [row.id for agent in agents if (row := rules.find_row(window_state.fleet, agent))]
+    rows = [row.id for agent in agents if (row := rules.find_terminal(window_state.fleet, agent))]
     facts = (
         ("Restart", "Stops the agent and all it started, and runs it again. Text in its prompt is not kept."),
         ("Kept", f"Its conversation, which is copied to {account}."),
@@ -82,7 +84,7 @@ async def _move_to_account(
         due = (key for key in rows if key == rows[0] or (choice != 1 and _is_stopped_by_usage_limit(window_state, key)))
         for count, key in enumerate(due, 1):
             outcome = await window_state.client.run_command(ChangeAccount(key, account))
-            window_state.report_outcome(
+            window_state.show_success_or_error(
                 outcome, f"Moved {f'{count} agents' if count > 1 else line.name} to the account {account}"
             )
             if not outcome.good:
@@ -90,5 +92,5 @@ async def _move_to_account(
 
 
 def _is_stopped_by_usage_limit(window_state: WindowState, row: str) -> bool:
-    agent = rules.find_agent(window_state.fleet, rules.row_key(row))
+    agent = rules.find_agent(window_state.fleet, rules.terminal_list_key(row))
     return agent is not None and rules.get_state(window_state.fleet, agent, window_state.now()) is State.LIMITED

@@ -28,7 +28,7 @@ from sot_tui.screens.list.answering import QuestionAnswerer
 from sot_tui.screens.list.availability import ActionAvailability
 from sot_tui.screens.list.key_router import KeyRouter
 from sot_tui.screens.list.main_layout import MainLayout
-from sot_tui.screens.list.seen import SeenMarks
+from sot_tui.screens.list.seen import SeenWorkTracker
 from sot_tui.screens.list.selection import AgentSelection
 from sot_tui.screens.list.terminal_focus import TerminalFocus
 from sot_tui.screens.prompts.bar import PromptBar
@@ -39,7 +39,7 @@ from sot_tui.screens.terminal.pane import Pane
 from sot_tui.screens.terminal.view import TerminalView
 from sot_tui.screens.widgets.filter import FilterLine
 from sot_tui.screens.widgets.lines import LineList
-from sot_tui.screens.widgets.status_lines import GAP, KeyLine, LockBanner, MessageLine, format_key_hint
+from sot_tui.screens.widgets.status_lines import GAP, KeyLine, MessageLine, StuckLockBanner, format_key_hint
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -66,7 +66,7 @@ class NavScreen(BaseScreen[None]):
         )
         self.pane, self.prompt_bar = Pane(window_state), PromptBar(window_state, self._prompt_box_toggled)
         self._cockpit = MainLayout(self, self.selection, self.pane, self.prompt_bar)
-        self._seen = SeenMarks(self)
+        self._seen = SeenWorkTracker(self)
         self.terminal = TerminalFocus(self, self.selection, self._cockpit, self._seen, self._show_pane)
         self.router = KeyRouter(self, self.terminal, self._cockpit)
         self.answerer = QuestionAnswerer(self, self.selection, self.pane, self._is_typing)
@@ -82,7 +82,7 @@ class NavScreen(BaseScreen[None]):
         with Vertical(id="banners"):
             yield show.SafeText(id="stance-banner", classes="banner")
             yield show.SafeText(id="registry-banner", classes="banner")
-            yield LockBanner(self.window_state)
+            yield StuckLockBanner(self.window_state)
         yield self.selection.filter
         yield self._cockpit.compose()
         yield MessageLine(self.window_state)
@@ -152,7 +152,7 @@ class NavScreen(BaseScreen[None]):
         """Show a push notification as a status message if a toast would hide a question or the user's typing."""
         would_hide = self.pane.shown_question.fully_visible or self._is_typing()
         if would_hide:
-            self.window_state.show_outcome(CommandOutcome(good, words))
+            self.window_state.show_command_result(CommandOutcome(good, words))
         return would_hide
 
     # -- the key line and the help -----------------------------------------------------------------------------------
@@ -293,11 +293,11 @@ class NavScreen(BaseScreen[None]):
         from sot_tui.screens.terminal.remote_row import RemoteTerminalScreen
 
         fleet, line = self.selection.machine.fleet, self.selection.require_entry()
-        if rules.is_remote_row(fleet, line.agent):
+        if rules.is_terminal_on_other_machine(fleet, line.agent):
             self.app.push_screen(RemoteTerminalScreen(self.window_state, line.agent.handle))
-        elif rules.find_row(fleet, line.agent) or not types:
+        elif rules.find_terminal(fleet, line.agent) or not types:
             self.terminal.enter_terminal(types=types)
-        elif session := self.selection.outside_session:
+        elif session := self.selection.session_in_other_terminal:
             self._jump_to_tmux_pane(line, session)
         elif not line.agent.label:
             self.action_messages()
@@ -320,7 +320,7 @@ class NavScreen(BaseScreen[None]):
         elif (outcome := await jumping.jump_to_tmux_pane(self.app, line.name, session)).good:
             self._seen.mark_seen(line, explicit=False)
         else:
-            self.window_state.show_outcome(outcome)
+            self.window_state.show_command_result(outcome)
 
     def action_leave(self) -> None:
         self.terminal.leave_terminal()
@@ -336,7 +336,7 @@ class NavScreen(BaseScreen[None]):
 
     def action_switch_view(self) -> None:
         """Toggle between terminal and conversation. For an agent in another terminal, focus its conversation."""
-        is_outside = self.selection.outside_session is not None
+        is_outside = self.selection.session_in_other_terminal is not None
         if not is_outside:
             self.pane.switch_view(to_conversation=not (self.pane.shows_conversation and self.pane.display))
         if is_outside or not self.pane.display:
@@ -370,7 +370,7 @@ class NavScreen(BaseScreen[None]):
     # -- actions: the list -------------------------------------------------------------------------------------------
 
     def action_next_waiting(self) -> None:
-        self.go_to(self.selection.next_need(shown_only=True))
+        self.go_to(self.selection.find_next_waiting_agent(shown_only=True))
 
     def action_filter(self) -> None:
         self.selection.filter.open()
@@ -441,7 +441,7 @@ class NavScreen(BaseScreen[None]):
         line = self.selection.require_entry()
         snooze = not rules.is_snoozed(self.selection.machine.fleet, line.agent)
         success = f"Snoozed {line.name} until something changes" if snooze else f"{line.name} needs you again"
-        self.window_state.report_outcome(
+        self.window_state.show_success_or_error(
             await self.selection.machine.client.run_command(SnoozeNeed(line.agent.handle, snooze)), success
         )
 
@@ -449,7 +449,7 @@ class NavScreen(BaseScreen[None]):
     async def action_away(self) -> None:
         """Switch away mode on every machine, because each engine sends its own notifications."""
         command, (local, *others) = SetAway(not self.window_state.fleet.away), self.window_state.machines.values()
-        self.window_state.show_outcome(await local.client.run_command(command))
+        self.window_state.show_command_result(await local.client.run_command(command))
         outcomes = await asyncio.gather(*(machine.client.run_command(command) for machine in others))
         if failed := [
             f"{machine.machine}: {outcome.sentence}"

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.base_screen import BaseScreen
 
 
-class SeenMarks:
+class SeenWorkTracker:
     """Remembers the agents that this window has marked as seen."""
 
     def __init__(self, screen: BaseScreen[None]) -> None:
@@ -60,7 +60,7 @@ class SeenMarks:
             if not (
                 outcome.good and rules.is_local(window_state.fleet, line.agent)
             ):  # for another machine, this is only a request
-                window_state.show_outcome(outcome)
+                window_state.show_command_result(outcome)
                 return
         if explicit and identity in self._history:
             window_state.show_success(f"Marked {line.name} as seen")

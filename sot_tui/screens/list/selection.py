@@ -65,18 +65,18 @@ class AgentSelection:
         return self.line
 
     @property
-    def outside_session(self) -> Session | None:
+    def session_in_other_terminal(self) -> Session | None:
         """The selected agent's session, if it runs in a terminal outside the dashboard."""
         fleet, line = self.machine.fleet, self.line
-        return rules.find_session(fleet, line.agent) if line and not rules.find_row(fleet, line.agent) else None
+        return rules.find_session(fleet, line.agent) if line and not rules.find_terminal(fleet, line.agent) else None
 
     def can_type(self) -> bool:
         """Return whether the selected agent has a terminal that this window may type into."""
-        row = self.line and rules.find_row(self.machine.fleet, self.line.agent)
+        row = self.line and rules.find_terminal(self.machine.fleet, self.line.agent)
         return (
             row is not None
             and not self.machine.outage
-            and not rules.describe_how_row_ended(row)
+            and not rules.describe_how_program_ended(row)
             and self.machine.fleet.stance is EngineRole.HOST
         )
 
@@ -182,7 +182,7 @@ class AgentSelection:
         if named := [key for key in self.lines.keys if key in lines and lines[key].name == self.filter.text]:
             self.select(named[0])
 
-    def next_need(self, *, shown_only: bool, after_this: bool = True) -> str:
+    def find_next_waiting_agent(self, *, shown_only: bool, after_this: bool = True) -> str:
         """Return the key of the next agent that needs the user, wrapping around. Empty if there is none."""
         lines = self._window_state.all_agents.entries
         keys = [key for key in (self.lines.keys if shown_only else lines) if key in lines]

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
     from sot_tui.screens.base_screen import BaseScreen
     from sot_tui.screens.list.main_layout import MainLayout
-    from sot_tui.screens.list.seen import SeenMarks
+    from sot_tui.screens.list.seen import SeenWorkTracker
     from sot_tui.screens.list.selection import AgentSelection
 
 PAUSE_SECS = 0.7
@@ -39,7 +39,7 @@ class TerminalFocus:
         screen: BaseScreen[None],
         selection: AgentSelection,
         cockpit: MainLayout,
-        seen: SeenMarks,
+        seen: SeenWorkTracker,
         redraw: Callable[[], None],
     ) -> None:
         self._screen, self._window_state, self._selection = screen, screen.window_state, selection
@@ -117,7 +117,7 @@ class TerminalFocus:
 
     def go_to_next_waiting_agent(self) -> None:
         """Go to the next agent that needs the user, from any screen. If there is none, stay."""
-        if key := self._selection.next_need(shown_only=False, after_this=self._screen.is_active):
+        if key := self._selection.find_next_waiting_agent(shown_only=False, after_this=self._screen.is_active):
             self.go_to_entry(key)
         else:
             self._window_state.show_success(format_nobody_needs_you(self._window_state))

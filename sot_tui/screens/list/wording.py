@@ -103,7 +103,7 @@ def format_summary(fleet: Fleet, line: AgentListEntry, now: float, *, answered: 
     elif state is State.INTERRUPTED:
         text = "Interrupted in the middle of a turn"
     elif state is State.ENDED:
-        row = rules.find_row(fleet, agent)
+        row = rules.find_terminal(fleet, agent)
         text = describe_exit(row) if row else ""
         if row and row.interrupted:
             text = f"{text} in the middle of a turn" if row.crashed else "Interrupted, and not running"
@@ -141,7 +141,7 @@ def format_pane_header(
     fleet: Fleet, line: AgentListEntry, now: float, view_status: str, width: int, git: Sequence[str] = ()
 ) -> Content:
     """Return the header line above the terminal. `view_status` is shown at its right end."""
-    agent, row, session = line.agent, rules.find_row(fleet, line.agent), rules.find_session(fleet, line.agent)
+    agent, row, session = line.agent, rules.find_terminal(fleet, line.agent), rules.find_session(fleet, line.agent)
     folder = work_folder(fleet, agent)
     if folder == agent.root:
         folder = (row and (row.folder or row.root)) or (session and session.folder) or agent.root
@@ -188,7 +188,7 @@ def answer_instructions(fleet: Fleet, line: AgentListEntry, now: float) -> str:
         return f"Press {key_for('reply')} to write your answer"
     return (
         f"Press {key_for('open')} to answer in its terminal"
-        if rules.find_row(fleet, line.agent)
+        if rules.find_terminal(fleet, line.agent)
         else f"Answer in its own terminal. {describe_location(fleet, line)}"
     )
 
@@ -233,14 +233,14 @@ def format_terminal_placeholder(fleet: Fleet, line: AgentListEntry, now: float, 
         )
     elif is_interrupted(fleet, line, now):
         advice = f"Press {key_for('continue_agents')} to continue it"
-    elif rules.find_row(fleet, line.agent):
+    elif rules.find_terminal(fleet, line.agent):
         advice = reason and f"No terminal to show: {reason}"
     elif line.state is State.BLOCKED:
         advice = answer_instructions(fleet, line, now)
     else:
-        advice = describe_location(fleet, line) + f". Press {key_for('open')} to see its screen" * rules.is_remote_row(
-            fleet, line.agent
-        )
+        advice = describe_location(
+            fleet, line
+        ) + f". Press {key_for('open')} to see its screen" * rules.is_terminal_on_other_machine(fleet, line.agent)
     headline = show.safe_content(
         format_summary(fleet, line, now), "$state-blocked" if line.why is NeedReason.BLOCKED else ""
     )
@@ -276,11 +276,11 @@ def format_recent_messages(recent: Sequence[InboxMessage], now: float, width: in
 
 def describe_ending_an_agent(fleet: Fleet, line: AgentListEntry, now: float) -> tuple[tuple[str, str], ...]:
     """Return the (label, text) pairs that explain what ending or removing an agent stops, removes and keeps."""
-    row, unread = rules.find_row(fleet, line.agent), fleet.get_mail(line.agent.handle).unread
+    row, unread = rules.find_terminal(fleet, line.agent), fleet.get_mail(line.agent.handle).unread
     mail = "" if line.agent.label else f" and its messages ({unread} unread)" if unread else " and its messages"
     recording = "" if row is None else ", its recording" if mail else " and its recording"
     facts = [("Now", format_status(fleet, line, now))]
-    if row is not None and not rules.describe_how_row_ended(row):
+    if row is not None and not rules.describe_how_program_ended(row):
         shell = ", including its shell" * any(other.beside == row.id for other in fleet.rows.values())
         facts.append(
             (

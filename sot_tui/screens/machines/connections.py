@@ -123,7 +123,7 @@ class MachineConnections:
 
     def _report_cut_off_command(self, state: WindowState, notice: MachineNotice) -> None:
         """Say what became of a command that a lost link had cut off. A prompt that arrived is no longer a draft."""
-        state.show_outcome(CommandOutcome(notice.good, notice.text))
+        state.show_command_result(CommandOutcome(notice.good, notice.text))
         if notice.ran and notice.good and isinstance(notice.command, SendPrompt):
             task = asyncio.create_task(state.prompts.forget_delivered_prompt(state.machine, notice.command.id))
             self._draft_tasks.add(task)

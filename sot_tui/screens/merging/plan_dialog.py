@@ -329,7 +329,7 @@ class MergeDialog(Dialog[bool]):
         """Close the dialog, and cancel its merge if that is running."""
 
         async def cancel(merge_id: str) -> None:
-            machine.show_outcome(await machine.client.run_command(CancelMerges((merge_id,))))
+            machine.show_command_result(await machine.client.run_command(CancelMerges((merge_id,))))
 
         machine = self.window_state
         if merge := self._find_merge(self._running_batch):
@@ -365,4 +365,4 @@ class MergeDialog(Dialog[bool]):
         """Return to the agent list, also from the changes screen, and show the result there."""
         for screen in self.app.screen_stack[:0:-1] if self.is_open else ():
             screen.dismiss()
-        self.window_state.show_outcome(outcome)
+        self.window_state.show_command_result(outcome)

@@ -220,7 +220,7 @@ class MergeQueueDialog(Dialog[None]):
                 machine.show_error(output.fault or "There is no task that the agent could be sent")
                 return
             outcome = await follow_up.send_fix_prompt(machine, merge.agent, output.fix_prompt, merge.id)
-            machine.show_outcome(outcome)
+            machine.show_command_result(outcome)
             if outcome.good:
                 await machine.wait_until(lambda: machine.fleet.merges.get(merge.id) != merge)
                 self.fleet_changed()
@@ -231,20 +231,20 @@ class MergeQueueDialog(Dialog[None]):
     async def action_end(self) -> None:
         """Cancel the selected merge."""
         if item := self._selected:
-            item.machine.show_outcome(await item.machine.client.run_command(CancelMerges((item.merge.id,))))
+            item.machine.show_command_result(await item.machine.client.run_command(CancelMerges((item.merge.id,))))
 
     @work(group=OPENING, exit_on_error=False)
     async def action_cancel_all(self) -> None:
         for machine in list(self.window_state.machines.values()):
             if ids := tuple(merge.id for merge in machine.fleet.merges.values() if merge.is_pending):
-                machine.show_outcome(await machine.client.run_command(CancelMerges(ids)))
+                machine.show_command_result(await machine.client.run_command(CancelMerges(ids)))
 
     @work(group=OPENING, exit_on_error=False)
     async def action_delete(self) -> None:
         """Take the selected merge off the list."""
         if item := self._selected:
             machine, merge = item
-            machine.show_outcome(outcome := await machine.client.run_command(DismissMerge(merge.id)))
+            machine.show_command_result(outcome := await machine.client.run_command(DismissMerge(merge.id)))
             await machine.wait_until(lambda: not outcome.good or merge.id not in machine.fleet.merges)
 
     def action_merge(self) -> None:
@@ -256,4 +256,4 @@ class MergeQueueDialog(Dialog[None]):
         if item := self._selected:
             outcome = await follow_up.confirm_and_undo(self, item.machine, item.merge.repository, item.merge.commit)
             if outcome:
-                item.machine.show_outcome(outcome)
+                item.machine.show_command_result(outcome)

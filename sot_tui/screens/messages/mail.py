@@ -118,7 +118,7 @@ class InboxScreen(MessageListScreen):
     async def _advance_cursor(self, page: MessagePage) -> None:
         """Mark a batch of messages as read by advancing the read cursor. Call only once all of them are listed."""
         outcome = await self.window_state.client.run_command(AdvanceCursor(page.batch))
-        self.window_state.show_outcome(outcome)
+        self.window_state.show_command_result(outcome)
         if outcome.good and page.handle == self.handle:
             self._listed_up_to = page.total
             self.show_selected_message()

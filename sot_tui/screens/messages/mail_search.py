@@ -321,7 +321,7 @@ class ThreadListScreen(SingleAddressMailScreen):
         """Group the messages by correspondent, and return the correspondents' addresses as list keys."""
         self._threads = {}
         for key in super().ordered_keys():
-            self._threads.setdefault(other_party(self._messages[key], self._owner), []).append(key)
+            self._threads.setdefault(correspondent_address(self._messages[key], self._owner), []).append(key)
         return list(self._threads)
 
     def message_for_key(self, key: str) -> InboxMessage | None:
@@ -331,7 +331,7 @@ class ThreadListScreen(SingleAddressMailScreen):
 
     def format_entry(self, message: InboxMessage, width: int) -> tuple[LineSpan, ...]:
         """Return the spans of a thread's list entry: unread symbol, peer, message count and latest message."""
-        peer = other_party(message, self._owner)
+        peer = correspondent_address(message, self._owner)
         thread = [self._messages[key] for key in self._threads.get(peer, ())]
         new = sum(item.inbox == self._owner and not item.opened for item in thread)
         _, name_span, text, *rest = super().format_entry(message, width - 5)
@@ -381,7 +381,9 @@ class ThreadScreen(SingleAddressMailScreen):
     def ordered_keys(self) -> list[str]:
         """Return the keys of the messages exchanged with the peer, newest last."""
         with_peer = [
-            key for key in super().ordered_keys() if other_party(self._messages[key], self._owner) == self._peer
+            key
+            for key in super().ordered_keys()
+            if correspondent_address(self._messages[key], self._owner) == self._peer
         ]
         return with_peer[::-1]
 
@@ -400,7 +402,7 @@ class ThreadScreen(SingleAddressMailScreen):
         self.dismiss()
 
 
-def other_party(message: InboxMessage, owner: str) -> str:
+def correspondent_address(message: InboxMessage, owner: str) -> str:
     """Return the other party of a message, from `owner`'s point of view."""
     if message.inbox != owner:
         return message.inbox

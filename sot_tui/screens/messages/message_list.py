@@ -36,7 +36,7 @@ from sot_tui.screens.messages import compose, editor
 from sot_tui.screens.widgets.lines import LineList, LineSpan
 from sot_tui.screens.widgets.reader import TextViewer
 from sot_tui.screens.widgets.split_view import SplitView
-from sot_tui.screens.widgets.status_lines import KeyLine, LockBanner, MessageLine
+from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine, StuckLockBanner
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -124,7 +124,7 @@ class MessageListScreen(BaseScreen[None]):
 
     def compose(self) -> ComposeResult:
         yield MailTitle(id="mail-title")
-        yield LockBanner(self.window_state)
+        yield StuckLockBanner(self.window_state)
         yield from self.header_widgets()
         yield build_list_with_reader(LineList(self._paint_entry, id="index"))
         yield MessageLine(self.window_state)
@@ -270,7 +270,7 @@ class MessageListScreen(BaseScreen[None]):
 
     @work(group="mark", exit_on_error=False)
     async def _store_opened_flag(self, message: InboxMessage) -> None:
-        self.window_state.show_outcome(await self.window_state.client.run_command(MarkMessageOpened(message)))
+        self.window_state.show_command_result(await self.window_state.client.run_command(MarkMessageOpened(message)))
         opened = replace(message, opened=True)
         self.update_opened_message(opened)
         if self._is_message_displayed(message):
@@ -377,7 +377,7 @@ class MessageListScreen(BaseScreen[None]):
         description = (
             f"the first {len(copied):,} of {body.chars:,} characters" if is_truncated else f"{len(copied):,} characters"
         )
-        self.window_state.show_outcome(
+        self.window_state.show_command_result(
             CommandOutcome(good=not is_truncated, sentence=show.format_clipboard_notice(description))
         )
 

@@ -23,7 +23,7 @@ from sot_tui.screens.prompts.agent_picker import AgentPicker
 from sot_tui.screens.prompts.recipients import format_recipient_names
 from sot_tui.screens.widgets.lines import LineList, LineSpan
 from sot_tui.screens.widgets.reader import TextViewer
-from sot_tui.screens.widgets.status_lines import KeyLine, LockBanner, MessageLine
+from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine, StuckLockBanner
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -48,7 +48,7 @@ class DraftsScreen(BaseScreen[None]):
 
     def compose(self) -> ComposeResult:
         yield show.SafeText(id="mail-title")
-        yield LockBanner(self.window_state)
+        yield StuckLockBanner(self.window_state)
         yield message_list.build_list_with_reader(LineList(self._paint_entry, id="index"))
         yield MessageLine(self.window_state)
         yield KeyLine(KeyContext.DRAFTS)

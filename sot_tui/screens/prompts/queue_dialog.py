@@ -220,7 +220,7 @@ class QueueDialog(Dialog[None]):
         if outcome.good:
             await self.window_state.wait_until(lambda: self._selected_index in {position, None})
         else:
-            self.window_state.show_outcome(outcome)
+            self.window_state.show_command_result(outcome)
 
     def action_delete(self) -> None:
         """Remove the selected prompt, after confirmation."""
@@ -232,7 +232,7 @@ class QueueDialog(Dialog[None]):
         if await self.push_and_wait(
             ConfirmDialog(self.window_state, "Remove this prompt from the queue?", lines, "Remove")
         ):
-            self.window_state.report_outcome(
+            self.window_state.show_success_or_error(
                 await self.window_state.client.run_command(RemovePrompt(prompt.id)), "Removed the prompt"
             )
 
@@ -242,7 +242,7 @@ class QueueDialog(Dialog[None]):
         outcome = await self.window_state.client.run_command(
             PauseQueue(line.agent.handle if line else self._target, pause)
         )
-        self.window_state.report_outcome(outcome, "Paused the queue" if pause else "Resumed the queue")
+        self.window_state.show_success_or_error(outcome, "Paused the queue" if pause else "Resumed the queue")
 
     def action_copy(self) -> None:
         self.app.copy_to_clipboard(show.sanitize_for_editing(self._selected_prompt().text))

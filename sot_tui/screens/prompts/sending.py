@@ -103,7 +103,7 @@ class PromptSender:
             outcome = CommandOutcome(good=False, sentence=draft.send_error)
         finally:
             draft.sending = False
-        self._window_state.show_outcome(outcome)
+        self._window_state.show_command_result(outcome)
         return outcome.good
 
     async def _send_draft(self, draft: Draft) -> CommandOutcome:

@@ -256,7 +256,7 @@ class PullRequestDialog(Dialog[None]):
             return
         for screen in self.app.screen_stack[:0:-1] if self.is_open else ():
             screen.dismiss()
-        self.window_state.show_outcome(outcome)
+        self.window_state.show_command_result(outcome)
 
     def action_merge(self) -> None:
         """Switch to the dialog for a local merge."""

@@ -124,7 +124,7 @@ class FeedbackDialog(Dialog[None]):
             return
         if self.is_active:
             self.dismiss()
-        window_state.show_outcome(outcome)
+        window_state.show_command_result(outcome)
 
     def action_copy(self) -> None:
         if self._feedback:

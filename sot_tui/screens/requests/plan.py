@@ -44,7 +44,8 @@ def render_plan(source: str, width: int) -> list[Content]:
         return []
     lines = EntryRenderer(RenderOptions(width + len(INDENT), 0, _STYLES), "").render_markdown(source)
     rows = [
-        Content.assemble(*((_text(segment), _segment_style(segment)) for segment in line)).rstrip() for line in lines
+        Content.assemble(*((_join_segment_text(segment), _segment_style(segment)) for segment in line)).rstrip()
+        for line in lines
     ]
     languages = "".join(filter(_is_known_code_language, _FENCE.findall(source)))
     written = _count_alphanumerics("".join(map(show.sanitize_long_line, source.split("\n"))))
@@ -52,7 +53,7 @@ def render_plan(source: str, width: int) -> list[Content]:
     return [] if hidden else rows
 
 
-def _text(segment: Segment) -> str:
+def _join_segment_text(segment: Segment) -> str:
     """Restore the dot after a list item's number, so that a plan step does not look like a numbered answer."""
     return f"{segment.text[1:-1]}. " if _ITEM_NUMBER.fullmatch(segment.text) else segment.text
 

@@ -38,7 +38,7 @@ async def send_answer(
     window_state: WindowState, line: AgentListEntry, question: AgentQuestion, keys: tuple[str, ...] = (), text: str = ""
 ) -> CommandOutcome:
     """Send the chosen keys or free text as the answer, unless the question has changed or closed."""
-    row = rules.find_row(window_state.fleet, line.agent)
+    row = rules.find_terminal(window_state.fleet, line.agent)
     if not is_still_open(window_state, line, question):
         return question_closed_outcome(line)
     try:

@@ -125,7 +125,7 @@ class Pane(Horizontal):
         self._window_state = machine = self._window_state.for_entry(line)
         is_reachable = watched and not machine.outage
         self.view.follow_agent_terminal(
-            rules.find_row(machine.fleet, line.agent) if line and is_reachable else None, machine.client
+            rules.find_terminal(machine.fleet, line.agent) if line and is_reachable else None, machine.client
         )
         self._choose_terminal_or_transcript()
         if any(session.transcript and not session.row for session in self._window_state.fleet.sessions.values()):
@@ -174,7 +174,7 @@ class Pane(Horizontal):
         transcript = None if self._window_state.outage else transcript_for_agent(self._window_state, line)
         if line is None or line.key != self._scrolled_back or self.view.typing:
             self._scrolled_back = ""
-        if line and transcript and rules.find_row(fleet, line.agent):
+        if line and transcript and rules.find_terminal(fleet, line.agent):
             # A dialog that only keys can answer is read on the terminal itself.
             has_dialog = line.state is State.BLOCKED and not rules.answerable_requests(
                 fleet, line.agent, self._window_state.now()
@@ -331,7 +331,7 @@ class Pane(Horizontal):
         if line.state is State.BLOCKED:
             asks = show.safe_content(wording.format_summary(fleet, line, now), "$state-blocked")
             note(asks + "\n" + show.safe_content(wording.answer_instructions(fleet, line, now), "$second"))
-        elif rules.find_row(fleet, line.agent) or line.state is not State.ENDED:
+        elif rules.find_terminal(fleet, line.agent) or line.state is not State.ENDED:
             note(wording.format_terminal_note(fleet, line, now))
         else:
             note(show.safe_content(wording.format_status(fleet, line, now)))

@@ -19,7 +19,7 @@ from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import BaseScreen
 from sot_tui.screens.messages.mail import InboxScreen
 from sot_tui.screens.widgets.reader import TextViewer
-from sot_tui.screens.widgets.status_lines import KeyLine, LockBanner, MessageLine
+from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine, StuckLockBanner
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -44,7 +44,7 @@ class RemoteTerminalScreen(BaseScreen[None]):
 
     def compose(self) -> ComposeResult:
         yield show.SafeText(id="far-head")
-        yield LockBanner(self.window_state)
+        yield StuckLockBanner(self.window_state)
         yield TextViewer(id="far-text")
         yield MessageLine(self.window_state)
         yield KeyLine(KeyContext.REMOTE_TERMINAL)

@@ -28,7 +28,7 @@ from sot_tui.screens.machines.outage import format_nobody_needs_you
 from sot_tui.screens.requests import questions, rows
 from sot_tui.screens.requests.questions import AgentQuestion
 from sot_tui.screens.terminal.live import LiveTerminal
-from sot_tui.screens.widgets.status_lines import KeyLine, LockBanner, MessageLine
+from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine, StuckLockBanner
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -50,9 +50,9 @@ _HEADING_CELLS = 40
 def _can_show_on_wall(machine: WindowState, line: AgentListEntry) -> bool:
     """Return whether an agent has a running terminal in this dashboard, or else an ongoing conversation."""
     fleet = machine.fleet
-    row = rules.find_row(fleet, line.agent)
+    row = rules.find_terminal(fleet, line.agent)
     return not machine.outage and (
-        not rules.describe_how_row_ended(row)
+        not rules.describe_how_program_ended(row)
         if row
         else line.state is not State.ENDED and bool(transcript_for_agent(machine, line))
     )
@@ -119,7 +119,7 @@ class WallScreen(BaseScreen[tuple[str, list[str]]]):
         self._grid_columns = 1
 
     def compose(self) -> ComposeResult:
-        yield LockBanner(self.window_state)
+        yield StuckLockBanner(self.window_state)
         yield show.SafeText(
             Content(
                 f"No terminals are running here. Press {key_for('back', KeyContext.WALL)}, then "
@@ -150,7 +150,7 @@ class WallScreen(BaseScreen[tuple[str, list[str]]]):
             tile.display = line is not None
             machine = self.window_state.for_entry(line)
             fleet = machine.fleet
-            row = line and rules.find_row(fleet, line.agent)
+            row = line and rules.find_terminal(fleet, line.agent)
             view.display, conversation.display = row is not None, row is None
             view.follow_agent_terminal(row, machine.client)
             is_growing = line is not None and line.state is State.WORKING
@@ -212,7 +212,7 @@ class WallScreen(BaseScreen[tuple[str, list[str]]]):
             "read"
             if action.name == "open"
             and line
-            and not rules.find_row(self.window_state.for_entry(line).fleet, line.agent)
+            and not rules.find_terminal(self.window_state.for_entry(line).fleet, line.agent)
             else action.label
         )
 

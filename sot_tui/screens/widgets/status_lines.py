@@ -43,10 +43,10 @@ class MessageLine(show.SafeText):
         self.set_content(show.safe_content(status.sentence) if status is not None else Content(" "))
 
 
-class LockBanner(show.SafeText):
+class StuckLockBanner(show.SafeText):
     """A one-line banner shown while the registry lock is held too long. A click opens the recovery dialog."""
 
-    DEFAULT_CSS = "LockBanner { text-wrap: nowrap; text-overflow: ellipsis; }"
+    DEFAULT_CSS = "StuckLockBanner { text-wrap: nowrap; text-overflow: ellipsis; }"
 
     def __init__(self, window_state: WindowState) -> None:
         super().__init__(id="lock-banner", classes="banner")

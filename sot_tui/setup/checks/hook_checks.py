@@ -134,10 +134,10 @@ def _read_hook_status(home: CommHome, target: InstallTarget) -> HookInstallStatu
     notify = notifier.read_push_target(home, os.environ) is not None
     try:
         current = hook_settings.read_settings(home, path).settings
-        missing = hook_entries.missing_entries(
+        missing = hook_entries.find_missing_hook_entries(
             current, agent, hook_settings.quoted_executable(os.environ), notify=notify
         )
-        status = status._replace(total=len(hook_entries.required_entries(current, agent, notify=notify)))
+        status = status._replace(total=len(hook_entries.required_hook_entries(current, agent, notify=notify)))
     except SotError as error:
         return status._replace(error=error.message)
     return status._replace(missing=len(missing))

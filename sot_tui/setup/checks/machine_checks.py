@@ -49,7 +49,7 @@ def check_host_and_operator(subject: CheckContext) -> list[DoctorFinding]:
 
 def check_snoozes_and_old_data(subject: CheckContext) -> list[DoctorFinding]:
     """Check the snooze file, and look for data stored under an earlier host name or message folder name."""
-    unreadable = assess_snooze_file(paths.snooze_file(os.environ), snoozes.read(subject.home, os.environ).error)
+    unreadable = assess_snooze_file(paths.snooze_file(os.environ), snoozes.read_snoozes(subject.home, os.environ).error)
     former = former_names.find_orphaned_data(subject.home, os.environ, subject.host)
     return [
         *unreadable,

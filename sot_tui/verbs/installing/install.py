@@ -37,7 +37,7 @@ def main(argv: list[str]) -> int:
         return report_usage_error(USAGE, "sot-tui install: give --steward or --no-steward, not both")
     steward = args.has("--steward") or (False if args.has("--no-steward") else None)
     home = current_home()
-    if steward and (other := _find_other_steward_command(f"{home.path}/bin")):
+    if steward and (other := _find_other_sot_command(f"{home.path}/bin")):
         print_stderr(
             f"sot-tui install: {other} is another program of that name and would be hidden; nothing was written"
         )
@@ -60,7 +60,7 @@ def main(argv: list[str]) -> int:
     return ExitCode.OK
 
 
-def _find_other_steward_command(folder: str) -> str:
+def _find_other_sot_command(folder: str) -> str:
     """Return the path of another program named `steward` on PATH, which our script must not shadow, or ""."""
     path = os.environ.get("PATH", os.defpath).split(os.pathsep)
     others = os.pathsep.join(entry for entry in path if os.path.realpath(entry) != os.path.realpath(folder))

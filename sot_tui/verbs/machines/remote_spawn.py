@@ -9,7 +9,7 @@ from sot_tui.base.errors import SotError, UsageError
 from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize
-from sot_tui.session.spawning import RowCommandFailure, RowCommandSuccess
+from sot_tui.session.spawning import TerminalCommandFailure, TerminalCommandSuccess
 from sot_tui.verbs.machines import remote_agents
 from sot_tui.wire.machines import stored
 
@@ -31,7 +31,7 @@ def split_machine_folder(home: CommHome, text: str, on: RemoteMachine | None) ->
 
 def spawn_on_machine(
     home: CommHome, machine: RemoteMachine, request: SpawnRequest
-) -> RowCommandSuccess | RowCommandFailure:
+) -> TerminalCommandSuccess | TerminalCommandFailure:
     """Start the agent and queue its task. A relative folder is taken from the home folder there."""
     if not request.folder:
         raise UsageError(f"say which folder on {machine.name}, as in: sot-tui spawn {machine.name}:src/api")
@@ -54,9 +54,9 @@ def spawn_on_machine(
                 arguments=remembered if request.arguments is None else request.arguments,
             )
     except SotError as error:
-        return RowCommandFailure(f"FAILED: {error.message}", notes, undelivered_task=request.task)
+        return TerminalCommandFailure(f"FAILED: {error.message}", notes, undelivered_task=request.task)
     row = sanitize(get_str(started, "row"))
-    return RowCommandSuccess(f"On {machine.name}: {sanitize(started['sentence'])} (row {row}).", notes)
+    return TerminalCommandSuccess(f"On {machine.name}: {sanitize(started['sentence'])} (row {row}).", notes)
 
 
 def _find_folder(session: RemoteDaemonSession, request: SpawnRequest) -> tuple[str, list[str]]:

@@ -40,7 +40,7 @@ def main(argv: list[str]) -> int:
     elif argv:
         with suppress(FileNotFoundError):
             home.disk.unlink(switch.settings_path(os.environ))
-    if switch.read(home, os.environ, target):
+    if switch.read_phone_answer_settings(home, os.environ, target):
         print_result("Answers from away are on." + " A test push was sent: tap its button." * bool(enable))
         if reason := _why_phone_taps_cannot_arrive(home, _DAEMON_SECS if enable else 0.0):
             print_stderr(f"note: nothing listens for the buttons: {reason}")

@@ -276,7 +276,9 @@ class _MergeCommand:
         return occupants.list_occupants(_read_agents_or_raise(self._home), self._home.clock.now(), {})
 
     def _end_agent(self, row: str) -> None:
-        if isinstance(ended := spawning.despawn(self._home, os.environ, self._caller, row), spawning.RowCommandFailure):
+        if isinstance(
+            ended := spawning.despawn(self._home, os.environ, self._caller, row), spawning.TerminalCommandFailure
+        ):
             raise RefusedError(ended.message)
 
     def _send_task(self, agent: Agent, task: str) -> None:

@@ -16,7 +16,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names, registry
 from sot_tui.comm.home import current_home
 from sot_tui.session import identity, rows, spawning
-from sot_tui.session.handle_owners import HandleOwners
+from sot_tui.session.handle_owners import AddressOwnership
 from sot_tui.verbs.shared.command_output import CommandOutputForwarder
 from sot_tui.verbs.shared.console import identify_caller, print_result, print_stderr, report_failure, report_usage_error
 from sot_tui.verbs.spawn import print_undelivered_task, report_outcome, split_agent_arguments
@@ -86,7 +86,7 @@ def main(argv: list[str]) -> int:
     free = (
         ""
         if isinstance(snapshot, registry.RegistryReadFailed)
-        else HandleOwners(home, os.environ, project).first_free_handle(snapshot, caller.handle_host)
+        else AddressOwnership(home, os.environ, project).first_free_handle(snapshot, caller.handle_host)
     )
     handle = free or names.derive_handle(project.folder, caller.handle_host, 1)
     print_result(f"  its session is @{handle}: start an agent there, and it joins by itself")
@@ -113,6 +113,6 @@ def _spawn_agent_in_worktree(home: CommHome, caller: SessionIdentity, request: s
     """Ask the daemon to start an agent in the worktree. If that fails, the worktree is kept."""
     outcome = spawning.spawn(home, os.environ, caller, request)
     code = report_outcome(outcome)
-    if isinstance(outcome, spawning.RowCommandFailure) and not outcome.started_message:
+    if isinstance(outcome, spawning.TerminalCommandFailure) and not outcome.started_message:
         print_stderr(f"{_PREFIX} the worktree was kept; to try again, run: sot-tui spawn {request.folder}")
     return code

@@ -13,14 +13,14 @@ from hypothesis import given, strategies as st
 from bench.shared.transcripts import RECORDED, write
 from sot_tui.agents.transcripts.reading import logs, records
 from sot_tui.agents.transcripts.reading.entries import LogReplacedError
-from sot_tui.screens.conversation.window import LogWindow
+from sot_tui.screens.conversation.window import LoadedConversationRange
 from tests.screens.conversation.logs import answer, append, prompt, turns
 
 PROMPT = "free: echo one two ;; say: All **done** here."
 
 
 def story(log):
-    window = LogWindow(log)
+    window = LoadedConversationRange(log)
     window.unfold_all(unfolded=True)
     while window.has_earlier:
         window.load_earlier()

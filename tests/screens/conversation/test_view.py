@@ -44,7 +44,7 @@ def outside(*sessions, **more):
 
 
 def ours(log, state="idle"):
-    sessions = {rules.row_key(ROW.id): session(log, state, row=ROW.id)}
+    sessions = {rules.terminal_list_key(ROW.id): session(log, state, row=ROW.id)}
     return fleet(agents={}, mail={}, rows={ROW.id: ROW}, sessions=sessions)
 
 

@@ -77,7 +77,7 @@ async def until_started(opened: Opened, label: str = "Api") -> str:
 
 def selected_row(opened: Opened) -> str:
     one = rules.find_agent(opened.fleet, opened.lines.selected or "")
-    row = rules.find_row(opened.fleet, one) if one else None
+    row = rules.find_terminal(opened.fleet, one) if one else None
     return row.id if row else ""
 
 
@@ -231,7 +231,7 @@ async def test_form_when_an_agent_has_ended_there_then_a_task_starts_the_same_ag
         opened.app.window_state.form = StartAgentForm(str(folder), "pi")
         await opened.pilot.press("n", "tab", "tab", *"--model 'a b' hello", "ctrl+s")
         first = await until_started(opened)
-        await opened.until(lambda: rules.describe_how_row_ended(opened.fleet.rows[first]), "it has ended")
+        await opened.until(lambda: rules.describe_how_program_ended(opened.fleet.rows[first]), "it has ended")
         opened.app.window_state.form = None  # as in a new window
         await opened.pilot.press("n")
         await opened.until(lambda: "--model 'a b'" in opened.screen_text(), "the remembered arguments")

@@ -98,7 +98,7 @@ async def test_conversation_when_another_agent_has_ended_in_its_folder_then_it_r
         conversations.record_reported_conversation(current_home(), paths.row_folder(os.environ, first), "claude", "one")
         await opened.engine.run_command(EndRow(first, remove=False))
         second = (await opened.engine.run_command(CreateRow("", str(machine.project), "none", command=("true",)))).row
-        await opened.until(lambda: rules.describe_how_row_ended(opened.fleet.rows.get(second)))
+        await opened.until(lambda: rules.describe_how_program_ended(opened.fleet.rows.get(second)))
         await look_for(opened, "ox")
         await opened.pilot.press("enter")
         await opened.until(lambda: starts()[1:] and opened.app.screen is opened.nav)

@@ -134,7 +134,7 @@ async def test_need_when_set_aside_then_is_out_of_the_way_until_something_change
         await opened.until(lambda: "Nobody needs you" in opened.says("#top"), "the header counts it no more")
         await opened.until(lambda: opened.says("#message") == "Snoozed asks until something changes")
         assert "Snoozed" in opened.line_of("asks")
-        assert list(snoozes.read(opened.home, os.environ).by_handle) == ["asks"]
+        assert list(snoozes.read_snoozes(opened.home, os.environ).by_handle) == ["asks"]
         await opened.pilot.press("space")
         await opened.until(lambda: opened.says("#message") == "Nobody needs you")
         put(comm_home, asks={**BLOCKED, "status_at": "2002-02-02T02:02:02Z"})

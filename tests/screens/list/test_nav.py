@@ -22,7 +22,7 @@ WORKING: dict[str, object] = {"state": "working", "floor": "user", "note": "n", 
 def mail_to(home: CommHome, handle: str, *texts: str, sender: str = "someone") -> None:
     for text in texts:
         line = frames.encode_frame(sender, handle, "r", text, format_timestamp(home.clock.now()))
-        assert isinstance(inbox.append_lines(home, handle, line), inbox.Filed)
+        assert isinstance(inbox.append_lines(home, handle, line), inbox.MessagesAppended)
 
 
 async def test_glance_when_opened_then_every_handle_has_shape_name_summary_and_mail(comm_home: Path) -> None:

@@ -87,7 +87,7 @@ def asked(app: SotApp) -> str:
 async def test_row_when_ended_run_again_and_removed_then_each_is_asked_and_done(comm_home: Path, way: str) -> None:
     async with joined(comm_home, (200, 40)) as opened:
         row = await started(opened, comm_home)
-        key = rules.row_key(row)
+        key = rules.terminal_list_key(row)
         opened.nav.select(key)
         await opened.pilot.pause()
         await ask(opened, way, "x", "end")

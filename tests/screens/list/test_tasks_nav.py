@@ -181,11 +181,11 @@ async def test_aside_when_asked_then_is_kept_and_taken_back_and_says_why_not(com
     async with joined(comm_home, ROOMY) as opened:
         await choose(opened, "asks")
         await opened.act(way, "z", "snooze")
-        await opened.until(lambda: list(snoozes.read(home, os.environ).by_handle) == ["asks"])
+        await opened.until(lambda: list(snoozes.read_snoozes(home, os.environ).by_handle) == ["asks"])
         await opened.until(lambda: "Nobody needs you" in opened.says("#top"))
         await opened.until(lambda: opened.says("#message") == "Snoozed asks until something changes")
         await opened.act(way, "z", "snooze")
-        await opened.until(lambda: not snoozes.read(home, os.environ).by_handle)
+        await opened.until(lambda: not snoozes.read_snoozes(home, os.environ).by_handle)
         await opened.until(lambda: "1 needs you" in opened.says("#top"))
         await opened.until(lambda: opened.says("#message") == "asks needs you again")
         await choose(opened, "busy")

@@ -100,7 +100,7 @@ async def test_palette_when_a_title_is_typed_then_it_finds_that_agent():
 
 @given(st.text("a世", min_size=1, max_size=30), st.text("a 世", max_size=60), st.integers(0, 90), st.integers(20, 120))
 def test_row_when_heading_and_words_fit_together_then_neither_is_cut(name, title, length, room):
-    heading, words = columns.EntryHeading(name, title), "w" * length
+    heading, words = columns.ListEntryHeading(name, title), "w" * length
     cells = min(room, columns.choose_heading_width(heading, words, room * 2 // 5, room, narrow=False))
     assert show.cell_width("".join(heading.fit_to_width(cells))) == cells
     if heading.width + 1 + 2 + length <= room:

@@ -65,7 +65,7 @@ async def test_own_mail_when_opened_then_the_whole_batch_is_listed_and_the_curso
         cursor = comm_home / "read" / f"{ME}.cursor"
         await opened.until(cursor.exists)
         batch = inbox.read_unread_batch(opened.home, ME)
-        assert isinstance(batch, inbox.UnreadBatch)
+        assert isinstance(batch, inbox.UnreadMessageBatch)
         assert (batch.start, batch.lines) == (31, [])
         await opened.until(lambda: opened.fleet.get_mail(ME).unread == 0)
         await opened.until(lambda: "Delivered, read" in opened.says("#letter-head"))

@@ -52,7 +52,7 @@ async def click_row(opened: Opened, row: int, times: int = 1) -> None:
 def cursor_of(home: CommHome, handle: str) -> int:
     """Return how many lines the cursor of a handle has passed."""
     batch = inbox.read_unread_batch(home, handle)
-    assert isinstance(batch, inbox.UnreadBatch)
+    assert isinstance(batch, inbox.UnreadMessageBatch)
     return batch.start
 
 

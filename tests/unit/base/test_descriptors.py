@@ -11,7 +11,7 @@ import pytest
 
 from sot_tui.base.disk import Disk
 from sot_tui.comm import frames, inbox, inbox_pages, registry
-from sot_tui.comm.inbox import Filed, InboxReadFailed, UnreadBatch, UnreadCount
+from sot_tui.comm.inbox import InboxReadFailed, MessagesAppended, UnreadCount, UnreadMessageBatch
 from sot_tui.fleet import snoozes
 from sot_tui.fleet.values import Snooze
 from sot_tui.hooks import settings as hook_settings, turn_report
@@ -72,13 +72,13 @@ class Lockless(MountedDisk):
 
 
 def filed(home: CommHome) -> None:
-    assert inbox.append_lines(home, "a", LINE) == Filed(0)
+    assert inbox.append_lines(home, "a", LINE) == MessagesAppended(0)
 
 
 def polled(home: CommHome) -> None:
     batch = inbox.read_unread_batch(home, "a")
-    assert isinstance(batch, UnreadBatch)
-    inbox.write_cursor(home, "a", UnreadBatch([LINE[:-1]]))
+    assert isinstance(batch, UnreadMessageBatch)
+    inbox.write_cursor(home, "a", UnreadMessageBatch([LINE[:-1]]))
 
 
 def counted(home: CommHome) -> None:
@@ -137,8 +137,8 @@ def stamped(home: CommHome) -> None:
 def small_files(home: CommHome) -> None:
     assert scratch.write(home, "x", "1")
     assert scratch.read(home, "x") == "1"
-    assert snoozes.write(home, os.environ, {"h": Snooze("done")}) == ""
-    assert snoozes.read(home, os.environ).by_handle
+    assert snoozes.write_snoozes(home, os.environ, {"h": Snooze("done")}) == ""
+    assert snoozes.read_snoozes(home, os.environ).by_handle
     scripts.install(home, "1")
     scripts.install(home, "1")
 
@@ -146,7 +146,7 @@ def small_files(home: CommHome) -> None:
 def transcript(home: CommHome) -> None:
     path = f"{home.path}/transcript"
     home.disk.write_new_file(path, b'{"type":"assistant","message":{"role":"assistant","content":"SITREP: x"}}\n' * 2)
-    assert turn_report.find_turn_sitrep_marker(home, path, "", "", ()) is not None
+    assert turn_report.find_turn_report_marker(home, path, "", "", ()) is not None
 
 
 def whole_files(home: CommHome) -> None:

@@ -6,9 +6,9 @@ import pytest
 
 from sot_tui.comm.cursor import (
     ReadPosition,
+    find_line_start,
     format_cursor,
     line_hash,
-    line_start,
     parse_cursor_line_count,
     posix_cksum,
     read_position,
@@ -134,7 +134,7 @@ def test_posix_cksum_when_known_then_as_the_command_prints() -> None:
 
 def test_line_start_when_every_line_then_just_after_its_newline() -> None:
     inbox = b"\nab\n\n\ncdefghij\nk"
-    assert [line_start(inbox, lines, 5) for lines in range(6)] == [0, 1, 4, 5, 6, 15]
+    assert [find_line_start(inbox, lines, 5) for lines in range(6)] == [0, 1, 4, 5, 6, 15]
 
 
 @pytest.mark.parametrize("tail", [b"", b"torn"])
@@ -144,7 +144,7 @@ def test_line_start_when_there_are_many_lines_then_the_same_from_either_end(tail
     starts = [0]
     for line in lines:
         starts.append(starts[-1] + len(line))
-    assert [line_start(inbox, number, 1000) for number in range(1001)] == starts
+    assert [find_line_start(inbox, number, 1000) for number in range(1001)] == starts
 
 
 def test_count_when_it_has_more_digits_than_any_inbox_has_lines_then_is_past_the_end_of_all() -> None:

@@ -13,14 +13,14 @@ import pytest
 from sot_tui.base.disk import Disk
 from sot_tui.comm import cursor, frames, inbox, inbox_pages
 from sot_tui.comm.inbox import (
-    CursorNotSaved,
-    CursorSaved,
-    Filed,
+    AppendFailed,
     InboxBusy,
     InboxReadFailed,
-    NotFiled,
-    UnreadBatch,
+    MessagesAppended,
+    ReadPositionNotSaved,
+    ReadPositionSaved,
     UnreadCount,
+    UnreadMessageBatch,
 )
 from sot_tui.comm.inbox_pages import InboxLine
 from tests.mailbox import NAMELESS, TS, mail_home
@@ -88,7 +88,7 @@ def held(folder: Path, operation: int) -> int:
 def test_file_line_when_there_is_no_inbox_then_it_is_made_private_and_its_name_flushed(comm_home: Path) -> None:
     disk = WatchedDisk()
     home = mail_home(comm_home, disk=disk)
-    assert inbox.append_lines(home, "a", LINE) == Filed(0)
+    assert inbox.append_lines(home, "a", LINE) == MessagesAppended(0)
     assert (comm_home / "inbox" / "a.jsonl").read_bytes() == LINE
     for name in ("a.jsonl", "a.lock"):
         assert stat.S_IMODE((comm_home / "inbox" / name).stat().st_mode) == 0o600
@@ -102,7 +102,7 @@ def test_file_line_when_the_inbox_has_lines_then_opened_inside_the_lock_and_clos
     disk = WatchedDisk()
     home = mail_home(comm_home, disk=disk)
     put(comm_home, WHOLE)
-    assert inbox.append_lines(home, "a", LINE, "local m1") == Filed(0)
+    assert inbox.append_lines(home, "a", LINE, "local m1") == MessagesAppended(0)
     assert disk.steps[disk.steps.index("open a.lock") :] == [
         "open a.lock", "lock", "open a.jsonl", "write", "flush", "close a.jsonl", "unlock", "close a.lock",
     ]  # fmt: skip
@@ -136,7 +136,7 @@ def test_file_line_when_a_dead_writer_left_a_partial_then_cut_to_the_last_newlin
     home = mail_home(comm_home)
     put(comm_home, before)
     outcome = inbox.append_lines(home, "a", LINE)
-    assert outcome == Filed(len(before) - len(kept))
+    assert outcome == MessagesAppended(len(before) - len(kept))
     assert (comm_home / "inbox" / "a.jsonl").read_bytes() == kept + LINE
     assert inbox.format_partial_line_note("a", outcome) == (
         f"note: cut {len(before) - len(kept)} bytes of an unterminated line a dead writer left in @a's inbox"
@@ -144,7 +144,7 @@ def test_file_line_when_a_dead_writer_left_a_partial_then_cut_to_the_last_newlin
 
 
 def test_cut_note_when_nothing_was_cut_then_nothing_is_said() -> None:
-    assert inbox.format_partial_line_note("a", Filed(0)) == ""
+    assert inbox.format_partial_line_note("a", MessagesAppended(0)) == ""
 
 
 @pytest.mark.parametrize(("operation", "said"), [(fcntl.LOCK_EX, "1"), (fcntl.LOCK_SH, "0.05")])
@@ -157,14 +157,14 @@ def test_file_line_when_the_lock_is_held_then_nothing_is_appended(
     holder = held(comm_home, operation)
     outcome = inbox.append_lines(home, "a", LINE)
     os.close(holder)
-    assert outcome == NotFiled(f"the inbox lock for @a was held for {said}s — nothing was appended")
+    assert outcome == AppendFailed(f"the inbox lock for @a was held for {said}s — nothing was appended")
     assert (comm_home / "inbox" / "a.jsonl").read_bytes() == WHOLE + b"partial"
 
 
 def test_file_line_when_the_lock_fails_then_nothing_is_appended(comm_home: Path) -> None:
     home = mail_home(comm_home)
     (comm_home / "inbox" / "a.lock").mkdir()
-    assert inbox.append_lines(home, "a", LINE) == NotFiled(
+    assert inbox.append_lines(home, "a", LINE) == AppendFailed(
         "the inbox lock for @a failed (cannot open its lock file) — nothing was appended"
     )
     assert not (comm_home / "inbox" / "a.jsonl").exists()
@@ -173,13 +173,13 @@ def test_file_line_when_the_lock_fails_then_nothing_is_appended(comm_home: Path)
 def test_file_line_when_the_inbox_cannot_be_opened_then_the_kernels_reason(comm_home: Path) -> None:
     home = mail_home(comm_home)
     (comm_home / "inbox" / "a.jsonl").mkdir()
-    assert inbox.append_lines(home, "a", LINE) == NotFiled("the append failed: Is a directory")
+    assert inbox.append_lines(home, "a", LINE) == AppendFailed("the append failed: Is a directory")
 
 
 def test_file_line_when_the_inbox_folder_is_missing_then_it_is_made(comm_home: Path) -> None:
     home = mail_home(comm_home)
     (comm_home / "inbox").rmdir()
-    assert inbox.append_lines(home, "a", LINE) == Filed(0)
+    assert inbox.append_lines(home, "a", LINE) == MessagesAppended(0)
     assert stat.S_IMODE((comm_home / "inbox").stat().st_mode) == 0o700
 
 
@@ -223,7 +223,7 @@ def test_file_line_when_the_append_fails_then_cut_back_to_the_length_after_the_f
     home = mail_home(comm_home, disk=FaultyDisk(**{step: FULL}))
     put(comm_home, WHOLE + b"partial")
     outcome = inbox.append_lines(home, "a", LINE)
-    assert outcome == NotFiled("the append failed: No space left on device", 7)
+    assert outcome == AppendFailed("the append failed: No space left on device", 7)
     assert (comm_home / "inbox" / "a.jsonl").read_bytes() == WHOLE
 
 
@@ -238,20 +238,20 @@ def test_file_line_when_the_append_fails_then_the_cut_is_flushed_so_that_no_cras
     disk = FullDisk()
     home = mail_home(comm_home, disk=disk)
     put(comm_home, WHOLE)
-    assert isinstance(inbox.append_lines(home, "a", LINE), NotFiled)
+    assert isinstance(inbox.append_lines(home, "a", LINE), AppendFailed)
     assert disk.steps[-6:] == ["write", f"cut to {len(WHOLE)}", "flush", "close a.jsonl", "unlock", "close a.lock"]
 
 
 def test_file_line_when_the_new_inboxs_name_cannot_be_flushed_then_not_filed(comm_home: Path) -> None:
     home = mail_home(comm_home, disk=FaultyDisk(flush_folder=OSError(5, "Input/output error")))
-    assert inbox.append_lines(home, "a", LINE) == NotFiled("the append failed: Input/output error")
+    assert inbox.append_lines(home, "a", LINE) == AppendFailed("the append failed: Input/output error")
     assert (comm_home / "inbox" / "a.jsonl").read_bytes() == b""
 
 
 def test_file_line_when_it_cannot_be_cut_back_either_then_both_are_said(comm_home: Path) -> None:
     home = mail_home(comm_home, disk=FaultyDisk(flush=FULL, truncate=OSError(5, "Input/output error")))
     put(comm_home, WHOLE)
-    assert inbox.append_lines(home, "a", LINE) == NotFiled(
+    assert inbox.append_lines(home, "a", LINE) == AppendFailed(
         "the append failed: No space left on device; and it could not be cut back: Input/output error"
     )
 
@@ -271,7 +271,7 @@ def test_file_line_when_a_signal_interrupts_the_flush_then_cut_back_and_released
     with pytest.raises(KeyboardInterrupt):
         inbox.append_lines(home, "a", LINE)
     assert (comm_home / "inbox" / "a.jsonl").read_bytes() == WHOLE
-    assert inbox.append_lines(home, "a", LINE, wait_s=0) == Filed(0)
+    assert inbox.append_lines(home, "a", LINE, wait_s=0) == MessagesAppended(0)
 
 
 # -- the batch and its cursor
@@ -279,7 +279,7 @@ def test_file_line_when_a_signal_interrupts_the_flush_then_cut_back_and_released
 
 def test_read_batch_when_there_is_no_inbox_then_missing_and_no_lock_file_is_made(comm_home: Path) -> None:
     home = mail_home(comm_home)
-    assert inbox.read_unread_batch(home, "a") == UnreadBatch([], missing=True)
+    assert inbox.read_unread_batch(home, "a") == UnreadMessageBatch([], missing=True)
     assert os.listdir(comm_home / "inbox") == []
 
 
@@ -287,10 +287,10 @@ def test_read_batch_when_lines_are_new_then_they_and_the_cursor_from_their_bytes
     home = mail_home(comm_home)
     put(comm_home, WHOLE + LINE + b"garbage\n" + b"torn", cursor.format_cursor(1, WHOLE).encode())
     batch = inbox.read_unread_batch(home, "a")
-    assert batch == UnreadBatch([LINE[:-1], b"garbage"], start=1, total=3)
+    assert batch == UnreadMessageBatch([LINE[:-1], b"garbage"], start=1, total=3)
     assert (comm_home / "read" / "a.cursor").read_bytes() == cursor.format_cursor(1, WHOLE).encode()
     (comm_home / "inbox" / "a.jsonl").write_bytes(b"")  # the cursor comes from the batch, never from the file again
-    assert inbox.write_cursor(home, "a", batch) == CursorSaved()
+    assert inbox.write_cursor(home, "a", batch) == ReadPositionSaved()
     written = comm_home / "read" / "a.cursor"
     assert written.read_text() == cursor.format_cursor(3, b"garbage")
     assert stat.S_IMODE(written.stat().st_mode) == 0o600
@@ -301,20 +301,20 @@ def test_write_cursor_when_the_batch_is_empty_then_nothing_is_written(comm_home:
     home = mail_home(comm_home)
     put(comm_home, WHOLE, b"2 99-9")
     batch = inbox.read_unread_batch(home, "a")
-    assert batch == UnreadBatch(
+    assert batch == UnreadMessageBatch(
         [],
         start=1,
         total=1,
         note="note: the last line read from @a's inbox was cut back; reading from the line before it",
     )
-    assert inbox.write_cursor(home, "a", batch) == CursorSaved()
+    assert inbox.write_cursor(home, "a", batch) == ReadPositionSaved()
     assert (comm_home / "read" / "a.cursor").read_bytes() == b"2 99-9"
 
 
 def test_write_cursor_when_the_folder_is_missing_then_it_is_made(comm_home: Path) -> None:
     home = mail_home(comm_home)
     (comm_home / "read").rmdir()
-    assert inbox.write_cursor(home, "a", UnreadBatch([b"x"])) == CursorSaved()
+    assert inbox.write_cursor(home, "a", UnreadMessageBatch([b"x"])) == ReadPositionSaved()
     assert (comm_home / "read" / "a.cursor").read_text() == cursor.format_cursor(1, b"x")
     assert stat.S_IMODE((comm_home / "read").stat().st_mode) == 0o700
 
@@ -322,8 +322,8 @@ def test_write_cursor_when_the_folder_is_missing_then_it_is_made(comm_home: Path
 def test_write_cursor_when_the_disk_is_full_then_it_stays_and_nothing_is_left(comm_home: Path) -> None:
     home = mail_home(comm_home, disk=FaultyDisk(flush=FULL))
     put(comm_home, WHOLE, b"0")
-    stays = inbox.write_cursor(home, "a", UnreadBatch([b"x"]))
-    assert stays == CursorNotSaved(
+    stays = inbox.write_cursor(home, "a", UnreadMessageBatch([b"x"]))
+    assert stays == ReadPositionNotSaved(
         "WARNING: the read cursor for @a could not be written (No space left on device) — "
         "these messages will show again"
     )
@@ -348,7 +348,7 @@ def test_read_batch_when_another_reader_holds_the_lock_then_read(comm_home: Path
     home = mail_home(comm_home)
     put(comm_home, WHOLE)
     holder = held(comm_home, fcntl.LOCK_SH)
-    assert inbox.read_unread_batch(home, "a") == UnreadBatch([WHOLE[:-1]], total=1)
+    assert inbox.read_unread_batch(home, "a") == UnreadMessageBatch([WHOLE[:-1]], total=1)
     os.close(holder)
 
 
@@ -356,8 +356,8 @@ def test_read_batch_when_it_has_read_then_a_writer_passes_at_once(comm_home: Pat
     """RDR-03: poll reads once and releases the lock before it prints."""
     home = mail_home(comm_home)
     put(comm_home, WHOLE)
-    assert isinstance(inbox.read_unread_batch(home, "a"), UnreadBatch)
-    assert inbox.append_lines(home, "a", LINE, wait_s=0) == Filed(0)
+    assert isinstance(inbox.read_unread_batch(home, "a"), UnreadMessageBatch)
+    assert inbox.append_lines(home, "a", LINE, wait_s=0) == MessagesAppended(0)
 
 
 @pytest.mark.parametrize("record", [None, "none\n", "local somebody-else\nm2\n", "nfs4 server:/export\nm1\n"])
@@ -371,7 +371,7 @@ def test_read_batch_when_no_writer_would_append_here_then_no_lock_is_asked_for(
         path.write_text(record)
     put(comm_home, WHOLE)
     holder = held(comm_home, fcntl.LOCK_EX)
-    assert inbox.read_unread_batch(home, "a") == UnreadBatch([WHOLE[:-1]], total=1)
+    assert inbox.read_unread_batch(home, "a") == UnreadMessageBatch([WHOLE[:-1]], total=1)
     os.close(holder)
 
 
@@ -383,7 +383,7 @@ def test_read_batch_when_the_lock_fails_then_a_warning_and_the_read_runs_without
         "WARNING: the inbox lock for @a failed (cannot open its lock file) — "
         "reading without it; a line may show twice, none is lost"
     )
-    assert inbox.read_unread_batch(home, "a") == UnreadBatch([WHOLE[:-1]], total=1, warning=warning)
+    assert inbox.read_unread_batch(home, "a") == UnreadMessageBatch([WHOLE[:-1]], total=1, warning=warning)
     assert inbox.count_unread(home, "a") == UnreadCount(1, 1, TS, warning, 1)
 
 
@@ -405,7 +405,7 @@ def test_read_batch_when_the_cursor_cannot_be_read_then_everything_shows_again(c
     home = mail_home(comm_home)
     put(comm_home, WHOLE)
     (comm_home / "read" / "a.cursor").mkdir()
-    assert inbox.read_unread_batch(home, "a") == UnreadBatch([WHOLE[:-1]], total=1)
+    assert inbox.read_unread_batch(home, "a") == UnreadMessageBatch([WHOLE[:-1]], total=1)
 
 
 def test_read_batch_when_the_cursor_moves_meanwhile_then_it_is_not_taken_for_a_cut_back(comm_home: Path) -> None:
@@ -425,7 +425,7 @@ def test_read_batch_when_the_cursor_moves_meanwhile_then_it_is_not_taken_for_a_c
 
     home = mail_home(comm_home, disk=RacedDisk(), procs=NAMELESS)
     put(comm_home, WHOLE, cursor.format_cursor(1, WHOLE).encode())
-    assert inbox.read_unread_batch(home, "a") == UnreadBatch([LINE[:-1]], start=1, total=2)
+    assert inbox.read_unread_batch(home, "a") == UnreadMessageBatch([LINE[:-1]], start=1, total=2)
 
 
 # -- the count
@@ -457,8 +457,8 @@ def test_mailbox_stamp_when_inbox_or_cursor_change_then_another_one(comm_home: P
     for change in (
         lambda: inbox.append_lines(home, "a", LINE),
         lambda: inbox.append_lines(home, "a", LINE),
-        lambda: inbox.write_cursor(home, "a", UnreadBatch([LINE[:-1]])),
-        lambda: inbox.write_cursor(home, "a", UnreadBatch([LINE[:-1]], start=1)),
+        lambda: inbox.write_cursor(home, "a", UnreadMessageBatch([LINE[:-1]])),
+        lambda: inbox.write_cursor(home, "a", UnreadMessageBatch([LINE[:-1]], start=1)),
     ):
         change()
         stamps.append(inbox.mailbox_fingerprint(home, "a"))
@@ -537,9 +537,9 @@ def test_peek_when_there_is_no_inbox_then_nothing(comm_home: Path) -> None:
 def test_file_line_when_read_back_then_the_same_message(comm_home: Path) -> None:
     home = mail_home(comm_home)
     body = "né\n\x1b[31m\x7f\0 🚢"
-    assert inbox.append_lines(home, "a", frames.encode_frame("b", "a", "r", body, TS)) == Filed(0)
+    assert inbox.append_lines(home, "a", frames.encode_frame("b", "a", "r", body, TS)) == MessagesAppended(0)
     batch = inbox.read_unread_batch(home, "a")
-    assert isinstance(batch, UnreadBatch)
+    assert isinstance(batch, UnreadMessageBatch)
     assert json.loads(batch.lines[0])["msg"] == body
 
 
@@ -551,5 +551,5 @@ def test_read_batch_when_only_the_first_line_of_a_big_inbox_was_shown_then_all_o
     lines = numbered(9)
     put(comm_home, b"".join(lines), cursor.format_cursor(1, lines[0]).encode())
     batch = inbox.read_unread_batch(home, "a")
-    assert isinstance(batch, UnreadBatch)
+    assert isinstance(batch, UnreadMessageBatch)
     assert (batch.start, batch.lines, batch.note) == (1, [line[:-1] for line in lines[1:]], "")

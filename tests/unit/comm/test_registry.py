@@ -13,7 +13,7 @@ import pytest
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import UsageError
-from sot_tui.base.race_points import set_listener
+from sot_tui.base.race_points import set_race_point_listener
 from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.comm.registry import Registry, RegistryReadFailed, RegistryWriteFailed, RegistryWritten, update
@@ -410,11 +410,11 @@ def test_clear_done_when_the_lock_is_held_then_says_why_after_a_second(home: Com
 def test_replace_when_a_test_listens_then_it_comes_through_each_named_point_in_order(home: CommHome) -> None:
     """The races of the stress tests are made at these points: one that is not said is a race that is never run."""
     points: list[str] = []
-    set_listener(points.append)
+    set_race_point_listener(points.append)
     try:
         assert isinstance(update(home, set_summary("x"), RegistryTimeout.RULED), RegistryWritten)
     finally:
-        set_listener(None)
+        set_race_point_listener(None)
     assert [point for point in points if point != "lock.recorded"] == [
         "lock.taken",
         "registry.read",

@@ -13,7 +13,7 @@ import pytest
 
 from sot_tui.base.errors import UsageError
 from sot_tui.base.process_proof import ProcessRecord
-from sot_tui.base.race_points import set_listener
+from sot_tui.base.race_points import set_race_point_listener
 from sot_tui.comm import lock_files, registry_lock
 from sot_tui.comm.home import CommHome
 from sot_tui.comm.lock_files import LockFileState
@@ -86,9 +86,9 @@ def world(tmp_path: Path) -> Iterator[World]:
 @pytest.fixture
 def points() -> Iterator[list[str]]:
     found: list[str] = []
-    set_listener(found.append)
+    set_race_point_listener(found.append)
     yield found
-    set_listener(None)
+    set_race_point_listener(None)
 
 
 def taken(outcome: HeldRegistryLock | LockNotAcquired) -> HeldRegistryLock:
@@ -550,11 +550,11 @@ def test_take_when_another_retakes_first_then_the_retake_fails_and_nobody_is_rem
             done.append(point)
             world.hold(other)
 
-    set_listener(at)
+    set_race_point_listener(at)
     try:
         sentence = refused(acquire(world.process(), RegistryTimeout.HEARTBEAT))
     finally:
-        set_listener(None)
+        set_race_point_listener(None)
     assert done == ["lock.removed"]
     assert world.holder() == other.line
     assert ": it took the lock during the reclaim. If it is dead," in sentence

@@ -185,7 +185,7 @@ async def test_mail_of_the_person_when_it_is_polled_and_listed_then_the_cursor_m
     home = put(comm_home)
     async with client_of(kind, home, pool) as at:
         line = frames.encode_frame("anna", "operator-box", "r", "hello", format_timestamp(home.clock.now()))
-        assert isinstance(inbox.append_lines(home, "operator-box", line), inbox.Filed)
+        assert isinstance(inbox.append_lines(home, "operator-box", line), inbox.MessagesAppended)
         await until(lambda: at.client.fleet.get_mail("operator-box").unread == 1, "the count")
         polled = await at.client.run_command(ReadInbox("operator-box", poll=True))
         assert [letter.text for letter in polled.letters] == ["hello"]

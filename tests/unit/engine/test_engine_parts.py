@@ -38,7 +38,7 @@ if TYPE_CHECKING:
 def test_operator_when_asked_then_has_a_handle_and_a_self_file_that_names_no_row(
     wanted: str, host: str, handle: str, file: str, comm_home: Path
 ) -> None:
-    found = operator.get_operator(CommHome(str(comm_home)), {"SOT_SELF_HOST": host}, wanted)
+    found = operator.get_user_identity(CommHome(str(comm_home)), {"SOT_SELF_HOST": host}, wanted)
     if host == "box":
         assert (found.handle, found.pin.self_file) == (handle, f"{comm_home}/self/{file}")
     assert "__" not in os.path.basename(found.pin.self_file)
@@ -48,7 +48,7 @@ def test_operator_when_asked_then_has_a_handle_and_a_self_file_that_names_no_row
 
 def test_operator_when_the_settings_name_no_handle_then_is_refused(comm_home: Path) -> None:
     with pytest.raises(RefusedError, match="no handle"):
-        operator.get_operator(CommHome(str(comm_home)), {"SOT_SELF_HOST": "box"}, "no handle")
+        operator.get_user_identity(CommHome(str(comm_home)), {"SOT_SELF_HOST": "box"}, "no handle")
 
 
 # -- executors and duties -------------------------------------------------------------------------------------------
@@ -240,9 +240,9 @@ def test_operator_when_the_home_is_reached_otherwise_or_was_moved_then_is_the_sa
 
     def sender(path: Path) -> str | None:
         home = CommHome(str(path))
-        person = operator.get_operator(home, environ, "")
-        assert operator.join_as_operator(home, environ, person) == "operator-box"
-        return identity.send_refusal_reason(operator.verify_operator(home, environ, person))
+        person = operator.get_user_identity(home, environ, "")
+        assert operator.register_user_address(home, environ, person) == "operator-box"
+        return identity.send_refusal_reason(operator.verify_user_address(home, environ, person))
 
     comm_home.parent.mkdir(exist_ok=True)
     assert sender(comm_home) is None

@@ -13,7 +13,7 @@ from sot_tui.base.errors import UnreadableError
 from sot_tui.comm.home import CommHome
 from sot_tui.engine import event_log
 from sot_tui.engine.client import EventLogEntry, EventTopic
-from sot_tui.engine.event_log import EventLogBuffer, LogMessage
+from sot_tui.engine.event_log import EventDescription, EventLogBuffer
 from sot_tui.engine.fleet_events import (
     EngineRoleDecided,
     FleetEvent,
@@ -40,7 +40,7 @@ UNREAD = RegistryLoadFailed(missing=False, reason="it is empty")
 READ = RegistryLoaded(MappingProxyType({"a": Agent("a")}), 1, 10.0)
 
 
-def lines(*events: FleetEvent) -> list[LogMessage]:
+def lines(*events: FleetEvent) -> list[EventDescription]:
     """Return what is told while these events come in."""
     fleet, said = Fleet(home="/comm"), []
     for event in events:
@@ -53,25 +53,25 @@ def lines(*events: FleetEvent) -> list[LogMessage]:
 
 CASES = [
     pytest.param(
-        [LogEvent(EventTopic.MAIL, "filed -> @b")], [LogMessage(EventTopic.MAIL, "filed -> @b")],
+        [LogEvent(EventTopic.MAIL, "filed -> @b")], [EventDescription(EventTopic.MAIL, "filed -> @b")],
         id="what-happened-says-itself"
     ),
     pytest.param(
         [ServiceFailed("watch", "gone; next try in 0.5 s", 1.0), ServiceFailed("watch", "gone; next try in 1 s", 2.0)],
         [
-            LogMessage(EventTopic.DUTY, "watch: gone; next try in 0.5 s", good=False),
-            LogMessage(EventTopic.DUTY, "watch: gone; next try in 1 s", good=False),
+            EventDescription(EventTopic.DUTY, "watch: gone; next try in 0.5 s", good=False),
+            EventDescription(EventTopic.DUTY, "watch: gone; next try in 1 s", good=False),
         ],
         id="each-try-of-a-duty",
     ),
     pytest.param(
         [ServiceFailed("watch", "gone", 1.0), ServiceFailed("watch", "gone", 2.0)],
-        [LogMessage(EventTopic.DUTY, "watch: gone", good=False)],
+        [EventDescription(EventTopic.DUTY, "watch: gone", good=False)],
         id="the-same-fault-once",
     ),
     pytest.param(
         [ServiceFailed("watch", "gone", 1.0), ServiceRecovered("watch"), ServiceRecovered("watch")],
-        [LogMessage(EventTopic.DUTY, "watch: gone", good=False), LogMessage(EventTopic.DUTY, "watch: it works again")],
+        [EventDescription(EventTopic.DUTY, "watch: gone", good=False), EventDescription(EventTopic.DUTY, "watch: it works again")],
         id="a-duty-that-works-again",
     ),
     pytest.param([ServiceRecovered("look")], [], id="a-duty-that-works"),
@@ -79,8 +79,8 @@ CASES = [
     pytest.param(
         [READ, UNREAD, UNREAD, READ],
         [
-            LogMessage(EventTopic.REGISTRY, "it could not be read: it is empty", good=False),
-            LogMessage(EventTopic.REGISTRY, "it can be read again"),
+            EventDescription(EventTopic.REGISTRY, "it could not be read: it is empty", good=False),
+            EventDescription(EventTopic.REGISTRY, "it can be read again"),
         ],
         id="an-unreadable-spell",
     ),
@@ -88,12 +88,12 @@ CASES = [
     pytest.param(
         [LockInspected(HELD, 1.0), LockInspected(HELD, 3.5), LockInspected(HELD, 9.0), LockInspected(FREE, 10.0)],
         [
-            LogMessage(
+            EventDescription(
                 EventTopic.LOCK,
                 "the registry lock is held for 2s by box pid 1 start 2: alive: pid 1 runs",
                 good=False,
             ),
-            LogMessage(EventTopic.LOCK, "the registry lock that was held by box pid 1 start 2 is free again"),
+            EventDescription(EventTopic.LOCK, "the registry lock that was held by box pid 1 start 2 is free again"),
         ],
         id="a-wedged-lock",
     ),
@@ -101,18 +101,18 @@ CASES = [
         [LockInspected(HELD, 1.0), LockInspected(HELD, 3.5),
             LockInspected(HELD._replace(record="s", holder="x pid 3"), 4.0)],
         [
-            LogMessage(
+            EventDescription(
                 EventTopic.LOCK,
                 "the registry lock is held for 2s by box pid 1 start 2: alive: pid 1 runs",
                 good=False,
             ),
-            LogMessage(EventTopic.LOCK, "the registry lock that was held by box pid 1 start 2 is held by x pid 3 now"),
+            EventDescription(EventTopic.LOCK, "the registry lock that was held by box pid 1 start 2 is held by x pid 3 now"),
         ],
         id="a-lock-that-changes-hands",
     ),
     pytest.param(
         [VIEWS, FleetFieldsUpdated({"operator": "me"}), VIEWS, EngineRoleDecided(EngineRole.HOST)],
-        [LogMessage(EventTopic.ENGINE, "pid 4 runs it"), LogMessage(EventTopic.ENGINE, "started, watching /comm")],
+        [EventDescription(EventTopic.ENGINE, "pid 4 runs it"), EventDescription(EventTopic.ENGINE, "started, watching /comm")],
         id="a-viewer-that-takes-over",
     ),
     pytest.param(
@@ -124,7 +124,7 @@ CASES = [
 
 @pytest.mark.parametrize(("events", "said"), CASES)
 def test_line_when_an_event_comes_then_says_what_was_done_or_decided(
-    events: list[FleetEvent], said: list[LogMessage]
+    events: list[FleetEvent], said: list[EventDescription]
 ) -> None:
     assert lines(*events) == said
 
@@ -132,7 +132,7 @@ def test_line_when_an_event_comes_then_says_what_was_done_or_decided(
 def test_memory_when_it_is_full_then_holds_the_newest_lines_and_counts_on() -> None:
     book = EventLogBuffer()
     for number in range(event_log.MEMORY_LINES + 5):
-        book.add(LogMessage(EventTopic.MAIL, f"line {number}"), 1.0)
+        book.add(EventDescription(EventTopic.MAIL, f"line {number}"), 1.0)
     assert book.last_number == event_log.MEMORY_LINES + 5
     assert len(book.get_lines_after(0)) == len(book.get_unwritten_lines()) == event_log.MEMORY_LINES
     assert book.get_lines_after(book.last_number - 2) == (

@@ -16,7 +16,7 @@ from sot_tui.base.clock import SystemClock, format_timestamp
 from sot_tui.comm import inbox_lock
 from sot_tui.comm.inbox_lock import HeldInboxLock, LockMode
 from sot_tui.engine.executors import GrowingThreadPool
-from sot_tui.engine.mail.filer import FilingFailure, FilingRequest, FilingSuccess, MessageFiler
+from sot_tui.engine.mail.filer import DeliveryRequest, InboxDeliverer, InboxDeliveryFailure, InboxDeliverySuccess
 from tests.faults.disks import Counting, Step
 from tests.mailbox import mail_home
 
@@ -48,13 +48,13 @@ class Site:
     def __init__(self, home: CommHome, disk: Flushes, pool: GrowingThreadPool) -> None:
         self.home, self.disk = home, disk
         self.log: list[tuple[str, bool]] = []
-        self.filer = MessageFiler(
+        self.filer = InboxDeliverer(
             home, os.environ, "atlas", pool.run, lambda words, good: self.log.append((words, good))
         )
 
-    def send(self, *texts: str) -> list[asyncio.Task[FilingSuccess | FilingFailure]]:
+    def send(self, *texts: str) -> list[asyncio.Task[InboxDeliverySuccess | InboxDeliveryFailure]]:
         """Hand messages over, each by a sender of its own."""
-        return [asyncio.create_task(self.filer.file(FilingRequest("a", "h", text))) for text in texts]
+        return [asyncio.create_task(self.filer.deliver_message(DeliveryRequest("a", "h", text))) for text in texts]
 
     def there(self) -> list[str]:
         """Return the texts in the inbox."""
@@ -72,7 +72,9 @@ def site(comm_home: Path) -> Iterator[Site]:
     pool.close()
 
 
-async def held_up(site: Site, first: str, *texts: str) -> list[asyncio.Task[FilingSuccess | FilingFailure]]:
+async def held_up(
+    site: Site, first: str, *texts: str
+) -> list[asyncio.Task[InboxDeliverySuccess | InboxDeliveryFailure]]:
     """Hand messages over while another process writes: the first waits for its lock, the others for the first."""
     held = inbox_lock.acquire(site.home, "h", LockMode.WRITER, "none@m1", 0)
     assert isinstance(held, HeldInboxLock)
@@ -87,7 +89,7 @@ async def held_up(site: Site, first: str, *texts: str) -> list[asyncio.Task[Fili
 
 async def test_messages_when_they_wait_for_one_inbox_then_one_flush_keeps_them_all(site: Site) -> None:
     sent = await held_up(site, "first", "b", "c", "d")
-    assert await asyncio.gather(*sent) == [FilingSuccess()] * 4
+    assert await asyncio.gather(*sent) == [InboxDeliverySuccess()] * 4
     assert site.there() == ["first", "b", "c", "d"]
     assert site.disk.flushed == 2
 
@@ -95,18 +97,18 @@ async def test_messages_when_they_wait_for_one_inbox_then_one_flush_keeps_them_a
 async def test_messages_when_their_flush_fails_then_all_of_them_are_refused_and_none_is_there(site: Site) -> None:
     site.disk.failing = {2}
     sent = await held_up(site, "first", "b", "c")
-    failed = FilingFailure("file_failed", "the append failed: Input/output error")
-    assert await asyncio.gather(*sent) == [FilingSuccess(), failed, failed]
+    failed = InboxDeliveryFailure("file_failed", "the append failed: Input/output error")
+    assert await asyncio.gather(*sent) == [InboxDeliverySuccess(), failed, failed]
     assert site.there() == ["first"]
     assert Counter(site.log) == {(f"mail to @h was not filed: {failed.sentence}", False): 2}
-    assert await asyncio.gather(*site.send("later")) == [FilingSuccess()]
+    assert await asyncio.gather(*site.send("later")) == [InboxDeliverySuccess()]
 
 
 async def test_messages_when_the_sender_of_one_is_gone_then_the_others_are_answered(site: Site) -> None:
     first, gone, other = await held_up(site, "first", "gone", "other")
     first.cancel()
     gone.cancel()
-    assert await other == FilingSuccess()
+    assert await other == InboxDeliverySuccess()
     assert site.there() == ["first", "gone", "other"]
 
 
@@ -117,4 +119,4 @@ async def test_messages_when_the_thread_breaks_then_each_sender_hears_of_it_and_
         broken.setattr("sot_tui.comm.frames.encode_frame", lambda *_: 1 / 0)
         faults = await asyncio.gather(*site.send("a", "b"), return_exceptions=True)
     assert [type(fault) for fault in faults] == [ZeroDivisionError] * 2
-    assert await asyncio.gather(*site.send("later")) == [FilingSuccess()]
+    assert await asyncio.gather(*site.send("later")) == [InboxDeliverySuccess()]

@@ -150,7 +150,7 @@ async def test_mail_of_the_operator_when_two_dashboards_are_open_then_one_alone_
         await until(joined(first), "the join")
         await until(joined(second), "the second sees it")
         line = frames.encode_frame("anna", "operator-box", "r", "hello", format_timestamp(home.clock.now()))
-        assert isinstance(inbox.append_lines(home, "operator-box", line), inbox.Filed)
+        assert isinstance(inbox.append_lines(home, "operator-box", line), inbox.MessagesAppended)
         seen = await second.run_command(ReadInbox("operator-box", poll=True))
         assert ([letter.text for letter in seen.letters], seen.batch, seen.fault) == (["hello"], 0, "")
         assert not cursor.exists()

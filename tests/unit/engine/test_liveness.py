@@ -78,17 +78,17 @@ def test_stamp_when_no_row_runs_then_takes_no_lock(home: CommHome) -> None:
 def test_pass_when_handles_change_or_a_minute_goes_by_then_is_due() -> None:
     """A stamp is due after 60 s, or as soon as the set of handles changes."""
     clock = JumpingClock()
-    passes = liveness.LastSeenSchedule(clock)
+    passes = liveness.HeartbeatSchedule(clock)
     assert not passes.is_due(())
     assert passes.is_due(("a",))
-    passes.record_pass(("a",))
+    passes.record_heartbeat_round(("a",))
     clock.pass_(59.9)
     assert not passes.is_due(("a",))
     assert passes.is_due(("a", "b"))
     assert passes.is_due(())
     clock.pass_(0.1)
     assert passes.is_due(("a",))
-    passes.record_pass(())
+    passes.record_heartbeat_round(())
     clock.pass_(500.0)
     assert not passes.is_due(())
 
@@ -97,9 +97,9 @@ def test_pass_when_handles_change_or_a_minute_goes_by_then_is_due() -> None:
 def test_pass_when_the_wall_clock_alone_has_moved_then_is_due_at_once(step: float) -> None:
     """After a night's sleep each row was stale, and refused its mail, until the rest of the old minute had gone by."""
     clock = JumpingClock()
-    passes = liveness.LastSeenSchedule(clock)
-    passes.record_pass(("a",))
+    passes = liveness.HeartbeatSchedule(clock)
+    passes.record_heartbeat_round(("a",))
     clock.wall += step
     assert passes.is_due(("a",))
-    passes.record_pass(("a",))
+    passes.record_heartbeat_round(("a",))
     assert not passes.is_due(("a",))

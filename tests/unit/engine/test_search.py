@@ -37,7 +37,7 @@ def searched(
     notes: list[str] = []
     command, parts = SearchMail(tuple(words.split()), sender, owner), 0
     while True:
-        part = search.search_next_chunk(home, store, command)
+        part = search.search_next_mail_chunk(home, store, command)
         found += part.letters
         notes += part.notes
         parts += 1

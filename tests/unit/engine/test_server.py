@@ -18,7 +18,7 @@ import pytest
 from sot_tui.base.errors import RefusedError
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.control import connection, listener, server
-from sot_tui.engine.rows.row import RowPhase
+from sot_tui.engine.rows.row import TerminalPhase
 from tests.caller import DEADLINE_S, Caller, burst, hello, request
 from tests.daemons import Daemon, daemon
 from tests.mailbox import mail_home
@@ -608,7 +608,7 @@ async def test_daemon_when_it_ends_just_as_somebody_connects_then_no_connection_
 
 
 async def test_drain_when_a_request_is_under_way_then_it_is_answered_and_no_other_one_begins(one: Daemon) -> None:
-    row = one.rows.add("web", phase=RowPhase.READY)
+    row = one.rows.add("web", phase=TerminalPhase.READY)
     one.rows.hold = asyncio.Event()
     async with Caller(one.path) as caller:
         await caller.greet()
@@ -625,7 +625,7 @@ async def test_drain_when_a_request_is_under_way_then_it_is_answered_and_no_othe
 
 
 async def test_drain_when_a_request_never_ends_then_it_is_not_waited_for(one: Daemon) -> None:
-    row = one.rows.add("web", phase=RowPhase.READY)
+    row = one.rows.add("web", phase=TerminalPhase.READY)
     one.rows.hold = asyncio.Event()
     async with Caller(one.path) as caller:
         await caller.greet()

@@ -40,4 +40,7 @@ def test_session_when_it_is_in_a_container_then_it_is_on_one_line(comm_home, row
     lines = session_matching.match_sessions_to_agents(
         fleet, [session], handle_links.read_handle_links(home, environ, agents), NOW
     )
-    assert list(lines) == {"row": [rules.row_key(row.id)], "own": [rules.session_key(session)], "nowhere": []}[where]
+    assert (
+        list(lines)
+        == {"row": [rules.terminal_list_key(row.id)], "own": [rules.session_key(session)], "nowhere": []}[where]
+    )

@@ -15,16 +15,16 @@ from sot_tui.fleet.registry_entry import parse_agent
 from sot_tui.fleet.state import (
     collect_attention_needs,
     compute_fleet_counts,
-    describe_how_row_ended,
+    describe_how_program_ended,
     display_status,
     find_agent,
-    find_row,
-    label_or_handle,
+    find_terminal,
+    label_or_address,
     list_agents,
-    live_handle_in_row,
+    live_address_in_terminal,
     program_name,
-    row_key,
     sorted_agent_keys,
+    terminal_list_key,
 )
 from sot_tui.fleet.user_marks import UserMarks
 from sot_tui.fleet.values import Fleet, LockPhase, LockState, Mail, MailCountStatus, RowSnapshot, State
@@ -63,10 +63,10 @@ def test_row_when_an_entry_stands_for_it_then_has_no_line_of_its_own(
 ) -> None:
     fleet = fleet_of(row, **said)
     keys = [one.handle for one in list_agents(fleet)]
-    assert (row_key(row.id) in keys) is alone
-    one = find_agent(fleet, row_key(row.id))
+    assert (terminal_list_key(row.id) in keys) is alone
+    one = find_agent(fleet, terminal_list_key(row.id))
     assert one is not None
-    assert (one.handle == row_key(row.id), find_row(fleet, one)) == (alone, row)
+    assert (one.handle == terminal_list_key(row.id), find_terminal(fleet, one)) == (alone, row)
     assert sorted(sorted_agent_keys(fleet, NOW)) == sorted(keys)
     assert sum(compute_fleet_counts(fleet, NOW).by_state.values()) == len(keys)
 
@@ -86,10 +86,10 @@ def test_row_when_an_entry_stands_for_it_then_has_no_line_of_its_own(
 def test_line_when_no_session_has_joined_then_is_never_idle(row: RowSnapshot, state: State, summary: str) -> None:
     """Without evidence of a state, the nav says what is missing and never shows idle."""
     fleet = fleet_of(row)
-    one = find_agent(fleet, row_key(row.id))
+    one = find_agent(fleet, terminal_list_key(row.id))
     assert one is not None
     shown = display_status(fleet, one, NOW)
-    assert (label_or_handle(one), shown.state, shown.summary, shown.doubtful) == ("Api", state, summary, True)
+    assert (label_or_address(one), shown.state, shown.summary, shown.doubtful) == ("Api", state, summary, True)
     assert collect_attention_needs(fleet, NOW) == ()
     said = dict(explain_agent_state(fleet, one, NOW))
     assert said["why"].startswith("its process is gone" if state is State.ENDED else "no status has come")
@@ -116,17 +116,23 @@ def test_need_when_a_blocked_ones_run_is_over_then_nobody_is_asked_any_more() ->
 def test_order_when_rows_have_no_entry_then_they_stand_among_the_others_by_state_and_name() -> None:
     silent, ended = API, OVER._replace(handle="")
     fleet = fleet_of(silent, ended, zeta=entry(), anna=entry(state="idle"), gone=entry(7200))
-    assert sorted_agent_keys(fleet, NOW) == ("anna", row_key(silent.id), "zeta", row_key(ended.id), "gone")
+    assert sorted_agent_keys(fleet, NOW) == (
+        "anna",
+        terminal_list_key(silent.id),
+        "zeta",
+        terminal_list_key(ended.id),
+        "gone",
+    )
 
 
 @pytest.mark.parametrize(
     ("text", "found"),
     [
-        ("api", [row_key(API.id)]),
-        ("state:ended", [row_key(OVER.id)]),
-        ("reported", [row_key(API.id)]),
-        ("host:box !state:ended", ["anna", row_key(API.id)]),
-        ("!api", ["anna", row_key(OVER.id)]),
+        ("api", [terminal_list_key(API.id)]),
+        ("state:ended", [terminal_list_key(OVER.id)]),
+        ("reported", [terminal_list_key(API.id)]),
+        ("host:box !state:ended", ["anna", terminal_list_key(API.id)]),
+        ("!api", ["anna", terminal_list_key(OVER.id)]),
     ],
 )
 def test_filter_when_rows_have_no_entry_then_finds_them_by_the_same_words(text: str, found: list[str]) -> None:
@@ -150,15 +156,20 @@ def test_filter_when_rows_have_no_entry_then_finds_them_by_the_same_words(text: 
 def test_joined_when_a_live_session_of_the_row_has_said_so_then_is_its_handle(
     said: dict[str, dict[str, object]], handle: str
 ) -> None:
-    assert live_handle_in_row(fleet_of(API, **said), API.id, NOW) == handle
+    assert live_address_in_terminal(fleet_of(API, **said), API.id, NOW) == handle
 
 
 def test_row_of_when_asked_of_an_entry_then_is_the_row_of_this_box_alone() -> None:
     bound = entry(workspace_id="ws-api-1")
     fleet = fleet_of(API, OVER, a=bound, b=entry(host="mac", workspace_id="ws-api-1"), c=entry(), web_box=entry())
-    assert [find_row(fleet, fleet.agents[handle]) for handle in ("a", "b", "c", "web-box")] == [API, None, None, OVER]
+    assert [find_terminal(fleet, fleet.agents[handle]) for handle in ("a", "b", "c", "web-box")] == [
+        API,
+        None,
+        None,
+        OVER,
+    ]
     assert [program_name(row) for row in (API, OVER, None)] == ["shell", "claude", ""]
-    assert [describe_how_row_ended(row) for row in (API, None)] == ["", ""]
+    assert [describe_how_program_ended(row) for row in (API, None)] == ["", ""]
 
 
 def test_json_when_a_row_has_no_entry_then_is_a_line_without_a_handle() -> None:

@@ -124,7 +124,7 @@ def test_list_before_the_engine_when_none_runs_then_it_has_the_sessions_and_what
     assert from_registry.build_startup_fleet(home, os.environ, settings) is None
     entries = {"a": {"state": "blocked"}, from_registry.operator_handle("box", settings): {}}
     Path(home.registry).write_text(json.dumps({"protocol_version": 1, "agents": entries}))
-    assert not snoozes.write(home, os.environ, {"a": Snooze("blocked", "", 0, "")})
+    assert not snoozes.write_snoozes(home, os.environ, {"a": Snooze("blocked", "", 0, "")})
     found = from_registry.build_startup_fleet(home, os.environ, settings)
     assert (list(found.agents), list(found.aside), found.host, found.operator) == (["a"], ["a"], "box", "")
 

@@ -27,7 +27,7 @@ def test_handle_stays_with_its_process_when_its_conversation_is_open_twice(times
 
 def test_dialog_on_a_rows_screen_stands_in_for_its_own_request_only():
     row = RowSnapshot("ws-1", "shop", "shop", "/shop", "claude", "ready", report=StatusReport(BLOCKED, since=1.0))
-    key = rules.row_key(row.id)
+    key = rules.terminal_list_key(row.id)
     requests = {
         name: Request(name, "same", needs.TERMINAL, 1.0, "permission", name, (name,), (), asker=name, command=command)
         for name, command in (("ann", "make"), ("bob", "make lint"))

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 def test_rows_when_no_daemon_is_there_then_there_are_none(comm_home: Path) -> None:
-    assert scan.fetch_rows_from_daemon(CommHome(str(comm_home)), os.environ, "box") == ()
+    assert scan.fetch_terminals_from_daemon(CommHome(str(comm_home)), os.environ, "box") == ()
 
 
 def test_rows_when_the_daemon_does_not_answer_then_they_are_not_known(
@@ -27,4 +27,7 @@ def test_rows_when_the_daemon_does_not_answer_then_they_are_not_known(
     with socket.socket(socket.AF_UNIX) as mute:
         mute.bind(path)
         mute.listen()
-        assert scan.fetch_rows_from_daemon(CommHome(str(comm_home)), {**os.environ, "SOT_SOCKET": path}, "box") is None
+        assert (
+            scan.fetch_terminals_from_daemon(CommHome(str(comm_home)), {**os.environ, "SOT_SOCKET": path}, "box")
+            is None
+        )

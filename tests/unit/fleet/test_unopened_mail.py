@@ -37,9 +37,9 @@ def whole(state: str) -> dict[str, object]:
 
 
 def test_waits_when_written_then_they_are_read_back_and_who_has_none_is_not_named(home: CommHome, state: str) -> None:
-    assert unopened_mail.read(home, state) == {}
-    unopened_mail.write(home, state, {"a": [ONE, TWO], "b": []})
-    assert unopened_mail.read(home, state) == {"a": (ONE, TWO)}
+    assert unopened_mail.read_unopened_messages(home, state) == {}
+    unopened_mail.write_unopened_messages(home, state, {"a": [ONE, TWO], "b": []})
+    assert unopened_mail.read_unopened_messages(home, state) == {"a": (ONE, TWO)}
     assert list(whole(state).values()) == [{"a": [list(ONE), list(TWO)]}]
     assert os.stat(state).st_mode & 0o777 == 0o700
 
@@ -48,10 +48,13 @@ def test_waits_of_another_comm_home_when_written_then_both_stand_and_an_empty_on
     home: CommHome, state: str
 ) -> None:
     other = home._replace(path=home.path.replace("comm", "other"))
-    unopened_mail.write(home, state, {"a": [ONE]})
-    unopened_mail.write(other, state, {"a": [TWO]})
-    assert (unopened_mail.read(home, state), unopened_mail.read(other, state)) == ({"a": (ONE,)}, {"a": (TWO,)})
-    unopened_mail.write(home, state, {"a": []})
+    unopened_mail.write_unopened_messages(home, state, {"a": [ONE]})
+    unopened_mail.write_unopened_messages(other, state, {"a": [TWO]})
+    assert (unopened_mail.read_unopened_messages(home, state), unopened_mail.read_unopened_messages(other, state)) == (
+        {"a": (ONE,)},
+        {"a": (TWO,)},
+    )
+    unopened_mail.write_unopened_messages(home, state, {"a": []})
     assert list(whole(state)) == [other.path]
 
 
@@ -60,9 +63,9 @@ def test_waits_when_the_file_holds_something_else_then_only_what_is_one_counts(h
     odd = [[0, "m", "t"], ["1", "m", "t"], [1, 2, "t"], [True, "m", "t"], [1, "m"], "x", list(ONE)]
     for said, found in (({"a": odd, "b": "x", "c": {}}, {"a": (ONE,)}), ([], {}), ("x", {})):
         Path(state, unopened_mail.FILE).write_text(json.dumps({home.path: said}))
-        assert unopened_mail.read(home, state) == found
+        assert unopened_mail.read_unopened_messages(home, state) == found
     Path(state, unopened_mail.FILE).write_text("torn")
-    assert unopened_mail.read(home, state) == {}
+    assert unopened_mail.read_unopened_messages(home, state) == {}
 
 
 def test_write_when_the_disk_fails_then_it_is_said_and_what_stood_stands(home: CommHome, state: str) -> None:
@@ -70,11 +73,11 @@ def test_write_when_the_disk_fails_then_it_is_said_and_what_stood_stands(home: C
         def write(self, descriptor: int, data: bytes) -> None:
             raise OSError(28, "No space left on device", f"{descriptor} {len(data)}")
 
-    unopened_mail.write(home, state, {"a": [ONE]})
+    unopened_mail.write_unopened_messages(home, state, {"a": [ONE]})
     with pytest.raises(UnreadableError) as raised:
-        unopened_mail.write(home._replace(disk=Full()), state, {"a": [TWO]})
+        unopened_mail.write_unopened_messages(home._replace(disk=Full()), state, {"a": [TWO]})
     assert raised.value.message == f"{state}/{unopened_mail.FILE} could not be written: No space left on device"
-    assert unopened_mail.read(home, state) == {"a": (ONE,)}
+    assert unopened_mail.read_unopened_messages(home, state) == {"a": (ONE,)}
 
 
 def test_counted_when_an_inbox_has_become_shorter_then_a_line_it_has_no_more_waits_for_nobody() -> None:

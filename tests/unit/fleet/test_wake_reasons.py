@@ -34,32 +34,32 @@ def put(text: str) -> None:
 
 
 def test_reasons_when_written_then_whoever_asks_soon_reads_them_of_its_own_comm_home(home: CommHome) -> None:
-    assert wake_reasons.read(home, os.environ) == {}
-    wake_reasons.write(home, os.environ, {"h": WHY})
-    assert wake_reasons.read(home, os.environ) == {"h": WHY}
-    assert wake_reasons.read(home._replace(path="/elsewhere"), os.environ) == {}
-    wake_reasons.write(home, os.environ, {})
-    assert wake_reasons.read(home, os.environ) == {}
+    assert wake_reasons.read_wake_failures(home, os.environ) == {}
+    wake_reasons.write_wake_failures(home, os.environ, {"h": WHY})
+    assert wake_reasons.read_wake_failures(home, os.environ) == {"h": WHY}
+    assert wake_reasons.read_wake_failures(home._replace(path="/elsewhere"), os.environ) == {}
+    wake_reasons.write_wake_failures(home, os.environ, {})
+    assert wake_reasons.read_wake_failures(home, os.environ) == {}
 
 
 def test_reasons_when_nobody_keeps_them_any_more_then_they_say_nothing(home: CommHome) -> None:
     clock = home.clock
     assert isinstance(clock, JumpingClock)
-    wake_reasons.write(home, os.environ, {"h": WHY})
+    wake_reasons.write_wake_failures(home, os.environ, {"h": WHY})
     clock.pass_(wake_reasons.FRESH_SECS)
-    assert wake_reasons.read(home, os.environ) == {"h": WHY}
+    assert wake_reasons.read_wake_failures(home, os.environ) == {"h": WHY}
     clock.pass_(0.001)
-    assert wake_reasons.read(home, os.environ) == {}
+    assert wake_reasons.read_wake_failures(home, os.environ) == {}
 
 
 def test_reasons_when_the_file_holds_something_else_then_only_what_is_one_counts(home: CommHome) -> None:
     odd = {"a": "x", "b": {}, "c": {"reason": 1, "since": 1}, "d": {"reason": "x", "since": "1"}, "h": WHY._asdict()}
     put(json.dumps({"at": EPOCH, home.path: odd}))
-    assert wake_reasons.read(home, os.environ) == {"h": WHY}
+    assert wake_reasons.read_wake_failures(home, os.environ) == {"h": WHY}
     others: list[object] = [{"at": EPOCH, home.path: []}, {"at": "x", home.path: odd}, {home.path: odd}, []]
     for whole in others:
         put(json.dumps(whole))
-        assert wake_reasons.read(home, os.environ) == {}
+        assert wake_reasons.read_wake_failures(home, os.environ) == {}
 
 
 def test_write_when_the_disk_fails_then_it_is_said_and_what_stood_stands(home: CommHome) -> None:
@@ -67,8 +67,8 @@ def test_write_when_the_disk_fails_then_it_is_said_and_what_stood_stands(home: C
         def write(self, descriptor: int, data: bytes) -> None:
             raise OSError(28, "No space left on device", f"{descriptor} {len(data)}")
 
-    wake_reasons.write(home, os.environ, {"h": WHY})
+    wake_reasons.write_wake_failures(home, os.environ, {"h": WHY})
     with pytest.raises(UnreadableError) as raised:
-        wake_reasons.write(home._replace(disk=Full()), os.environ, {})
+        wake_reasons.write_wake_failures(home._replace(disk=Full()), os.environ, {})
     assert raised.value.message == f"{paths.wakes_file(os.environ)} could not be written: No space left on device"
-    assert wake_reasons.read(home, os.environ) == {"h": WHY}
+    assert wake_reasons.read_wake_failures(home, os.environ) == {"h": WHY}

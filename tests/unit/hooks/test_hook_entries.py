@@ -53,8 +53,8 @@ def test_entries_when_installed_and_taken_out_then_the_settings_are_as_before(
     again = hook_entries.with_hooks_installed(there, agent, "sot-tui")
     assert settings == before
     assert json.dumps(again) == json.dumps(there)
-    assert hook_entries.missing_entries(there, agent, "sot-tui") == []
-    assert hook_entries.missing_entries(settings, agent, "sot-tui") == list(WITH_HOOKS[agent].hooks)
+    assert hook_entries.find_missing_hook_entries(there, agent, "sot-tui") == []
+    assert hook_entries.find_missing_hook_entries(settings, agent, "sot-tui") == list(WITH_HOOKS[agent].hooks)
     assert len(commands(there)) == len(commands(before)) + len(WITH_HOOKS[agent].hooks)
     assert set(commands(before)) <= set(commands(there))
     back = hook_entries.with_hooks_removed(there)
@@ -100,7 +100,7 @@ def test_settings_when_of_another_shape_then_they_are_refused_and_not_repaired(s
     for act in (
         lambda: hook_entries.with_hooks_installed(settings, "claude", "sot-tui"),
         lambda: hook_entries.with_hooks_removed(settings),
-        lambda: hook_entries.missing_entries(settings, "claude", "sot-tui"),
+        lambda: hook_entries.find_missing_hook_entries(settings, "claude", "sot-tui"),
     ):
         with pytest.raises(RefusedError):
             act()
@@ -187,13 +187,13 @@ def test_notifiers_entries_when_installed_and_taken_out_then_the_settings_are_as
     there = hook_entries.with_hooks_installed(settings, "claude", "sot-tui", notify=True)
     assert settings == before
     assert hook_entries.with_hooks_installed(there, "claude", "sot-tui", notify=True) == there
-    assert hook_entries.missing_entries(there, "claude", "sot-tui", notify=True) == []
+    assert hook_entries.find_missing_hook_entries(there, "claude", "sot-tui", notify=True) == []
     wanted = [*BARE, *WITH_HOOKS["claude"].push_hooks]
-    assert hook_entries.missing_entries(settings, "claude", "sot-tui", notify=True) == wanted
+    assert hook_entries.find_missing_hook_entries(settings, "claude", "sot-tui", notify=True) == wanted
     assert set(commands(before)) <= set(commands(there))
     assert json.dumps(hook_entries.with_hooks_removed(there)) == json.dumps(before)
     bare = hook_entries.with_hooks_removed(there, only_notify=True)
-    assert hook_entries.missing_entries(bare, "claude", "sot-tui") == []
+    assert hook_entries.find_missing_hook_entries(bare, "claude", "sot-tui") == []
     assert hook_entries.with_hooks_installed(bare, "claude", "sot-tui") == bare
     assert pushes(bare) == []
     assert hook_entries.with_hooks_removed(bare, only_notify=True) == bare
@@ -204,7 +204,7 @@ def test_notifiers_entries_when_installed_and_taken_out_then_the_settings_are_as
 def test_notifiers_entries_when_they_stand_and_nobody_asks_then_an_install_keeps_and_renews_them() -> None:
     older = hook_entries.with_hooks_installed({}, "claude", "/old/sot-tui", notify=True)
     assert pushes(hook_entries.with_hooks_installed(older, "claude", "sot-tui")) == PUSHES
-    assert len(hook_entries.missing_entries(older, "claude", "sot-tui")) == 15
+    assert len(hook_entries.find_missing_hook_entries(older, "claude", "sot-tui")) == 15
     del older["hooks"]["Notification"]
     assert pushes(hook_entries.with_hooks_installed(older, "claude", "sot-tui"))[0] == PUSHES[0]
     assert len(pushes(hook_entries.with_hooks_installed(older, "claude", "sot-tui"))) == 3
@@ -232,7 +232,7 @@ def test_notifiers_entry_when_another_pushes_at_its_event_then_it_stays_away_and
     there = hook_entries.with_hooks_installed(settings, "claude", "sot-tui", notify=True)
     assert pushes(there) == [("Stop", "", command), *PUSHES[1:]]
     assert ("Stop", "", "sot-tui hook stop-gently") in commands(there)
-    assert hook_entries.missing_entries(there, "claude", "sot-tui", notify=True) == []
+    assert hook_entries.find_missing_hook_entries(there, "claude", "sot-tui", notify=True) == []
     assert hook_entries.with_hooks_removed(there) == before
     # Ours goes again where another is added beside it.
     both = hook_entries.with_hooks_installed({}, "claude", "sot-tui", notify=True)
@@ -260,6 +260,6 @@ def test_entry_when_it_only_looks_like_the_notifiers_then_it_is_the_persons_own(
 def test_install_without_the_optional_form_hook_is_still_complete() -> None:
     current = hook_entries.with_hooks_installed({}, "claude", "sot-tui")
     earlier = {"hooks": {event: groups for event, groups in current["hooks"].items() if event != "Elicitation"}}
-    assert hook_entries.missing_entries(earlier, "claude", "sot-tui") == []
+    assert hook_entries.find_missing_hook_entries(earlier, "claude", "sot-tui") == []
     assert hook_entries.is_fully_installed(earlier, "claude", "sot-tui")
     assert hook_entries.with_hooks_installed(earlier, "claude", "sot-tui") == current

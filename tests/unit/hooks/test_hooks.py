@@ -194,20 +194,20 @@ def test_heartbeat_when_a_turn_runs_then_its_stamp_is_renewed_after_a_minute(
 
 
 def test_heartbeat_when_it_looked_just_then_then_it_is_not_due(session: JoinedSession) -> None:
-    assert heartbeat.is_due(session.home, KEY)
+    assert heartbeat.is_heartbeat_due(session.home, KEY)
     hook_events.record_heartbeat(session.home, session.who_am_i(), KEY, resumes=False)
     tick = Path(session.home.state_folder, f"hb-{KEY}.tick")
     for age, due in ((0, False), (9.9, False), (10, True), (-5, True)):
         os.utime(tick, (NOW - age, NOW - age))
-        assert heartbeat.is_due(session.home, KEY) is due
-    assert heartbeat.is_due(session.home, "")
+        assert heartbeat.is_heartbeat_due(session.home, KEY) is due
+    assert heartbeat.is_heartbeat_due(session.home, "")
 
 
 def test_heartbeat_when_it_looks_again_then_its_tick_is_new(session: JoinedSession) -> None:
     tick = Path(session.home.state_folder, f"hb-{KEY}.tick")
-    heartbeat.record_check(session.home, KEY)
+    heartbeat.record_heartbeat_check(session.home, KEY)
     os.utime(tick, (1, 1))
-    heartbeat.record_check(session.home, KEY)
+    heartbeat.record_heartbeat_check(session.home, KEY)
     assert tick.stat().st_mtime > 1
 
 

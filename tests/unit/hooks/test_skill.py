@@ -38,7 +38,7 @@ def test_skill_when_it_names_a_script_then_an_install_puts_it_there() -> None:
 
 def test_skill_when_it_shows_the_report_markers_then_each_is_read_as_it_says() -> None:
     shown = [line.strip() for line in TEXT.splitlines() if line.strip().startswith("SITREP")]
-    found = [marker.verb for line in shown if (marker := turn_report.find_last_sitrep_marker(line)) is not None]
+    found = [marker.verb for line in shown if (marker := turn_report.find_last_report_marker(line)) is not None]
     assert found == [StatusVerb.DONE, StatusVerb.BLOCKED, StatusVerb.WAITING]
 
 
@@ -68,7 +68,7 @@ def test_skill_when_an_older_one_of_ours_lies_there_then_is_brought_up_to_date(
 ) -> None:
     home, path = place
     with monkeypatch.context() as older:
-        older.setattr(skills, "render_file", lambda _name: skills._add_content_hash_seal(b"of an older release\n"))
+        older.setattr(skills, "render_skill_file", lambda _name: skills._append_content_hash(b"of an older release\n"))
         skills.install(home, str(path), "sot-comm")
     assert skills.check_skill_file_state(home, str(path), "sot-comm") is SkillFileState.OTHER
     assert skills.install(home, str(path), "sot-comm") is SkillFileState.OTHER
@@ -85,9 +85,9 @@ def test_skill_when_a_person_keeps_their_own_then_is_neither_written_over_nor_re
         case "own":
             path.write_text("mine")
         case "changed":
-            path.write_bytes(skills.render_file("sot-comm").replace(b"poll", b"pull", 1))
+            path.write_bytes(skills.render_skill_file("sot-comm").replace(b"poll", b"pull", 1))
         case "link":
-            (path.parent / "real.md").write_bytes(skills.render_file("sot-comm"))
+            (path.parent / "real.md").write_bytes(skills.render_skill_file("sot-comm"))
             path.symlink_to("real.md")
         case "folder":
             path.mkdir()
@@ -109,4 +109,4 @@ def test_skill_when_a_person_keeps_a_file_beside_it_then_that_stays(place: tuple
 
 def test_skills_when_a_wheel_is_built_then_every_one_is_a_file_of_the_package() -> None:
     for name in skills.SKILLS:
-        assert skills.render_file(name).startswith(f"---\nname: {name}\n".encode())
+        assert skills.render_skill_file(name).startswith(f"---\nname: {name}\n".encode())

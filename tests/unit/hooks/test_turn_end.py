@@ -163,7 +163,7 @@ def test_hold_when_it_could_not_be_told_then_nothing_is_remembered_of_it(session
     session.mail("peer")
     turn = turn_end.TurnEndEvent(KEY, held_before=False, transcript="", last_message="")
     hold = session.check(turn)
-    assert isinstance(hold, turn_end.TurnHeld)
+    assert isinstance(hold, turn_end.TurnExtended)
     assert session.scratch(f"mail-{KEY}.tick") is None
     turn_end.discard_turn_extension(session.home, hold)
     assert list(Path(session.home.state_folder).iterdir()) == []

@@ -11,7 +11,7 @@ from sot_tui.base.text import MAX_LINE_CHARS
 from sot_tui.comm.facts import StatusVerb
 from sot_tui.comm.home import CommHome
 from sot_tui.hooks import stop_feedback, turn_report
-from sot_tui.hooks.turn_report import TurnReportMarker, find_last_sitrep_marker
+from sot_tui.hooks.turn_report import TurnReportMarker, find_last_report_marker
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -41,7 +41,7 @@ HELD = "New sot-comm mail for @h — run comm-poll.sh now, act on it, then end t
     ],
 )
 def test_marker_when_a_message_has_one_then_the_last_with_its_text(text: str, marker: TurnReportMarker) -> None:
-    assert turn_report.find_last_sitrep_marker(text) == marker
+    assert turn_report.find_last_report_marker(text) == marker
 
 
 @pytest.mark.parametrize(
@@ -50,7 +50,7 @@ def test_marker_when_a_message_has_one_then_the_last_with_its_text(text: str, ma
      "sitrep: x", "MYSITREP: x"],
 )  # fmt: skip
 def test_marker_when_a_message_has_none_then_nothing(text: str) -> None:
-    assert turn_report.find_last_sitrep_marker(text) is None
+    assert turn_report.find_last_report_marker(text) is None
 
 
 # -- the turn ---------------------------------------------------------------------------------------------------------
@@ -80,7 +80,7 @@ def marker(folder: Path, lines: Iterable[dict[str, Any] | str], last: str = "", 
     path.write_text("".join((line if isinstance(line, str) else json.dumps(line)) + "\n" for line in lines))
     home = CommHome(str(folder / "comm"))
     since, told = more.get("since", ""), more.get("told", ())
-    return turn_report.find_turn_sitrep_marker(home, str(path), last, since, told)
+    return turn_report.find_turn_report_marker(home, str(path), last, since, told)
 
 
 def test_marker_when_anywhere_in_the_turn_then_the_last_one(tmp_path: Path) -> None:
@@ -183,13 +183,13 @@ def test_transcript_when_it_cannot_be_read_then_there_is_no_marker(tmp_path: Pat
     home = CommHome(str(tmp_path))
     os.mkfifo(tmp_path / "pipe")
     for path in ("/nonexistent/x", str(tmp_path), str(tmp_path / "pipe"), "a\0b", "relative"):
-        assert turn_report.find_turn_sitrep_marker(home, path, "", "", ()) is None
+        assert turn_report.find_turn_report_marker(home, path, "", "", ()) is None
 
 
 def test_notice_when_a_prompt_only_looks_close_then_it_is_a_prompt() -> None:
-    assert not stop_feedback.is_notice("please read the Stop hook feedback: it says")
-    assert not stop_feedback.is_notice("New sot-comm mail", [HELD])
-    assert stop_feedback.is_notice(f"x {HELD} y", [HELD])
+    assert not stop_feedback.is_recorded_notice("please read the Stop hook feedback: it says")
+    assert not stop_feedback.is_recorded_notice("New sot-comm mail", [HELD])
+    assert stop_feedback.is_recorded_notice(f"x {HELD} y", [HELD])
 
 
 def test_marker_when_its_text_is_as_long_as_a_shown_line_then_it_is_whole_and_a_longer_one_cut() -> None:
@@ -197,6 +197,6 @@ def test_marker_when_its_text_is_as_long_as_a_shown_line_then_it_is_whole_and_a_
         (MAX_LINE_CHARS, "x" * MAX_LINE_CHARS),
         (MAX_LINE_CHARS + 1, "x" * (MAX_LINE_CHARS - 1) + "…"),
     ):
-        found = find_last_sitrep_marker("SITREP: " + "x" * length)
+        found = find_last_report_marker("SITREP: " + "x" * length)
         assert found is not None
         assert found.text == said

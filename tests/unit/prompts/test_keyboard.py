@@ -12,7 +12,7 @@ import pytest
 
 from sot_tui.engine.prompts import keyboard
 from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
-from sot_tui.engine.rows.row import RowPhase, RowSpec
+from sot_tui.engine.rows.row import NewTerminalSpec, TerminalPhase
 from sot_tui.wake import input_box
 from sot_tui.wake.prompt import screen_lines
 from tests.rows.supervised import DEADLINE_S, scripted, supervised, until
@@ -41,8 +41,8 @@ class Terminal:
         self.rows, self.folder, self.id = rows, folder, ""
 
     async def start(self, *command, shows="❯"):
-        self.id = (await self.rows.create(RowSpec("api", str(self.folder), command=command))).id
-        await until(lambda: self.rows.find(self.id).phase is RowPhase.READY)
+        self.id = (await self.rows.create(NewTerminalSpec("api", str(self.folder), command=command))).id
+        await until(lambda: self.rows.find(self.id).phase is TerminalPhase.READY)
         await self.shows(shows)
 
     async def start_agent(self):

@@ -28,12 +28,12 @@ def test_screen_when_kept_then_every_cell_and_mode_is_read_back(tmp_path: Path) 
         b"\xe6\xbc\xa2e\xcc\x81\x1b[?25l\x1b[?2004h"
     )
     (tmp_path / last_screen.FILE).write_text(last_screen.serialize_screen(screen))
-    assert last_screen.read(Disk(), str(tmp_path)) == screen
+    assert last_screen.read_last_screen(Disk(), str(tmp_path)) == screen
     assert (tmp_path / last_screen.FILE).read_bytes().isascii(), "nothing in the file acts on who looks into it"
 
 
 def test_screen_when_there_is_no_file_then_it_is_absent(tmp_path: Path) -> None:
-    assert last_screen.read(Disk(), str(tmp_path)) is None
+    assert last_screen.read_last_screen(Disk(), str(tmp_path)) is None
 
 
 def test_screen_when_it_is_larger_than_any_persons_then_it_is_not_kept() -> None:
@@ -62,4 +62,4 @@ def test_screen_when_it_is_damaged_then_it_is_unreadable_and_not_absent(
     said = json.loads(last_screen.serialize_screen(drawn(b"words")))
     (tmp_path / last_screen.FILE).write_text(json.dumps(said | change))
     with pytest.raises(UnreadableError, match="damaged"):
-        last_screen.read(Disk(), str(tmp_path))
+        last_screen.read_last_screen(Disk(), str(tmp_path))

@@ -13,7 +13,7 @@ from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.base.processes import UNKNOWN
 from sot_tui.engine.rows import orphans, run_folder
 from sot_tui.engine.rows.orphans import stop_orphan_and_record_exit, stop_orphaned_agent
-from sot_tui.engine.rows.run_folder import RunRecord, RunWriter
+from sot_tui.engine.rows.run_folder import RunFolderWriter, RunRecord
 from tests.seams import JumpingClock
 
 if TYPE_CHECKING:
@@ -54,10 +54,10 @@ def process() -> Iterator[subprocess.Popen[bytes]]:
 
 def recorded(folder: Path, pid: int, boot: str, start: str) -> str:
     """Return a row whose last run has such an agent, and no end."""
-    kept = RunWriter(Disk(), str(folder), RUN)
+    kept = RunFolderWriter(Disk(), str(folder), RUN)
     assert kept.open() is None
     kept.write_record(RunRecord(RUN, ("sh",), "/", 1.0, agent=pid, agent_start=start, boot=boot))
-    kept.make_current()
+    kept.mark_as_current_run()
     kept.close()
     return str(folder)
 
@@ -162,7 +162,7 @@ def test_end_when_it_cannot_be_written_then_it_is_not_claimed(tmp_path: Path) ->
     clock, procs = JumpingClock(), Told("b1", None)
     assert stop_orphan_and_record_exit(Disk(), clock, procs, row, "") == "its end is not on disk yet: Is a directory"
     draft.rmdir()
-    held = RunWriter(Disk(), row, RUN)
+    held = RunFolderWriter(Disk(), row, RUN)
     assert held.open() is None
     assert stop_orphan_and_record_exit(Disk(), clock, procs, row, "") == "another process writes its run"
     held.close()

@@ -177,9 +177,9 @@ def test_opencode_when_its_version_has_a_background_service_then_the_row_does_no
 )
 def test_stored_command_when_it_starts_an_agent_then_it_is_loaded_as_that_agent(command, agent):
     words = tuple(command.split())
-    row = store.parse_row(store.format_row(replace(row_of("none"), command=words)), "api")
+    row = store.parse_terminal_record(store.format_terminal_record(replace(row_of("none"), command=words)), "api")
     assert (row.agent, row.command or (row.program, *row.arguments)) == (agent, words)
-    assert store.parse_row(store.format_row(row), "api") == row
+    assert store.parse_terminal_record(store.format_terminal_record(row), "api") == row
 
 
 @pytest.mark.parametrize(

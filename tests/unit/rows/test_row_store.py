@@ -13,7 +13,7 @@ from hypothesis import given, strategies as st
 
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.rows import store
-from sot_tui.engine.rows.row import Row, RowPhase
+from sot_tui.engine.rows.row import Row, TerminalPhase
 from tests.faults.disks import Counting, Crash, Dying, Failing
 
 if TYPE_CHECKING:
@@ -33,15 +33,15 @@ TEXT = st.text(max_size=40)
 
 
 @pytest.fixture
-def rows(comm_home: Path) -> store.RowStore:
-    return store.RowStore(CommHome(str(comm_home)), os.environ, "box")
+def rows(comm_home: Path) -> store.TerminalRecordStore:
+    return store.TerminalRecordStore(CommHome(str(comm_home)), os.environ, "box")
 
 
 def folder_of() -> str:
     return f"{os.environ['XDG_CONFIG_HOME']}/sot/workspaces-box"
 
 
-def test_file_when_a_row_is_saved_then_has_the_wires_keys_in_their_order(rows: store.RowStore) -> None:
+def test_file_when_a_row_is_saved_then_has_the_wires_keys_in_their_order(rows: store.TerminalRecordStore) -> None:
     """A row's file has its keys in a fixed order."""
     rows.save(ROW)
     path = f"{folder_of()}/api.toml"
@@ -60,19 +60,21 @@ def test_file_when_a_row_is_saved_then_has_the_wires_keys_in_their_order(rows: s
 @given(label=TEXT, task=TEXT, command=st.lists(TEXT, max_size=3), handle=st.sampled_from(["", "api-box", "A.b_c-1"]))
 def test_row_when_written_and_read_then_is_the_same(label: str, task: str, command: list[str], handle: str) -> None:
     row = replace(ROW, label=label or "x", task=task, command=tuple(command), agent="none", agent_handle=handle)
-    assert store.parse_row(store.format_row(row), "api") == row
+    assert store.parse_terminal_record(store.format_terminal_record(row), "api") == row
 
 
-def test_file_when_it_has_tables_of_another_client_then_they_stay_byte_for_byte(rows: store.RowStore) -> None:
+def test_file_when_it_has_tables_of_another_client_then_they_stay_byte_for_byte(
+    rows: store.TerminalRecordStore,
+) -> None:
     """Rewriting a row's file preserves its other sections."""
     foreign = '[kernel]\n  name = "julia"  # mine\n\n[[hooks.list]]\nat = [\n[1]\n]\nwhy = """\n[tui]\n"""\n'
     os.makedirs(folder_of())
     path = f"{folder_of()}/api.toml"
     with open(path, "w", encoding="utf-8") as file:
-        file.write(store.format_row(replace(ROW, command=("x",))) + "\n" + foreign)
+        file.write(store.format_terminal_record(replace(ROW, command=("x",))) + "\n" + foreign)
     found, faults = rows.load()
     assert (found, faults) == ([replace(ROW, command=("x",))], [])
-    rows.save(replace(found[0], command=("y", "z"), phase=RowPhase.READY))
+    rows.save(replace(found[0], command=("y", "z"), phase=TerminalPhase.READY))
     with open(path, encoding="utf-8") as file:
         text = file.read()
     assert text.endswith(foreign)
@@ -92,7 +94,9 @@ def test_file_when_it_has_tables_of_another_client_then_they_stay_byte_for_byte(
         pytest.param("a = " + "[" * 100_000, "it is nested too deeply", id="nested"),
     ],
 )
-def test_file_when_it_describes_no_row_then_is_told_and_left(rows: store.RowStore, text: str, why: str) -> None:
+def test_file_when_it_describes_no_row_then_is_told_and_left(
+    rows: store.TerminalRecordStore, text: str, why: str
+) -> None:
     os.makedirs(folder_of())
     path = f"{folder_of()}/api.toml"
     with open(path, "w", encoding="utf-8") as file:
@@ -107,17 +111,17 @@ def test_file_when_it_describes_no_row_then_is_told_and_left(rows: store.RowStor
         assert file.read() == text
 
 
-def test_file_when_it_cannot_be_read_then_is_told_and_the_others_are_rows(rows: store.RowStore) -> None:
+def test_file_when_it_cannot_be_read_then_is_told_and_the_others_are_rows(rows: store.TerminalRecordStore) -> None:
     rows.save(ROW)
     os.mkfifo(f"{folder_of()}/pipe.toml")
     with open(f"{folder_of()}/twin.toml", "w", encoding="utf-8") as file:
-        file.write(store.format_row(replace(ROW, slug="twin")))
+        file.write(store.format_terminal_record(replace(ROW, slug="twin")))
     found, faults = rows.load()
     assert [row.slug for row in found] == ["api"]
     assert len(faults) == 2
 
 
-def test_row_when_removed_twice_then_its_file_is_gone(rows: store.RowStore) -> None:
+def test_row_when_removed_twice_then_its_file_is_gone(rows: store.TerminalRecordStore) -> None:
     rows.save(ROW)
     rows.remove(ROW)
     rows.remove(ROW)
@@ -127,28 +131,28 @@ def test_row_when_removed_twice_then_its_file_is_gone(rows: store.RowStore) -> N
 def test_handle_when_two_files_declare_it_then_stays_where_the_registry_binds_it() -> None:
     """At startup, a contested handle goes to the row that this host's registry entry names."""
     one, two = replace(ROW, agent_handle="h"), replace(ROW, id="ws-b", slug="b", agent_handle="h")
-    assert [row.agent_handle for row in store.resolve_duplicate_handles([one, two], {"h": "ws-b"})] == ["", "h"]
-    assert [row.agent_handle for row in store.resolve_duplicate_handles([one, two], {})] == ["", ""]
-    assert [row.agent_handle for row in store.resolve_duplicate_handles([one], {})] == ["h"]
+    assert [row.agent_handle for row in store.resolve_duplicate_addresses([one, two], {"h": "ws-b"})] == ["", "h"]
+    assert [row.agent_handle for row in store.resolve_duplicate_addresses([one, two], {})] == ["", ""]
+    assert [row.agent_handle for row in store.resolve_duplicate_addresses([one], {})] == ["h"]
 
 
 def test_save_when_any_step_fails_or_is_the_last_then_the_old_row_or_the_new_stands_whole(comm_home: Path) -> None:
     """A row's file is never in part, whatever the step that fails or at which the daemon dies."""
     after = replace(ROW, task="another")
-    store.RowStore(CommHome(str(comm_home)), os.environ, "box").save(ROW)
+    store.TerminalRecordStore(CommHome(str(comm_home)), os.environ, "box").save(ROW)
     disk = Counting()
-    store.RowStore(CommHome(str(comm_home), disk), os.environ, "box").save(after)
+    store.TerminalRecordStore(CommHome(str(comm_home), disk), os.environ, "box").save(after)
     steps = len(disk.steps)
     assert steps > 5
     for step in range(1, steps + 1):
         for disk in (Failing(step, errno.ENOSPC), Dying(step), Dying(step, after=False)):
-            store.RowStore(CommHome(str(comm_home)), os.environ, "box").save(ROW)
+            store.TerminalRecordStore(CommHome(str(comm_home)), os.environ, "box").save(ROW)
             failed = False
             try:
-                store.RowStore(CommHome(str(comm_home), disk), os.environ, "box").save(after)
+                store.TerminalRecordStore(CommHome(str(comm_home), disk), os.environ, "box").save(after)
             except (OSError, Crash):
                 failed = True
-            found, faults = store.RowStore(CommHome(str(comm_home)), os.environ, "box").load()
+            found, faults = store.TerminalRecordStore(CommHome(str(comm_home)), os.environ, "box").load()
             assert faults == [], (step, disk)
             assert found in ([ROW], [after]), (step, disk)
             assert failed or found == [after]

@@ -13,7 +13,7 @@ import pytest
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.rows import run_folder
-from sot_tui.engine.rows.run_folder import RunLocked, RunRecord, RunWriter
+from sot_tui.engine.rows.run_folder import RunFolderWriter, RunRecord, TerminalAlreadyRunning
 from tests.faults.disks import Failing, steps_of
 from tests.seams import JumpingClock
 
@@ -28,12 +28,12 @@ def row(tmp_path: Path) -> str:
     return str(folder)
 
 
-def made(row: str, run: str, disk: Disk | None = None) -> RunWriter:
+def made(row: str, run: str, disk: Disk | None = None) -> RunFolderWriter:
     """Return a run that has begun and points to itself."""
-    one = RunWriter(disk or Disk(), row, run)
+    one = RunFolderWriter(disk or Disk(), row, run)
     assert one.open() is None
     one.write_record(SAID._replace(run=run))
-    one.make_current()
+    one.mark_as_current_run()
     return one
 
 
@@ -92,7 +92,7 @@ def test_pointer_when_it_names_no_run_then_it_is_unreadable(row: str) -> None:
 
 def test_run_when_another_process_writes_it_then_it_is_busy(row: str) -> None:
     made(row, RUNS[0])
-    assert RunWriter(Disk(), row, RUNS[0]).open() == RunLocked()
+    assert RunFolderWriter(Disk(), row, RUNS[0]).open() == TerminalAlreadyRunning()
 
 
 def test_files_when_made_then_only_their_owner_may_open_them(row: str) -> None:
@@ -213,7 +213,7 @@ def kept(row: str) -> list[str]:
     return sorted(os.listdir(f"{row}/voyages"))
 
 
-def closed(one: RunWriter) -> RunWriter:
+def closed(one: RunFolderWriter) -> RunFolderWriter:
     """Let a run's lock go, as the end of its process does."""
     os.close(one._lock)
     return one

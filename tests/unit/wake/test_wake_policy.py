@@ -7,16 +7,16 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from sot_tui.wake import policy, prompt, replay
-from sot_tui.wake.attempt import PressEnterStep, StopStep, TypeWakeLineStep, WaitStep, WakeAttempt, WakeGoal
+from sot_tui.wake.attempt import PressEnterStep, StopStep, TypeWakeLineStep, WaitStep, WakeAttempt, WakeAttemptGoal
 from sot_tui.wake.policy import (
-    DueWakeAction,
     LastWake,
+    ScheduledWakeAction,
     ScreenStillnessTracker,
     TerminalObservation,
     TerminalWakeContext,
     WakeAction,
 )
-from sot_tui.wake.prompt import WAKE_LINE, PromptVerdict
+from sot_tui.wake.prompt import WAKE_LINE, InputBoxVerdict
 from sot_tui.wake.terminal import TerminalEmulator
 
 if TYPE_CHECKING:
@@ -72,7 +72,7 @@ def holding(text: str = WAKE_LINE) -> ScreenSnapshot:
 )
 def test_prompt_when_free_then_nothing_is_against_it(shown: ScreenSnapshot) -> None:
     """WAK-02: a prompt that shows only dim text, such as a suggestion, is free."""
-    assert prompt.read_claude_prompt(shown).verdict is PromptVerdict.FREE, prompt.read_claude_prompt(shown).reason
+    assert prompt.read_claude_prompt(shown).verdict is InputBoxVerdict.FREE, prompt.read_claude_prompt(shown).reason
 
 
 REFUSED = {
@@ -114,11 +114,11 @@ def test_prompt_when_it_is_not_clearly_free_then_it_is_refused_and_the_reason_sa
     """WAK-02: a draft blocks the wake regardless of the cursor's position."""
     shown, reason = REFUSED[case]
     found = prompt.read_claude_prompt(shown)
-    assert (found.verdict, found.reason) == (PromptVerdict.REFUSED, reason)
+    assert (found.verdict, found.reason) == (InputBoxVerdict.REFUSED, reason)
 
 
 def test_prompt_when_the_box_holds_just_the_line_then_it_says_so() -> None:
-    assert prompt.read_claude_prompt(holding()).verdict is PromptVerdict.HOLDS
+    assert prompt.read_claude_prompt(holding()).verdict is InputBoxVerdict.HOLDS
 
 
 # -- conditions and vetoes --------------------------------------------------------------------------------------------
@@ -263,23 +263,23 @@ def test_stretch_when_the_watched_part_changes_then_it_begins_anew_and_the_foote
 @pytest.mark.parametrize(
     ("unread", "newest", "rung", "now", "due"),
     [
-        (0, 0, None, 0.0, DueWakeAction.NOTHING),
-        (1, 5, None, 0.0, DueWakeAction.WAKE),
-        (1, 5, LastWake(5, 0.0), 599.9, DueWakeAction.NOTHING),
-        (1, 5, LastWake(5, 0.0), 600.0, DueWakeAction.WAKE),
-        (2, 6, LastWake(5, 0.0), 1.0, DueWakeAction.WAKE),
-        (0, 0, LastWake(5, 0.0), 1.0, DueWakeAction.FORGET),
-        (1, 5, LastWake(5, 0.0, enter_pending=True), 1.0, DueWakeAction.COMPLETE),
-        (0, 0, LastWake(5, 0.0, enter_pending=True), 1.0, DueWakeAction.COMPLETE),
-        (2, 6, LastWake(5, 0.0, enter_pending=True), 1.0, DueWakeAction.COMPLETE),
-        (1, 5, LastWake(5, 0.0, enter_pending=True, not_before=10.0), 9.9, DueWakeAction.NOTHING),
-        (1, 5, LastWake(5, 0.0, enter_pending=True, not_before=10.0), 10.0, DueWakeAction.COMPLETE),
-        (1, 5, LastWake(5, 0.0, enter_pending=True), 600.0, DueWakeAction.WAKE),
-        (0, 0, LastWake(5, 0.0, enter_pending=True), 600.0, DueWakeAction.FORGET),
+        (0, 0, None, 0.0, ScheduledWakeAction.NOTHING),
+        (1, 5, None, 0.0, ScheduledWakeAction.WAKE),
+        (1, 5, LastWake(5, 0.0), 599.9, ScheduledWakeAction.NOTHING),
+        (1, 5, LastWake(5, 0.0), 600.0, ScheduledWakeAction.WAKE),
+        (2, 6, LastWake(5, 0.0), 1.0, ScheduledWakeAction.WAKE),
+        (0, 0, LastWake(5, 0.0), 1.0, ScheduledWakeAction.FORGET),
+        (1, 5, LastWake(5, 0.0, enter_pending=True), 1.0, ScheduledWakeAction.COMPLETE),
+        (0, 0, LastWake(5, 0.0, enter_pending=True), 1.0, ScheduledWakeAction.COMPLETE),
+        (2, 6, LastWake(5, 0.0, enter_pending=True), 1.0, ScheduledWakeAction.COMPLETE),
+        (1, 5, LastWake(5, 0.0, enter_pending=True, not_before=10.0), 9.9, ScheduledWakeAction.NOTHING),
+        (1, 5, LastWake(5, 0.0, enter_pending=True, not_before=10.0), 10.0, ScheduledWakeAction.COMPLETE),
+        (1, 5, LastWake(5, 0.0, enter_pending=True), 600.0, ScheduledWakeAction.WAKE),
+        (0, 0, LastWake(5, 0.0, enter_pending=True), 600.0, ScheduledWakeAction.FORGET),
     ],
 )
 def test_due_when_mail_and_memory_are_so_then_that_is_due(
-    unread: int, newest: int, rung: LastWake | None, now: float, due: DueWakeAction
+    unread: int, newest: int, rung: LastWake | None, now: float, due: ScheduledWakeAction
 ) -> None:
     """WAK-08, WAK-09: each batch gets one notice and a reminder after ten minutes; a pending Enter comes first."""
     assert policy.next_wake_action(unread, newest, rung, now) is due
@@ -288,7 +288,7 @@ def test_due_when_mail_and_memory_are_so_then_that_is_due(
 # -- one attempt ----------------------------------------------------------------------------------------------------
 
 
-def _typed(goal: WakeGoal = WakeGoal.WAKE) -> WakeAttempt:
+def _typed(goal: WakeAttemptGoal = WakeAttemptGoal.WAKE) -> WakeAttempt:
     typist = WakeAttempt(goal, TerminalWakeContext(), 0.0)
     assert typist.next_step(TerminalObservation(free()), 0.0) == WaitStep(policy.SCREEN_CHANGING)
     assert isinstance(typist.next_step(TerminalObservation(free()), 1.5), TypeWakeLineStep)
@@ -349,17 +349,17 @@ def test_typist_when_enter_leaves_the_line_there_then_it_is_owed_again() -> None
 
 
 def test_typist_when_only_enter_is_due_then_a_free_box_gets_nothing() -> None:
-    typist = WakeAttempt(WakeGoal.COMPLETE, TerminalWakeContext(), 0.0)
+    typist = WakeAttempt(WakeAttemptGoal.COMPLETE, TerminalWakeContext(), 0.0)
     typist.next_step(TerminalObservation(free()), 0.0)
     assert isinstance(typist.next_step(TerminalObservation(free()), 1.5), StopStep)
     assert typist.found_free
-    held = WakeAttempt(WakeGoal.COMPLETE, TerminalWakeContext(), 0.0)
+    held = WakeAttempt(WakeAttemptGoal.COMPLETE, TerminalWakeContext(), 0.0)
     held.next_step(TerminalObservation(holding()), 0.0)
     assert isinstance(held.next_step(TerminalObservation(holding()), 1.5), PressEnterStep)
 
 
 def test_typist_when_the_screen_never_rests_then_it_is_left_to_the_next_tick() -> None:
-    typist = WakeAttempt(WakeGoal.WAKE, TerminalWakeContext(), 0.0)
+    typist = WakeAttempt(WakeAttemptGoal.WAKE, TerminalWakeContext(), 0.0)
     steps = [
         typist.next_step(TerminalObservation(free(above="─" * (40 + at) + " a " + "─" * (37 - at))), at * 0.5)
         for at in range(10)
@@ -417,19 +417,19 @@ def test_room_when_a_box_is_just_wide_enough_then_the_line_takes_no_row_more(wid
     assert prompt.wake_line_height(width) == rows
 
 
-@pytest.mark.parametrize(("columns", "verdict"), [(18, PromptVerdict.FREE), (17, PromptVerdict.REFUSED)])
+@pytest.mark.parametrize(("columns", "verdict"), [(18, InputBoxVerdict.FREE), (17, InputBoxVerdict.REFUSED)])
 def test_prompt_when_the_line_just_fits_its_rows_then_it_is_free_and_in_a_narrower_box_not(
-    columns: int, verdict: PromptVerdict
+    columns: int, verdict: InputBoxVerdict
 ) -> None:
     rule = "─" * columns
     shown = screen("❯\u00a0", above=rule, under=rule, below=("  mode",), columns=columns)
     found = prompt.read_claude_prompt(shown)
-    assert (found.verdict, found.reason) == (verdict, "" if verdict is PromptVerdict.FREE else prompt.TOO_NARROW)
+    assert (found.verdict, found.reason) == (verdict, "" if verdict is InputBoxVerdict.FREE else prompt.TOO_NARROW)
 
 
-@pytest.mark.parametrize(("columns", "verdict"), [(32, PromptVerdict.HOLDS), (33, PromptVerdict.REFUSED)])
+@pytest.mark.parametrize(("columns", "verdict"), [(32, InputBoxVerdict.HOLDS), (33, InputBoxVerdict.REFUSED)])
 def test_prompt_when_the_next_word_had_room_in_the_row_above_then_somebody_began_a_new_line(
-    columns: int, verdict: PromptVerdict
+    columns: int, verdict: InputBoxVerdict
 ) -> None:
     """Behind `[sot-comm] you have` a box of 33 columns has room for `mail:`, one of 32 has not."""
     rule = "─" * columns
@@ -450,7 +450,7 @@ def test_prompt_when_the_cursor_is_at_the_screen_s_edge_then_no_box_is_there(row
         lines[-1] = RULE
     terminal.feed(("\r\n".join(lines) + f"\x1b[{row + 1};1H").encode(), 0.0)
     found = prompt.read_claude_prompt(terminal.snapshot(0.0))
-    assert found.verdict is PromptVerdict.REFUSED
+    assert found.verdict is InputBoxVerdict.REFUSED
     assert (found.reason == prompt.NO_BOX) is (row == 0)
 
 
@@ -466,7 +466,7 @@ def test_told_when_a_moment_is_printed_then_why_it_is_refused_or_else_not_typed_
 
 
 def test_typist_when_a_bound_of_time_is_just_reached_then_it_is_over() -> None:
-    moving = WakeAttempt(WakeGoal.WAKE, TerminalWakeContext(), 0.0)
+    moving = WakeAttempt(WakeAttemptGoal.WAKE, TerminalWakeContext(), 0.0)
     # A Wait and a Stop with one reason are equal, as tuples are: the kind is asked for by itself.
     assert isinstance(moving.next_step(TerminalObservation(free(), lag=1), 3.999), WaitStep)
     assert isinstance(moving.next_step(TerminalObservation(free(), lag=1), 4.0), StopStep)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from sot_tui.agents.sessions.session import get_nested_value, get_text, parse_json_object
+from sot_tui.agents.sessions.session import get_nested_text, get_nested_value, parse_json_object
 from sot_tui.agents.transcripts import claude_records, events
 from sot_tui.agents.transcripts.reading.entries import (
     ANSWER,
@@ -47,7 +47,7 @@ def _tool_result_entries(call_id: str, output: str, *, failed: bool) -> Iterator
 
 
 def parse_claude_record(record: Record) -> Iterator[TranscriptEntry]:
-    kind, content = get_text(record, "type"), get_nested_value(record, "message", "content")
+    kind, content = get_nested_text(record, "type"), get_nested_value(record, "message", "content")
     if record.get("isSidechain"):
         return
     if record.get("isApiErrorMessage"):
@@ -61,14 +61,16 @@ def parse_claude_record(record: Record) -> Iterator[TranscriptEntry]:
             yield TranscriptEntry(PROMPT if event == events.USER else ANSWER, message)
     for block in _content_blocks(content) if kind in {"user", "assistant"} else ():
         if block.get("type") == "tool_use":
-            yield tool_call_entry(get_text(block, "id"), get_text(block, "name"), block.get("input"))
+            yield tool_call_entry(get_nested_text(block, "id"), get_nested_text(block, "name"), block.get("input"))
         elif block.get("type") == "tool_result":
             output = _join_message_texts(block.get("content"))
-            yield from _tool_result_entries(get_text(block, "tool_use_id"), output, failed=bool(block.get("is_error")))
+            yield from _tool_result_entries(
+                get_nested_text(block, "tool_use_id"), output, failed=bool(block.get("is_error"))
+            )
 
 
 def parse_codex_record(record: Record) -> Iterator[TranscriptEntry]:
-    kind, role, call_id = (get_text(record, "payload", key) for key in ("type", "role", "call_id"))
+    kind, role, call_id = (get_nested_text(record, "payload", key) for key in ("type", "role", "call_id"))
     payload = record.get("payload")
     if record.get("type") == "compacted":
         yield TranscriptEntry(NOTE, COMPACTED)
@@ -80,7 +82,9 @@ def parse_codex_record(record: Record) -> Iterator[TranscriptEntry]:
         arguments = parse_json_object(
             _join_message_texts(get_nested_value(payload, "arguments")).encode("utf-8", "replace")
         )
-        yield tool_call_entry(call_id, get_text(payload, "name"), arguments or get_nested_value(payload, "input"))
+        yield tool_call_entry(
+            call_id, get_nested_text(payload, "name"), arguments or get_nested_value(payload, "input")
+        )
     elif kind == "web_search_call":
         yield tool_call_entry(call_id, "web_search", get_nested_value(payload, "action"))
     elif kind in {"function_call_output", "custom_tool_call_output"}:
@@ -90,7 +94,9 @@ def parse_codex_record(record: Record) -> Iterator[TranscriptEntry]:
     elif kind == "turn_aborted":
         yield TranscriptEntry(NOTE, INTERRUPTED)
     elif kind == "task_complete":
-        yield TranscriptEntry(NOTE, get_text(payload, "error", "message") or get_text(payload, "error"), failed=True)
+        yield TranscriptEntry(
+            NOTE, get_nested_text(payload, "error", "message") or get_nested_text(payload, "error"), failed=True
+        )
 
 
 def parse_copilot_record(record: Record) -> Iterator[TranscriptEntry]:
@@ -102,20 +108,24 @@ def parse_copilot_record(record: Record) -> Iterator[TranscriptEntry]:
     elif kind == "assistant.message":
         yield TranscriptEntry(ANSWER, _join_message_texts(get_nested_value(data, "content")))
         for call in _content_blocks(get_nested_value(data, "toolRequests")):
-            yield tool_call_entry(get_text(call, "toolCallId"), get_text(call, "name"), call.get("arguments"))
+            yield tool_call_entry(
+                get_nested_text(call, "toolCallId"), get_nested_text(call, "name"), call.get("arguments")
+            )
     elif kind == "tool.execution_complete":
-        output = _join_message_texts(get_nested_value(data, "result", "content")) or get_text(data, "error", "message")
+        output = _join_message_texts(get_nested_value(data, "result", "content")) or get_nested_text(
+            data, "error", "message"
+        )
         failed = not get_nested_value(data, "success") or bool(get_nested_value(data, "shellExecution", "exitCode"))
-        yield from _tool_result_entries(get_text(data, "toolCallId"), output, failed=failed)
+        yield from _tool_result_entries(get_nested_text(data, "toolCallId"), output, failed=failed)
     elif kind == "session.error":
-        yield TranscriptEntry(NOTE, get_text(data, "message"), failed=True)
+        yield TranscriptEntry(NOTE, get_nested_text(data, "message"), failed=True)
     elif kind == "abort":
         yield TranscriptEntry(NOTE, INTERRUPTED)
 
 
 def parse_gemini_record(record: Record) -> Iterator[TranscriptEntry]:
     """Parse a Gemini CLI message, which is logged again under the same id whenever it changes."""
-    kind, message_id, content = get_text(record, "type"), get_text(record, "id"), record.get("content")
+    kind, message_id, content = get_nested_text(record, "type"), get_nested_text(record, "id"), record.get("content")
     if kind == "user" and not _join_message_texts(content).startswith("<session_context>"):
         yield _prompt_entry(record.get("displayContent") or content, message_id)
     elif kind == "error":
@@ -123,9 +133,9 @@ def parse_gemini_record(record: Record) -> Iterator[TranscriptEntry]:
     elif kind == "gemini":
         yield TranscriptEntry(ANSWER, _join_message_texts(content), id=message_id)
         for call in _content_blocks(record.get("toolCalls")):
-            yield tool_call_entry(get_text(call, "id"), get_text(call, "name"), call.get("args"))
+            yield tool_call_entry(get_nested_text(call, "id"), get_nested_text(call, "name"), call.get("args"))
             yield from _tool_result_entries(
-                get_text(call, "id"),
+                get_nested_text(call, "id"),
                 _join_message_texts(call.get("resultDisplay")),
                 failed=call.get("status") == "error",
             )
@@ -140,7 +150,7 @@ def parse_pi_record(record: Record) -> Iterator[TranscriptEntry]:
         yield _prompt_entry(content)
     elif role == "toolResult":
         yield from _tool_result_entries(
-            get_text(message, "toolCallId"),
+            get_nested_text(message, "toolCallId"),
             _join_message_texts(content),
             failed=bool(get_nested_value(message, "isError")),
         )
@@ -148,11 +158,13 @@ def parse_pi_record(record: Record) -> Iterator[TranscriptEntry]:
         yield TranscriptEntry(ANSWER, _join_message_texts(content))
         for block in _content_blocks(content):
             if block.get("type") == "toolCall":
-                yield tool_call_entry(get_text(block, "id"), get_text(block, "name"), block.get("arguments"))
+                yield tool_call_entry(
+                    get_nested_text(block, "id"), get_nested_text(block, "name"), block.get("arguments")
+                )
         if get_nested_value(message, "stopReason") == "aborted":
             yield TranscriptEntry(NOTE, INTERRUPTED)
         else:
-            yield TranscriptEntry(NOTE, get_text(message, "errorMessage"), failed=True)
+            yield TranscriptEntry(NOTE, get_nested_text(message, "errorMessage"), failed=True)
 
 
 def parse_opencode_record(kind: str, data: Record) -> Iterator[TranscriptEntry]:
@@ -167,10 +179,14 @@ def parse_opencode_record(kind: str, data: Record) -> Iterator[TranscriptEntry]:
                 yield TranscriptEntry(ANSWER, _join_message_texts(block.get("text")))
             elif block.get("type") == "tool":
                 state = block.get("state")
-                output = _join_message_texts(get_nested_value(state, "content")) or get_text(state, "error", "message")
-                yield tool_call_entry(get_text(block, "id"), get_text(block, "name"), get_nested_value(state, "input"))
+                output = _join_message_texts(get_nested_value(state, "content")) or get_nested_text(
+                    state, "error", "message"
+                )
+                yield tool_call_entry(
+                    get_nested_text(block, "id"), get_nested_text(block, "name"), get_nested_value(state, "input")
+                )
                 failed = get_nested_value(state, "status") == "error" or bool(
                     get_nested_value(state, "metadata", "exit")
                 )
-                yield from _tool_result_entries(get_text(block, "id"), output, failed=failed)
-        yield TranscriptEntry(NOTE, get_text(data, "error", "message"), failed=True)
+                yield from _tool_result_entries(get_nested_text(block, "id"), output, failed=failed)
+        yield TranscriptEntry(NOTE, get_nested_text(data, "error", "message"), failed=True)

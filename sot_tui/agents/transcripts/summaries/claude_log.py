@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from sot_tui.agents.doors.request_form import as_list
-from sot_tui.agents.sessions.session import get_nested_value, get_text, parse_timestamp
+from sot_tui.agents.doors.request_form import list_or_empty
+from sot_tui.agents.sessions.session import get_nested_text, get_nested_value, parse_timestamp
 from sot_tui.agents.transcripts import events
 from sot_tui.agents.transcripts.summaries.summary import ConversationSummary, SummaryFormat, record_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -18,7 +18,7 @@ _NO_TURN = ("<command-", "<local-command-", "<bash-", "/")
 def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
     if record.get("isSidechain") or record.get("isCompactSummary"):
         return summary
-    match get_text(record, "type"):
+    match get_nested_text(record, "type"):
         case "user":
             return _apply_user_record(summary, record)
         case "assistant":
@@ -26,9 +26,9 @@ def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any])
         case "system" if record.get("subtype") == "turn_duration":
             return summary.finish_turn(record_timestamp(record))
         case "custom-title":
-            return summary.with_name(get_text(record, "customTitle"))
+            return summary.with_conversation_name(get_nested_text(record, "customTitle"))
         case "ai-title" if not summary.name:
-            return summary.with_name(get_text(record, "aiTitle"))
+            return summary.with_conversation_name(get_nested_text(record, "aiTitle"))
         case _:
             return summary
 
@@ -36,7 +36,9 @@ def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any])
 def _apply_user_record(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
     content, now = get_nested_value(record, "message", "content"), record_timestamp(record)
     results = [
-        get_text(block, "tool_use_id") for block in as_list(content) if get_nested_value(block, "type") == "tool_result"
+        get_nested_text(block, "tool_use_id")
+        for block in list_or_empty(content)
+        if get_nested_value(block, "type") == "tool_result"
     ]
     for call_id in results:
         summary = summary.with_tool_result(call_id, now)
@@ -52,16 +54,16 @@ def _apply_assistant_record(summary: ConversationSummary, record: dict[str, Any]
     content, now = get_nested_value(record, "message", "content"), record_timestamp(record)
     message = "\n".join(events.extract_message_texts(content))
     if record.get("isApiErrorMessage"):
-        return summary.fail_turn(get_text(message), now)._replace(
+        return summary.fail_turn(get_nested_text(message), now)._replace(
             limit_resets=parse_timestamp(get_nested_value(record, "quotaLimits", "resetsAt"))
         )
     if get_nested_value(record, "message", "model") == "<synthetic>":
         return summary
     summary = summary.with_message(message, now)
-    for block in as_list(content):
+    for block in list_or_empty(content):
         if get_nested_value(block, "type") == "tool_use":
             summary = summary.with_tool_call(
-                get_text(block, "id"), get_text(block, "name"), get_nested_value(block, "input"), now
+                get_nested_text(block, "id"), get_nested_text(block, "name"), get_nested_value(block, "input"), now
             )
     return (
         summary.finish_turn(now)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from sot_tui.agents import codex
-from sot_tui.agents.sessions.session import get_nested_value, get_text, parse_json_object, parse_timestamp
+from sot_tui.agents.sessions.session import get_nested_text, get_nested_value, parse_json_object, parse_timestamp
 from sot_tui.agents.sessions.usage import RateLimitWindow, SessionUsage, to_percent
 from sot_tui.agents.transcripts import events
 from sot_tui.agents.transcripts.summaries import wording
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
     payload, now = record.get("payload"), record_timestamp(record)
-    kind = get_text(payload, "type")
+    kind = get_nested_text(payload, "type")
     if record.get("type") == "turn_context" or kind == "token_count":
         return summary._replace(usage=_update_usage(summary.usage, record))
     if kind == "task_started":
@@ -29,17 +29,21 @@ def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any])
 
 
 def _apply_turn_end(summary: ConversationSummary, payload: object, now: float) -> ConversationSummary:
-    if error := get_text(payload, "error", "message"):
+    if error := get_nested_text(payload, "error", "message"):
         return summary.fail_turn(wording.extract_error_message(error), now)
-    return summary.ensure_turn_started(now).with_message(get_text(payload, "last_agent_message"), now).finish_turn(now)
+    return (
+        summary.ensure_turn_started(now)
+        .with_message(get_nested_text(payload, "last_agent_message"), now)
+        .finish_turn(now)
+    )
 
 
 def _apply_response_item(summary: ConversationSummary, kind: str, item: object, now: float) -> ConversationSummary:
     if kind.endswith("_call_output"):
-        return summary.with_tool_result(get_text(item, "call_id"), now)
+        return summary.with_tool_result(get_nested_text(item, "call_id"), now)
     if kind in {"function_call", "custom_tool_call"}:
         arguments = parse_json_object(str(get_nested_value(item, "arguments")).encode("utf-8", "replace")) or item
-        return summary.with_tool_call(get_text(item, "call_id"), get_text(item, "name"), arguments, now)
+        return summary.with_tool_call(get_nested_text(item, "call_id"), get_nested_text(item, "name"), arguments, now)
     if get_nested_value(item, "role") == "user":
         return summary.with_prompt(
             events.event_from_prompt(events.extract_message_texts(get_nested_value(item, "content")))[1]
@@ -53,7 +57,7 @@ def _update_usage(usage: SessionUsage, record: dict[str, Any]) -> SessionUsage:
     """Update the usage figures from a record. A token count may lack context or plan data, or cover only one model."""
     now, payload = parse_timestamp(record.get("timestamp")), record.get("payload")
     if record.get("type") == "turn_context":
-        return usage._replace(model=get_text(payload, "model"), at=now if usage.context is None else usage.at)
+        return usage._replace(model=get_nested_text(payload, "model"), at=now if usage.context is None else usage.at)
     info, limits = get_nested_value(payload, "info"), get_nested_value(payload, "rate_limits")
     context = to_percent(
         get_nested_value(info, "last_token_usage", "total_tokens"), get_nested_value(info, "model_context_window")
@@ -70,7 +74,7 @@ def _update_usage(usage: SessionUsage, record: dict[str, Any]) -> SessionUsage:
         for window in (get_nested_value(limits, "primary"), get_nested_value(limits, "secondary"))
         if (used := to_percent(get_nested_value(window, "used_percent"))) is not None
     )
-    if windows and get_text(limits, "limit_id") in {"", codex.TABLE.key}:
+    if windows and get_nested_text(limits, "limit_id") in {"", codex.TABLE.key}:
         return usage._replace(windows=windows, at=usage.at or now)
     return usage
 

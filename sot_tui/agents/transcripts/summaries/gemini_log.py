@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from sot_tui.agents.doors.request_form import as_list
-from sot_tui.agents.sessions.session import get_nested_value, get_text
+from sot_tui.agents.doors.request_form import list_or_empty
+from sot_tui.agents.sessions.session import get_nested_text, get_nested_value
 from sot_tui.agents.transcripts import events
 from sot_tui.agents.transcripts.summaries import wording
 from sot_tui.agents.transcripts.summaries.summary import ConversationSummary, SummaryFormat, record_timestamp
@@ -15,19 +15,19 @@ if TYPE_CHECKING:
 
 def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
     kind, message, now = (
-        get_text(record, "type"),
+        get_nested_text(record, "type"),
         "\n".join(events.extract_message_texts(record.get("content"))),
         record_timestamp(record),
     )
     if kind == "user" and message and not message.startswith(("<session_context>", "/")):
         return summary.begin_turn(now).with_prompt(message)
     if kind == "gemini":
-        return _apply_assistant_message(summary, message, as_list(record.get("toolCalls")), now)
+        return _apply_assistant_message(summary, message, list_or_empty(record.get("toolCalls")), now)
     if kind == "error" and summary.turn:
-        return summary.fail_turn(wording.extract_error_message(get_text(message)), now)
+        return summary.fail_turn(wording.extract_error_message(get_nested_text(message)), now)
     if kind == "info" and message.startswith("Request cancelled"):
         return summary.interrupt_turn(now)
-    return summary.with_name(get_text(record, "$set", "summary"))
+    return summary.with_conversation_name(get_nested_text(record, "$set", "summary"))
 
 
 def _apply_assistant_message(
@@ -36,11 +36,14 @@ def _apply_assistant_message(
     summary = summary.ensure_turn_started(now).with_message(message, now)
     for call in calls:
         summary = summary.with_tool_call(
-            get_text(call, "id"), get_text(call, "name"), get_nested_value(call, "args"), record_timestamp(call) or now
+            get_nested_text(call, "id"),
+            get_nested_text(call, "name"),
+            get_nested_value(call, "args"),
+            record_timestamp(call) or now,
         )
-        if get_text(call, "status") in {"success", "error", "cancelled"}:
-            summary = summary.with_tool_result(get_text(call, "id"), now)
-    if calls and all(get_text(call, "status") == "cancelled" for call in calls):
+        if get_nested_text(call, "status") in {"success", "error", "cancelled"}:
+            summary = summary.with_tool_result(get_nested_text(call, "id"), now)
+    if calls and all(get_nested_text(call, "status") == "cancelled" for call in calls):
         return summary.interrupt_turn(record_timestamp(calls[-1]) or now)
     return summary if calls else summary.finish_turn(now)
 

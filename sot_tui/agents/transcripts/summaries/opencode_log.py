@@ -2,8 +2,14 @@
 
 from __future__ import annotations
 
-from sot_tui.agents.doors.request_form import as_list
-from sot_tui.agents.sessions.session import READ_BYTES, get_nested_value, get_text, parse_json_object, parse_timestamp
+from sot_tui.agents.doors.request_form import list_or_empty
+from sot_tui.agents.sessions.session import (
+    READ_BYTES,
+    get_nested_text,
+    get_nested_value,
+    parse_json_object,
+    parse_timestamp,
+)
 from sot_tui.agents.transcripts import events
 from sot_tui.agents.transcripts.summaries.summary import EMPTY, ConversationSummary
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -17,33 +23,38 @@ WHERE session_id = ? AND type IN ('user', 'assistant', 'idle') ORDER BY seq DESC
 
 def summarise_session(database: Connection, session: str, title: str) -> ConversationSummary:
     """Summarise a session from its latest messages. Raises sqlite3.Error."""
-    summary = EMPTY.with_name(title)
+    summary = EMPTY.with_conversation_name(title)
     for kind, created, data in reversed(database.execute(_NEWEST, (READ_BYTES, session)).fetchall()):
         message, now = parse_json_object(str(data).encode()), parse_timestamp(created, 1000)
         if kind == "user":
-            summary = summary.begin_turn(now).with_prompt(get_text(message, "text"))
+            summary = summary.begin_turn(now).with_prompt(get_nested_text(message, "text"))
         elif kind == "assistant":
             summary = _apply_assistant_message(summary.ensure_turn_started(now), message.get("content"), now)
-        elif get_text(message, "outcome") == "failed":
-            summary = summary.fail_turn(get_text(message, "error", "message"), now)
+        elif get_nested_text(message, "outcome") == "failed":
+            summary = summary.fail_turn(get_nested_text(message, "error", "message"), now)
         else:
             summary = (
-                summary.finish_turn(now) if get_text(message, "outcome") == "succeeded" else summary.interrupt_turn(now)
+                summary.finish_turn(now)
+                if get_nested_text(message, "outcome") == "succeeded"
+                else summary.interrupt_turn(now)
             )
     return summary
 
 
 def _apply_assistant_message(summary: ConversationSummary, content: object, now: float) -> ConversationSummary:
     texts = events.extract_message_texts(
-        [block for block in as_list(content) if get_nested_value(block, "type") == "text"]
+        [block for block in list_or_empty(content) if get_nested_value(block, "type") == "text"]
     )
     summary = summary.with_message("\n".join(texts), now)
-    for block in as_list(content):
-        if get_nested_value(block, "type") == "tool" and get_text(block, "state", "status") not in {
+    for block in list_or_empty(content):
+        if get_nested_value(block, "type") == "tool" and get_nested_text(block, "state", "status") not in {
             "completed",
             "error",
         }:
             summary = summary.with_tool_call(
-                get_text(block, "id"), get_text(block, "name"), get_nested_value(block, "state", "input"), now
+                get_nested_text(block, "id"),
+                get_nested_text(block, "name"),
+                get_nested_value(block, "state", "input"),
+                now,
             )
     return summary

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from sot_tui.agents.doors.request_form import as_list
-from sot_tui.agents.sessions.session import get_nested_value, get_text
+from sot_tui.agents.doors.request_form import list_or_empty
+from sot_tui.agents.sessions.session import get_nested_text, get_nested_value
 from sot_tui.agents.transcripts import events
 from sot_tui.agents.transcripts.summaries import wording
 from sot_tui.agents.transcripts.summaries.summary import ConversationSummary, SummaryFormat, record_timestamp
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
     message, now = record.get("message"), record_timestamp(record)
-    match get_text(message, "role"):
+    match get_nested_text(message, "role"):
         case "user":
             return summary.begin_turn(now).with_prompt(
                 "\n".join(events.extract_message_texts(get_nested_value(message, "content")))
@@ -23,22 +23,26 @@ def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any])
         case "assistant":
             return _apply_assistant_message(summary, message, now)
         case "toolResult":
-            return summary.with_tool_result(get_text(message, "toolCallId"), now)
+            return summary.with_tool_result(get_nested_text(message, "toolCallId"), now)
         case _:
-            return summary.with_name(get_text(record, "name")) if record.get("type") == "session_info" else summary
+            return (
+                summary.with_conversation_name(get_nested_text(record, "name"))
+                if record.get("type") == "session_info"
+                else summary
+            )
 
 
 def _apply_assistant_message(summary: ConversationSummary, message: object, now: float) -> ConversationSummary:
-    content, stop = get_nested_value(message, "content"), get_text(message, "stopReason")
+    content, stop = get_nested_value(message, "content"), get_nested_text(message, "stopReason")
     if stop == "error":
-        return summary.fail_turn(wording.extract_error_message(get_text(message, "errorMessage")), now)
+        return summary.fail_turn(wording.extract_error_message(get_nested_text(message, "errorMessage")), now)
     if stop == "aborted":
         return summary.interrupt_turn(now)
     summary = summary.ensure_turn_started(now).with_message("\n".join(events.extract_message_texts(content)), now)
-    for block in as_list(content):
+    for block in list_or_empty(content):
         if get_nested_value(block, "type") == "toolCall":
             summary = summary.with_tool_call(
-                get_text(block, "id"), get_text(block, "name"), get_nested_value(block, "arguments"), now
+                get_nested_text(block, "id"), get_nested_text(block, "name"), get_nested_value(block, "arguments"), now
             )
     return summary if stop == "toolUse" else summary.finish_turn(now)
 

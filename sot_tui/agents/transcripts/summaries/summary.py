@@ -76,7 +76,7 @@ class ConversationSummary(NamedTuple):
             finished=self.since if self.turn == DONE and is_current else 0.0,
         )
 
-    def with_name(self, name: str) -> ConversationSummary:
+    def with_conversation_name(self, name: str) -> ConversationSummary:
         return self._replace(name=wording.to_one_line(name, wording.TITLE_CHARS) or self.name)
 
     def begin_turn(self, now: float) -> ConversationSummary:

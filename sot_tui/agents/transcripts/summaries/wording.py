@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 
-from sot_tui.agents.sessions.session import get_nested_value, get_text, parse_json_object
+from sot_tui.agents.sessions.session import get_nested_text, get_nested_value, parse_json_object
 
 LINE_CHARS, TITLE_CHARS = 300, 80
 
@@ -58,7 +58,7 @@ def strip_shell_wrapper(command: str) -> str:
 def extract_error_message(error: str) -> str:
     """Return the message in an error that quotes the provider's JSON, else the error itself."""
     quoted = parse_json_object(error[error.find("{") : error.rfind("}") + 1].encode())
-    return get_text(quoted, "error", "message") or error
+    return get_nested_text(quoted, "error", "message") or error
 
 
 def describe_tool_call(tool: str, arguments: object) -> str:
@@ -67,12 +67,14 @@ def describe_tool_call(tool: str, arguments: object) -> str:
         return f"Asking: {question}"
     command = extract_command(arguments)
     if (tool == "apply_patch" or command.startswith("apply_patch")) and (
-        patched := re.search(_PATCHED_FILE, command or get_text(arguments, "input") or get_text(arguments))
+        patched := re.search(
+            _PATCHED_FILE, command or get_nested_text(arguments, "input") or get_nested_text(arguments)
+        )
     ):
         return to_one_line(f"Editing {os.path.basename(patched[1])}")
     for verb, tools, keys in _VERBS:
         if tool.lower() in tools.split():
-            subject = command or next(filter(None, (get_text(arguments, key) for key in keys.split())), "")
+            subject = command or next(filter(None, (get_nested_text(arguments, key) for key in keys.split())), "")
             if subject:
                 return to_one_line(f"{verb} {os.path.basename(subject) if 'path' in keys and not command else subject}")
     return to_one_line(f"Using {tool.removeprefix('mcp__').replace('__', ' ')}") if tool else ""
@@ -84,11 +86,11 @@ def extract_command(arguments: object) -> str:
     if isinstance(argv, list):
         import shlex  # noqa: PLC0415  (as above)
 
-        return strip_shell_wrapper(shlex.join(map(get_text, argv)))
-    return strip_shell_wrapper(get_text(arguments, "cmd") or get_text(argv))
+        return strip_shell_wrapper(shlex.join(map(get_nested_text, argv)))
+    return strip_shell_wrapper(get_nested_text(arguments, "cmd") or get_nested_text(argv))
 
 
 def extract_question(arguments: object) -> str:
     """Return the first question in the arguments of a tool that asks the user."""
     questions = get_nested_value(arguments, "questions")
-    return to_one_line(get_text(questions[0], "question")) if isinstance(questions, list) and questions else ""
+    return to_one_line(get_nested_text(questions[0], "question")) if isinstance(questions, list) and questions else ""

@@ -35,7 +35,7 @@ class SuspendGuard:
         self._signal_times: list[float] = []
 
     @property
-    def due(self) -> float | None:
+    def next_check_time(self) -> float | None:
         """The monotonic time of the next SIGCONT, or None."""
         return self._signal_times[0] if self._signal_times else None
 

@@ -20,7 +20,7 @@ _UNFLUSHED_SECS = 60.0
 """How many seconds at the end of a recording a power failure may lose."""
 
 
-def find_row_conversation(
+def find_terminal_conversation(
     home: CommHome, row: Row, table: AgentDefinition, agent_env: dict[str, str], row_folder: str
 ) -> str:
     """Return the id of an agent terminal's newest conversation, or "" if it has none. Raises OSError.
@@ -59,7 +59,7 @@ def _conversation_of_last_run(
     with suppress(UnreadableError):  # fall back to the stored conversation id
         if run := run_folder.read_current_run_id(home.disk, row_folder):
             record = run_folder.read_record(home.disk, row_folder, run)
-            screen = last_screen.read(home.disk, run_folder.run_path(row_folder, run))
+            screen = last_screen.read_last_screen(home.disk, run_folder.run_path(row_folder, run))
     if record is None:
         return None
     lines = ["".join(cell.data for cell in cells) for cells in screen.rows] if screen else []
