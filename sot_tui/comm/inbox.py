@@ -46,7 +46,7 @@ class AppendFailed(NamedTuple):
     reason: str
     """The reason to print in the FAILED line."""
     cut_bytes: int = 0
-    """As in `Filed`. The truncation remains although the append failed."""
+    """As in `MessagesAppended`. The truncation remains although the append failed."""
 
 
 def append_lines(

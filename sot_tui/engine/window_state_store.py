@@ -349,7 +349,7 @@ class WindowStateStore:
 
 
 def _hash_home_path(home: CommHome) -> str:
-    """Return a state folder's name: a hash of the message folder's real path, so that symlinks to it share the folder."""
+    """Return a state folder's name: a hash of the message folder's real path, so that symlinks to it share it."""
     return _short_hash(home.disk.real_path(home.path))
 
 

@@ -54,7 +54,7 @@ def desired_hook_entries(settings: Settings, agent: str, *, notify: bool) -> tup
 
 
 def required_hook_entries(settings: Settings, agent: str, *, notify: bool) -> tuple[HookSpec, ...]:
-    """Return the hook entries that must be present: `desired_hook_entries` minus optional ones that an install lacks."""
+    """Return the hook entries that must be present: `desired_hook_entries` minus optional ones not installed."""
     present = {entry.words for entry, _, _ in find_installed_entries(settings, agent)}
     excused = set(WITH_HOOKS[agent].optional_hooks) - present if present else set()
     return tuple(entry for entry in desired_hook_entries(settings, agent, notify=notify) if entry.words not in excused)

@@ -134,7 +134,7 @@ def _isolate_identity(
 
 
 def _is_handle_in_use(home: CommHome, environ: Mapping[str, str], context: SessionIdentity, handle: str) -> bool:
-    """Return whether an address (handle) belongs to another running agent, or to another terminal that is still open."""
+    """Return whether an address (handle) belongs to another running agent, or to another open terminal."""
     if not names.is_file_safe_handle(handle) or handle_links.is_used_by_this_session(home, environ, handle):
         return False
     if handle_links.is_used_by_other_agent(home, environ, handle) or handle_links.is_used_by_other_thread(

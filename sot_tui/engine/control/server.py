@@ -100,7 +100,7 @@ class ControlServerConfig:
 
 
 class ControlServer:
-    """Serves one daemon's control socket. Request handlers use it through the `ConnectionRoster` protocol."""
+    """Serves one daemon's control socket. Request handlers use it through the `ConnectedClientRegistry` protocol."""
 
     def __init__(  # noqa: PLR0913  (dependencies, and overrides for tests)
         self,

@@ -1,8 +1,8 @@
 """The types that handlers of control socket requests (ops) work with: the request, the context and the reply.
 
 A refusal is a payload with `error` and `code`; each op has its own keys for success (docs/reference/socket.md). An
-invalid payload raises `InvalidRequestPayload`, which the server answers as a `handler_error`. Unknown keys are ignored. No op does
-disk I/O on the event loop.
+invalid payload raises `InvalidRequestPayload`, which the server answers as a `handler_error`. Unknown keys are ignored.
+No op does disk I/O on the event loop.
 """
 
 from __future__ import annotations
@@ -211,12 +211,12 @@ class OpRequest(NamedTuple):
         return get_bool_field(self.payload, key)
 
     def as_dict(self) -> dict[str, Any]:
-        """Return the payload as a dict. Raises BadPayload if it is not a JSON object."""
+        """Return the payload as a dict. Raises InvalidRequestPayload if it is not a JSON object."""
         return require_object(self.payload)
 
 
 def require_object(payload: object) -> dict[str, Any]:
-    """Return the payload as a dict. Raises BadPayload if it is not a JSON object."""
+    """Return the payload as a dict. Raises InvalidRequestPayload if it is not a JSON object."""
     if not isinstance(payload, dict):
         raise InvalidRequestPayload("it is no object")
     return payload

@@ -133,7 +133,7 @@ async def open_terminal(context: OpContext, request: OpRequest) -> OpReply:
 
 
 def handle_terminal_event(request: OpRequest) -> None:
-    """Apply a client's input, acknowledgement or close to one of its channels. Raises BadPayload."""
+    """Apply a client's input, acknowledgement or close to one of its channels. Raises InvalidRequestPayload."""
     relay = request.peer.terminals.get(_get_number(request, "channel"))
     if relay is None:
         return

@@ -169,7 +169,7 @@ async def run_command(context: OpContext, request: OpRequest) -> OpReply:
 
 
 def get_command_id(request: OpRequest) -> str:
-    """Return the id that a caller on another machine has given its command. Raises BadPayload."""
+    """Return the id that a caller on another machine has given its command. Raises InvalidRequestPayload."""
     command_id = request.get_string("once")
     if not 0 < len(command_id) <= _ID_CHARS:
         raise InvalidRequestPayload(f"`once` is not a text of 1 to {_ID_CHARS} characters")

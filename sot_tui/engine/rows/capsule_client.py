@@ -45,7 +45,7 @@ STILL_LIMIT_SECS = 3.0
 
 
 class CapsuleUnreachable(SotError):
-    """The terminal host process did not respond on this connection. Reconnect, or check whether its process is alive."""
+    """The terminal host process did not respond on this connection. Reconnect, or check whether it is alive."""
 
 
 class CapsuleVersionMismatch(SotError):

@@ -185,7 +185,7 @@ class CapsuleManager:
             self._log(f"agent '{managed.row.slug}': {message}", False)
 
     async def _check_capsule(self, managed: ManagedTerminal) -> float | None:
-        """Check a terminal host process once. If it has crashed, return the delay before its restart, otherwise None."""
+        """Check a terminal host process once. If it has crashed, return the delay before its restart, else None."""
         async with managed.lock:
             if not managed.row.run or (managed.row.phase in FINAL_PHASES and managed.client is None):
                 return None

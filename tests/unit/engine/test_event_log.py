@@ -71,7 +71,7 @@ CASES = [
     ),
     pytest.param(
         [ServiceFailed("watch", "gone", 1.0), ServiceRecovered("watch"), ServiceRecovered("watch")],
-        [EventDescription(EventTopic.DUTY, "watch: gone", good=False), EventDescription(EventTopic.DUTY, "watch: it works again")],
+        [EventDescription(EventTopic.DUTY, "watch: gone", good=False), EventDescription(EventTopic.DUTY, "watch: it works again"),],
         id="a-duty-that-works-again",
     ),
     pytest.param([ServiceRecovered("look")], [], id="a-duty-that-works"),
@@ -106,13 +106,13 @@ CASES = [
                 "the registry lock is held for 2s by box pid 1 start 2: alive: pid 1 runs",
                 good=False,
             ),
-            EventDescription(EventTopic.LOCK, "the registry lock that was held by box pid 1 start 2 is held by x pid 3 now"),
+            EventDescription(EventTopic.LOCK, "the registry lock that was held by box pid 1 start 2 is held by x pid 3 now",),
         ],
         id="a-lock-that-changes-hands",
     ),
     pytest.param(
         [VIEWS, FleetFieldsUpdated({"operator": "me"}), VIEWS, EngineRoleDecided(EngineRole.HOST)],
-        [EventDescription(EventTopic.ENGINE, "pid 4 runs it"), EventDescription(EventTopic.ENGINE, "started, watching /comm")],
+        [EventDescription(EventTopic.ENGINE, "pid 4 runs it"), EventDescription(EventTopic.ENGINE, "started, watching /comm"),],
         id="a-viewer-that-takes-over",
     ),
     pytest.param(

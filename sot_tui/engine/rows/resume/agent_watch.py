@@ -1,4 +1,4 @@
-"""Resumes an agent that Ctrl+Z has suspended, and records its permission mode. Both run in the terminal host process."""
+"""Resumes an agent that Ctrl+Z has suspended, and records its permission mode. Both run in its terminal host."""
 
 from __future__ import annotations
 
