@@ -136,8 +136,14 @@ async def test_create_when_something_speaks_against_it_then_nothing_changes(
             NewTerminalSpec("x", f"{project}\n"): TerminalRequestRefused(
                 "no_such_path", f"project_root holds a sign that no row's file can carry: {project}\n"
             ),
-            NewTerminalSpec("x", "relative"): TerminalRequestRefused("no_such_path", "project_root does not exist: relative",),
-            NewTerminalSpec("x", str(file)): TerminalRequestRefused("not_a_directory", f"project_root is not a directory: {file}",),
+            NewTerminalSpec("x", "relative"): TerminalRequestRefused(
+                "no_such_path",
+                "project_root does not exist: relative",
+            ),
+            NewTerminalSpec("x", str(file)): TerminalRequestRefused(
+                "not_a_directory",
+                f"project_root is not a directory: {file}",
+            ),
             NewTerminalSpec("x", str(project)): TerminalRequestRefused(
                 "duplicate_root",
                 "project_root is already registered as workspace 'api' (slug 'api')",
@@ -154,15 +160,18 @@ async def test_create_when_something_speaks_against_it_then_nothing_changes(
             ),
             NewTerminalSpec("x", str(other), agent="emacs"): TerminalRequestRefused(
                 "bad_agent",
-             "unknown agent kind 'emacs' (want claude | codex | gemini | copilot | opencode | pi | none)"
+                "unknown agent kind 'emacs' (want claude | codex | gemini | copilot | opencode | pi | none)",
             ),
             NewTerminalSpec("x", str(other), runtime="tmux"): TerminalRequestRefused(
                 "bad_runtime", 'unknown runtime "tmux" (want "capsule" or "")'
             ),
             NewTerminalSpec("x", str(comm_home.parent)): TerminalRequestRefused("state_root_inside_project", ""),
             NewTerminalSpec("x", str(other), account="work"): TerminalRequestRefused("unknown_account", ""),
-            NewTerminalSpec("x", str(other), command=("no-such-program",)): TerminalRequestRefused("unsupported_agent_on_this_host", "",),
-        }  # fmt: skip
+            NewTerminalSpec("x", str(other), command=("no-such-program",)): TerminalRequestRefused(
+                "unsupported_agent_on_this_host",
+                "",
+            ),
+        }
         files = sorted(Path(os.environ["XDG_CONFIG_HOME"]).rglob("*"))
         for wanted, refusal in cases.items():
             said = await rows.create(wanted)

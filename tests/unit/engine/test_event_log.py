@@ -53,8 +53,9 @@ def lines(*events: FleetEvent) -> list[EventDescription]:
 
 CASES = [
     pytest.param(
-        [LogEvent(EventTopic.MAIL, "filed -> @b")], [EventDescription(EventTopic.MAIL, "filed -> @b")],
-        id="what-happened-says-itself"
+        [LogEvent(EventTopic.MAIL, "filed -> @b")],
+        [EventDescription(EventTopic.MAIL, "filed -> @b")],
+        id="what-happened-says-itself",
     ),
     pytest.param(
         [ServiceFailed("watch", "gone; next try in 0.5 s", 1.0), ServiceFailed("watch", "gone; next try in 1 s", 2.0)],
@@ -71,7 +72,10 @@ CASES = [
     ),
     pytest.param(
         [ServiceFailed("watch", "gone", 1.0), ServiceRecovered("watch"), ServiceRecovered("watch")],
-        [EventDescription(EventTopic.DUTY, "watch: gone", good=False), EventDescription(EventTopic.DUTY, "watch: it works again"),],
+        [
+            EventDescription(EventTopic.DUTY, "watch: gone", good=False),
+            EventDescription(EventTopic.DUTY, "watch: it works again"),
+        ],
         id="a-duty-that-works-again",
     ),
     pytest.param([ServiceRecovered("look")], [], id="a-duty-that-works"),
@@ -98,28 +102,38 @@ CASES = [
         id="a-wedged-lock",
     ),
     pytest.param(
-        [LockInspected(HELD, 1.0), LockInspected(HELD, 3.5),
-            LockInspected(HELD._replace(record="s", holder="x pid 3"), 4.0)],
+        [
+            LockInspected(HELD, 1.0),
+            LockInspected(HELD, 3.5),
+            LockInspected(HELD._replace(record="s", holder="x pid 3"), 4.0),
+        ],
         [
             EventDescription(
                 EventTopic.LOCK,
                 "the registry lock is held for 2s by box pid 1 start 2: alive: pid 1 runs",
                 good=False,
             ),
-            EventDescription(EventTopic.LOCK, "the registry lock that was held by box pid 1 start 2 is held by x pid 3 now",),
+            EventDescription(
+                EventTopic.LOCK,
+                "the registry lock that was held by box pid 1 start 2 is held by x pid 3 now",
+            ),
         ],
         id="a-lock-that-changes-hands",
     ),
     pytest.param(
         [VIEWS, FleetFieldsUpdated({"operator": "me"}), VIEWS, EngineRoleDecided(EngineRole.HOST)],
-        [EventDescription(EventTopic.ENGINE, "pid 4 runs it"), EventDescription(EventTopic.ENGINE, "started, watching /comm"),],
+        [
+            EventDescription(EventTopic.ENGINE, "pid 4 runs it"),
+            EventDescription(EventTopic.ENGINE, "started, watching /comm"),
+        ],
         id="a-viewer-that-takes-over",
     ),
     pytest.param(
         [MailCounted({"a": Mail(MailCountStatus.COUNTED, 3)}), FleetFieldsUpdated({"events": 4, "aside": {}})],
-        [], id="what-the-nav-shows-anyway"
+        [],
+        id="what-the-nav-shows-anyway",
     ),
-]  # fmt: skip
+]
 
 
 @pytest.mark.parametrize(("events", "said"), CASES)
