@@ -47,7 +47,7 @@ _FIRST_COUNT = 100
 _random = random.Random(0)
 
 
-class _Timed(Disk):
+class TimedDisk(Disk):
     """The disk, and when a registry was last renamed into place or a line was written."""
 
     at = 0.0
@@ -68,7 +68,7 @@ def figures(folder: Path) -> Iterator[Figure]:
         watcher.until("ready")
         bare = partial(_bare_round, folder, watcher, count())
         for handles, target in _TARGETS_MS.items():
-            disk = _Timed()
+            disk = TimedDisk()
             fleet = Fleet(folder / str(handles), handles, disk)
             with fleet.dashboard(_SIZE) as pane:
                 pane.until("Project-")
@@ -95,7 +95,7 @@ def _settle(pane: Pane) -> None:
     pane.forget()
 
 
-def _state_round(fleet: Fleet, disk: _Timed, pane: Pane, numbers: Iterator[int]) -> float:
+def _state_round(fleet: Fleet, disk: TimedDisk, pane: Pane, numbers: Iterator[int]) -> float:
     """Have one session ask, and the one before it go on: the new one comes to the top."""
     number = next(numbers)
     asks, goes_on = (fleet.handles[at % len(fleet.handles)] for at in (number * 7, (number - 1) * 7))
@@ -124,7 +124,7 @@ def _file(fleet: Fleet) -> None:
     assert isinstance(filed, inbox.MessagesAppended), filed
 
 
-def _mail_round(fleet: Fleet, disk: _Timed, pane: Pane, counts: Iterator[int]) -> float:
+def _mail_round(fleet: Fleet, disk: TimedDisk, pane: Pane, counts: Iterator[int]) -> float:
     number = next(counts)
     _file(fleet)
     written = disk.at

@@ -31,12 +31,12 @@ _STATES = ("idle", "working", "idle", "waiting", "idle")
 class Fleet:
     """A comm home with so many live sessions of this box, and an environment that names it."""
 
-    def __init__(self, folder: Path, handles: int, disk: Disk | None = None) -> None:
-        self.folder = folder
+    def __init__(self, folder: Path, handles: int, disk: Disk | None = None, host: str = "box") -> None:
+        self.folder, self.host = folder, host
         for name in ("home", "config", "state", "run"):
             (folder / name).mkdir(parents=True, mode=0o700)
         self.home = CommHome(str(folder / "comm"), disk) if disk else CommHome(str(folder / "comm"))
-        self.handles = [f"Project-{number:04}-box" for number in range(handles)]
+        self.handles = [f"Project-{number:04}-{host}" for number in range(handles)]
         ensure_comm_home(self.home)
         mounts.record_lock_manager(self.home, named_hub=True)
         written = registry.update(self.home, self._join_all, registry.RegistryTimeout.RULED)
@@ -48,7 +48,7 @@ class Fleet:
     def environ(self) -> dict[str, str]:
         """Return an environment in which nothing but this fleet is touched."""
         said = {"PATH": f"{os.path.dirname(sys.executable)}:{os.defpath}", "LANG": "C.UTF-8", "TERM": "xterm-256color"}
-        said |= {"COLORTERM": "truecolor", "SOT_COMM_HOME": self.home.path, "SOT_SELF_HOST": "box"}
+        said |= {"COLORTERM": "truecolor", "SOT_COMM_HOME": self.home.path, "SOT_SELF_HOST": self.host}
         said |= {"HOME": str(self.folder / "home"), "XDG_CONFIG_HOME": str(self.folder / "config")}
         return said | {"XDG_STATE_HOME": str(self.folder / "state"), "XDG_RUNTIME_DIR": str(self.folder / "run")}
 
@@ -74,7 +74,7 @@ class Fleet:
             state = _STATES[number % len(_STATES)]
             facts = {"working": {"floor": "user"}, "waiting": {"waiting": "for CI"}}.get(state, {})
             book.agents[handle] = {
-                "host": "box",
+                "host": self.host,
                 "workspace_id": f"ws-{number:08x}",
                 "repo": f"Project-{number:04}",
                 "root": f"/home/person/src/Project-{number:04}",

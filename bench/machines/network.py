@@ -1,0 +1,80 @@
+"""Laptops and servers for the benchmark. All are folders on this computer, connected by `slow_ssh`."""
+
+from __future__ import annotations
+
+import json
+import os
+import shlex
+import signal
+import sys
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from bench.machines import slow_ssh
+from bench.shared.fleets import COMMAND, Fleet
+from bench.shared.pane import DEADLINE_SECS
+from sot_tui.base import processes
+from sot_tui.wire import client
+from sot_tui.wire.machines import stored
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from pathlib import Path
+
+    from sot_tui.base.disk import Disk
+
+AGENTS_PER_MACHINE = 20
+
+
+class Server(Fleet):
+    """A machine with registered agents. The first ssh session starts its daemon, as on a real server."""
+
+    def __init__(self, folder: Path, disk: Disk) -> None:
+        super().__init__(folder, AGENTS_PER_MACHINE, disk, host=folder.name)
+        (folder / slow_ssh.ENVIRON_FILE).write_text(json.dumps(self.environ))
+
+    def count_traffic_bytes(self) -> int:
+        """Return the bytes that have passed through ssh so far, in both directions."""
+        return (self.folder / slow_ssh.TRAFFIC_FILE).stat().st_size
+
+    def start_terminal(self, label: str, command: Sequence[str]) -> None:
+        """Have the running daemon start a command in a new terminal, in a project folder named `label`."""
+        project = self.folder / "home" / label
+        project.mkdir()
+        endpoint, caller = f"unix:{self.folder}/run/sot/sessions/sot.sock", client.ClientIdentity(self.host, "", "cli")
+        fields = {"label": label, "root": str(project), "agent": "none", "command": command}
+        request = {"command": "create_row", "fields": fields}
+        response = client.send_request(self.home.clock, endpoint, caller, "tui.do", request, DEADLINE_SECS)
+        assert getattr(response, "payload", {}).get("outcome", {}).get("good"), response
+
+    def kill_processes(self) -> None:
+        """Kill the daemon, terminals and ssh sessions, which are recognized by this server's home folder."""
+        home = {"HOME": self.environ["HOME"]}
+        pids = processes.all_pids()
+        assert isinstance(pids, list), "the processes cannot be listed"
+        for pid in pids:
+            if processes.read_env_vars(pid, ["HOME"]) == home:
+                with suppress(ProcessLookupError):
+                    os.kill(pid, signal.SIGKILL)
+
+
+class Laptop(Fleet):
+    """A machine that has added `hosts`. Its ssh reaches the servers in the folders beside its own."""
+
+    def __init__(self, folder: Path, agents: int, hosts: Sequence[str]) -> None:
+        super().__init__(folder, agents)
+        (folder / "config/sot").mkdir()
+        (folder / "config/sot/tui.toml").write_text('on_leave = "never"\n')
+        self.ssh = folder / "bin/ssh"
+        self.ssh.parent.mkdir()
+        relay = shlex.join([sys.executable, "-IS", slow_ssh.__file__, str(folder.parent)])
+        self.ssh.write_text(f'#!/bin/sh\nexec {relay} "$@"\n')
+        self.ssh.chmod(0o700)
+        for host in hosts:
+            stored.save_machine(self.home, self.environ, stored.RemoteMachine(host, host, COMMAND))
+
+    @property
+    def environ(self) -> dict[str, str]:
+        """Return an environment with the stand-in for ssh first on PATH."""
+        environ = super().environ
+        return environ | {"PATH": f"{self.ssh.parent}:{environ['PATH']}"}
