@@ -174,7 +174,7 @@ def _compare_with_base_branch(reader: GitReader, snapshot: GitSnapshot) -> GitSn
     if not ref:
         return snapshot._replace(fork=work_tree.head)
     notes = tuple(note for note in snapshot.notes if note != checkout.NO_BASE)
-    commit = reader.output_text("rev-parse", "--verify", ref)
+    commit = "" if work_tree.base else reader.output_text("rev-parse", "--verify", ref)
     comparison = landed.compare_with_target(reader, work_tree.base or commit, work_tree.head, work_tree.branch)
     snapshot = snapshot._replace(base=work_tree.base or ref.split("/", 2)[-1])
     if not comparison.fork:
@@ -185,7 +185,7 @@ def _compare_with_base_branch(reader: GitReader, snapshot: GitSnapshot) -> GitSn
         notes=notes,
         ahead=len(comparison.unmerged),
         behind=comparison.behind,
-        base_commit=commit if comparison.behind else "",
+        base_commit=(commit or reader.output_text("rev-parse", "--verify", ref)) if comparison.behind else "",
     )
 
 

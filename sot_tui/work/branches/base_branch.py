@@ -55,12 +55,16 @@ def write_origin(git_folder: str, origin: WorktreeOrigin) -> None:
 
 
 class BaseFinder:
-    """Finds base branches in one repository. Its methods raise UnreadableError if git fails."""
+    """Finds base branches in one repository. Its methods raise UnreadableError if git fails.
+
+    It reads each branch only once, so make a new one for each search.
+    """
 
     def __init__(self, reader: GitReader, common_git_folder: str) -> None:
         self._reader, self._common = reader, common_git_folder
         self.consulted_refs: set[str] = set()
         """The refs whose movement could change an answer that was given."""
+        self._branches: dict[str, refs.BranchRefs] = {}
 
     def find_base(self, branch: str, head: str, origin: WorktreeOrigin | None) -> BaseBranch:
         """Return the base of a linked worktree that is at the commit `head`. `branch` is empty if it is detached."""
@@ -69,7 +73,7 @@ class BaseFinder:
     def list_bases_below(self, name: str) -> tuple[str, ...]:
         """Return the base of the branch `name`, then that branch's base, and so on."""
         chain = [name]
-        while (branch := refs.read_branch(self._reader, chain[-1])).commit and not _LONG_LIVED.fullmatch(chain[-1]):
+        while (branch := self._read_branch(chain[-1])).commit and not _LONG_LIVED.fullmatch(chain[-1]):
             base = self.find_base(branch.name, branch.commit, self._read_origin_of(branch)).name
             if not base or base in chain:
                 break
@@ -95,11 +99,16 @@ class BaseFinder:
         name = self._find_closest_branch(branch, "" if deleted else head)
         return BaseBranch(name, name and refs.HEADS + name, deleted)
 
+    def _read_branch(self, name: str) -> refs.BranchRefs:
+        if name not in self._branches:
+            self._branches[name] = refs.read_branch(self._reader, name)
+        return self._branches[name]
+
     def _read_renamed_branch(self, name: str) -> refs.BranchRefs:
         """Look up a branch by its present name or, if no branch has that, by an earlier one."""
-        branch = refs.read_branch(self._reader, name)
+        branch = self._read_branch(name)
         new_name = "" if branch.commit else refs.find_new_name(self._reader, name)
-        return refs.read_branch(self._reader, new_name) if new_name else branch
+        return self._read_branch(new_name) if new_name else branch
 
     def _skip_if_landed(self, parent: refs.BranchRefs, head: str, above: frozenset[str]) -> BaseBranch:
         """Return `parent`, or its own base if it is a short-lived branch whose work has arrived there."""
@@ -153,7 +162,7 @@ class BaseFinder:
         ref = self._reader.output_text("rev-parse", "-q", "--verify", "--symbolic-full-name", source) or source
         if ref.startswith(refs.REMOTES):
             name = ref.split("/", 3)[-1]
-            return name if refs.read_branch(self._reader, name).ref else ""
+            return name if self._read_branch(name).ref else ""
         return "" if ref.startswith("refs/tags/") else ref.removeprefix(refs.HEADS)
 
     def _list_main_checkout_branches(self, at: int) -> list[str]:
@@ -174,7 +183,7 @@ class BaseFinder:
         if branch and branch == default:
             return ""
         names = [name for name in dict.fromkeys((default, current)) if name and name != branch]
-        branches = [found for found in (refs.read_branch(self._reader, name) for name in names) if found.commit]
+        branches = [found for found in (self._read_branch(name) for name in names) if found.commit]
 
         def count_missing_commits(other: refs.BranchRefs) -> int:
             excluded = (other.commit, *other.remotes.values())

@@ -73,12 +73,14 @@ def compare_with_target(
     heads = list(dict.fromkeys(filter(None, (target_refs.commit, *target_refs.remotes.values()))))
     if not heads:
         raise UnreadableError(f"there is no branch {target}")
+    if heads == [tip]:
+        return TargetComparison((), tip, 0)
     local = heads[0]
     if len(heads) > 1:
         heads = reader.output_text("merge-base", "--independent", *heads).split()
     unmerged = _list_commits(reader, tip, heads)
     fork = reader.output_text("merge-base", tip, *heads)
-    behind = int(reader.output_text("rev-list", "--count", local, "--not", tip, "--"))
+    behind = 0 if fork == local else int(reader.output_text("rev-list", "--count", local, "--not", tip, "--"))
     from_remote = ""
     if remote_heads := [head for head in heads if head != local]:
         shared = reader.output_text("merge-base", tip, *remote_heads)

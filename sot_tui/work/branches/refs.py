@@ -110,4 +110,4 @@ def find_new_name(reader: GitReader, old_name: str) -> str:
 
 
 def is_ancestor(reader: GitReader, commit: str, descendant: str) -> bool:
-    return not reader.output_text("rev-list", "-n1", commit, "--not", descendant, "--")
+    return commit == descendant or not reader.output_text("rev-list", "-n1", commit, "--not", descendant, "--")
