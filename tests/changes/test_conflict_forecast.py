@@ -7,8 +7,10 @@ import shutil
 import pytest
 
 from sot_tui.comm.home import CommHome
+from sot_tui.engine.core import EngineCore
 from sot_tui.engine.git import status
 from sot_tui.engine.service import Engine
+from sot_tui.fleet.values import Agent, Fleet
 from sot_tui.work import changes
 from sot_tui.work.conflict_forecast import ConflictForecaster
 from tests.changes.repos import CODE, commit, files_below, git, sees, worktree
@@ -156,3 +158,22 @@ async def test_engine_when_at_rest_or_unwatched_then_it_starts_no_git(comm_home,
         put(comm_home, one={"root": str(one), "state": "done"})
         await rest(engine)
         assert git_calls() == before
+
+
+async def test_engine_when_many_folders_are_read_then_all_are_published_in_few_updates(comm_home, monkeypatch):
+    monkeypatch.setattr(status, "_MANY_FOLDERS", 2)
+    monkeypatch.setattr(status, "STAT_SECS", 600)
+    agents = {f"a{at}": Agent(f"a{at}", "box", root=f"{comm_home}/gone{at}") for at in range(20)}
+    core, sizes = EngineCore(CommHome(str(comm_home)), {}, Fleet(host="box", agents=agents)), []
+    core.listen(lambda: sizes.append(len(core.fleet.git)))
+    service = status.GitStatusService(core)
+    service.set_watched(watched=True)
+    running = asyncio.create_task(service.run(lambda: None))
+    try:
+        await until(lambda: len(core.fleet.git) == len(agents))
+        assert sizes == [19, 20]
+    finally:
+        running.cancel()
+        await asyncio.wait([running])
+        service.pool.close()
+        await core.close()

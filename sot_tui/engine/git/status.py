@@ -31,6 +31,8 @@ SETTLE_SECS = 0.1
 """The pause before the agents' states are compared, so that a change is painted first and a burst is handled once."""
 _SELECT_DELAY_SECS = 0.02
 """A short delay so that a cursor move is painted before git starts."""
+_MANY_FOLDERS = 100
+"""Beyond this many, work is batched: each pass over the agents, and each repaint of their list, takes too long."""
 _THREADS = 8
 _MID_TURN = (State.WORKING, State.BLOCKED)
 
@@ -59,6 +61,7 @@ class GitStatusService:
         self._turns: dict[str, _AgentTurn] = {}
         self._folders: set[str] = set()
         self._pending_folders: dict[str, None] = {}
+        self._unpublished: set[str] = set()
         self._pending_repositories: set[str] = set()
         self._forecasters: dict[str, ConflictForecaster] = {}
         self._forecasts: dict[str, dict[str, ConflictForecast]] = {}
@@ -116,7 +119,7 @@ class GitStatusService:
         try:
             while self.watched.is_set():
                 if await wait_for_event(changed, STAT_SECS):
-                    await asyncio.sleep(SETTLE_SECS)
+                    await asyncio.sleep(min(STAT_SECS, SETTLE_SECS * max(1, len(self._turns) / _MANY_FOLDERS)))
                     changed.clear()
                     self._queue_finished_turns()
                     mark_healthy()
@@ -146,6 +149,8 @@ class GitStatusService:
     async def _poll_git_folders(self) -> None:
         while True:
             await asyncio.sleep(STAT_SECS)
+            if self._unpublished:
+                self._publish()
             if snapshots := {folder: snapshot for folder, snapshot in self.snapshots.items() if snapshot.fingerprints}:
                 for folder in await self.pool.run(partial(_list_outdated_folders, snapshots)):
                     if self.snapshots.get(folder) is snapshots[folder]:
@@ -180,14 +185,16 @@ class GitStatusService:
             return
         self.snapshots[folder] = snapshot
         self._request_forecast(snapshot if snapshot.work_tree.common else previous or snapshot)
-        self._publish([folder])
+        self._unpublished.add(folder)
+        if folder == self.selected or len(self._pending_folders) < _MANY_FOLDERS:
+            self._publish()
         for callback in tuple(self._listeners):
             callback(folder, snapshot)
 
-    def _publish(self, folders: Iterable[str]) -> None:
-        """Update or remove these folders' entries in the state that dashboards see."""
-        statuses = dict(self._core.fleet.git)
-        for folder in folders:
+    def _publish(self, folders: Iterable[str] = ()) -> None:
+        """Update or remove the entries of these folders, and of those held back, in the state that dashboards see."""
+        statuses, held_back, self._unpublished = dict(self._core.fleet.git), self._unpublished, set()
+        for folder in held_back.union(folders):
             if (snapshot := self.snapshots.get(folder)) is None:
                 statuses.pop(folder, None)
                 continue
