@@ -62,11 +62,7 @@ def parse_timestamp(text: object) -> float | None:
 
 def has_timestamp_format(text: object) -> bool:
     """Return whether `text` has the form `YYYY-MM-DDTHH:MM:SSZ`, without checking that the date is valid."""
-    return (
-        isinstance(text, str)
-        and len(text) == _TIMESTAMP_CHARS
-        and text.translate(_DIGITS_TO_NINES) == _TIMESTAMP_TEMPLATE
-    )
+    return isinstance(text, str) and len(text) == _TIMESTAMP_CHARS and _matches_timestamp_template(text)
 
 
 def is_live_timestamp(last_seen: object, now: float, secs: float) -> bool:
@@ -81,6 +77,11 @@ def is_live_timestamp(last_seen: object, now: float, secs: float) -> bool:
 _TIMESTAMP_TEMPLATE, _DIGITS_TO_NINES = "9999-99-99T99:99:99Z", str.maketrans("012345678", "9" * 9)
 
 # Cached because each fleet scan needs the same few thousand timestamps again, once per line and rule.
+
+
+@lru_cache(maxsize=4096)
+def _matches_timestamp_template(text: str) -> bool:
+    return text.translate(_DIGITS_TO_NINES) == _TIMESTAMP_TEMPLATE
 
 
 @lru_cache(maxsize=16)

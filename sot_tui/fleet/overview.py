@@ -120,9 +120,9 @@ def build_overview(fleet: Fleet, marks: UserMarks, now: float, machine: str = ""
             rank = 2 if state is State.YOU else -1 if state is State.LIMITED else int(not mark.pinned)
             sort_key = (ListSection.WORKING if state in _BUSY else ListSection.QUIET, rank, 0.0, project, agent.handle)
         label = labels.build_label(fleet, agent)
-        label = label._replace(
-            name=f"{label.name}@{machine}" if machine else label.name, title=mark.name or label.title
-        )
+        if machine or mark.name:
+            name = f"{label.name}@{machine}" if machine else label.name
+            label = label._replace(name=name, title=mark.name or label.title)
         entries.append(AgentListEntry(agent, label, state, why, mark, sort_key, machine, stable_key))
     entries.sort(key=lambda entry: entry.sort_key)
     return Overview({entry.agent.handle: entry for entry in entries}, count_agents_needing_user(entries))

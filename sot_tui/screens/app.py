@@ -12,6 +12,7 @@ import os
 import signal
 import sys
 from contextlib import suppress
+from time import monotonic
 from typing import TYPE_CHECKING, ClassVar
 
 from textual.app import App
@@ -33,7 +34,7 @@ from sot_tui.screens import actions, alerts, clipboard, opener, show, themes
 from sot_tui.screens.actions import KeyContext, key_for, make_bindings
 from sot_tui.screens.base_screen import OPENING, BaseScreen, format_worker_error
 from sot_tui.screens.glyphs import AsciiFilter
-from sot_tui.screens.key_queue import KeyQueue
+from sot_tui.screens.key_queue import KeyQueue, PostponableUpdate
 from sot_tui.screens.list.nav import NavScreen
 from sot_tui.screens.live_settings import LiveSettings
 from sot_tui.screens.machines.connections import MachineConnections
@@ -73,6 +74,10 @@ _UNPAINTED_SECS = 1.0
 _PREVIEW_SECS = 0.5
 _SWITCH_SECS = 0.001
 """How long a busy UI thread may hold the GIL. The engine thread needs it back after every system call."""
+_LONG_LIST = 200
+"""With more agents than this, an update of the list takes long enough to delay keys."""
+_KEY_PRIORITY_SECS = 0.1
+"""How long after a key such an update waits, so that the key's effect is painted first."""
 _TOAST_SECS = 6.0
 _SAVE_TITLE, _RESTORE_TITLE = "\x1b[22;2t", "\x1b]2;\x07\x1b[23;2t"
 """Escape sequences that save and restore the window title. A terminal that cannot restore it shows an empty one."""
@@ -122,6 +127,8 @@ class SotApp(App[None]):
         )
         self.window_state.open = opener.ScreenOpener(self, self.window_state)
         self._keys = KeyQueue(self, self._deliver_input, lambda: self.nav.router.tasks_delaying_keys())  # noqa: PLW0108  (no nav yet)
+        self._fleet_update = PostponableUpdate(lambda: self.post_message(FleetChanged()), self._should_keys_go_first)
+        self._key_delivered_at = float("-inf")
         self._drafts_loaded_as: EngineRole | None = None
         """The role that this dashboard had when it last loaded the drafts."""
         for custom_theme in themes.CUSTOM_THEMES:
@@ -232,6 +239,7 @@ class SotApp(App[None]):
         if self._unsubscribe is not None:
             self._unsubscribe()
         self._keys.close()
+        self._fleet_update.cancel()
         await self.window_state.save_pending()
         self._write_to_terminal(_RESTORE_TITLE)
 
@@ -248,7 +256,16 @@ class SotApp(App[None]):
             self._refresh_status_lines()
 
     def post_fleet_changed(self) -> None:
-        self.post_message(FleetChanged())
+        self._fleet_update.request()
+
+    def _should_keys_go_first(self) -> bool:
+        """Return whether the list is long and a key is in progress, unless that key itself waits for a task."""
+        return (
+            (not self._keys.is_empty or monotonic() - self._key_delivered_at < _KEY_PRIORITY_SECS)
+            and sum(len(machine.fleet.agents) for machine in self.window_state.machines.values()) > _LONG_LIST
+            and bool(self.screen_stack)
+            and not self.nav.router.tasks_delaying_keys()
+        )
 
     async def on_event(self, event: Event) -> None:
         """Queue keys, pastes and clicks so that they are handled in order."""
@@ -272,6 +289,7 @@ class SotApp(App[None]):
             self.window_state.typed_at = self.window_state.clicked_at = event.time
         elif isinstance(event, Key | Paste):
             self.window_state.typed_at, self.app_focus = event.time, True
+            self._key_delivered_at = monotonic()
             key = event.text if isinstance(event, Paste) else key_for_agent(event)
             if self.nav.router.route_key(key):
                 return

@@ -23,6 +23,9 @@ WAIT_SECS = 10.0
 _IDLE_ROUNDS = 3
 """Idle event loop iterations to wait, so that a worker that has just started can open its screen."""
 _QUICK_ROUNDS = 200
+MAX_POSTPONE_SECS = 0.5
+"""The longest that keys can delay an update of the screen."""
+_POSTPONE_POLL_SECS = 0.02
 
 
 class KeyQueue:
@@ -72,6 +75,33 @@ class KeyQueue:
             busy -= self._hung
             idle_rounds, rounds = 0 if busy else idle_rounds + 1, rounds + 1
             await asyncio.sleep(0.002 if busy and rounds > _QUICK_ROUNDS else 0)
+
+
+class PostponableUpdate:
+    """Calls `update` on request, or a little later if `should_wait` says that keys come first.
+
+    A key waits until the app is idle, which it never is while slow updates follow each other.
+    """
+
+    def __init__(self, update: Callable[[], object], should_wait: Callable[[], bool]) -> None:
+        self._update, self._should_wait = update, should_wait
+        self._timer: asyncio.TimerHandle | None = None
+        self._deadline = 0.0
+
+    def request(self) -> None:
+        """Run the update now or soon. Requests that have to wait are merged into one."""
+        if self._timer is None:
+            self._deadline = monotonic() + MAX_POSTPONE_SECS
+        self.cancel()
+        if monotonic() < self._deadline and self._should_wait():
+            self._timer = asyncio.get_running_loop().call_later(_POSTPONE_POLL_SECS, self.request)
+        else:
+            self._update()
+
+    def cancel(self) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+            self._timer = None
 
 
 def _is_busy(pump: MessagePump) -> bool:

@@ -1,10 +1,12 @@
 """What a dashboard leaves undone at rest and at its start, and that it stays true."""
 
+import asyncio
+
 import pytest
 
 from sot_tui.fleet import overview
 from sot_tui.fleet.values import Fleet
-from sot_tui.screens import themes
+from sot_tui.screens import key_queue, themes
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.window_state import WindowState
 from tests.screens.fleets import NOW, FakeClient, fleet
@@ -29,13 +31,41 @@ def test_list_when_only_time_passes_then_it_is_true_each_second_and_seldom_worke
     assert len(calls) < 200
 
 
+UNUSED_FIELDS = {"lock", "git", "revision", "events"}
+
+
+def test_list_when_only_fields_that_it_does_not_read_change_then_it_is_kept():
+    desk = WindowState(FakeClient(fleet()))
+    before = desk.overview
+    desk.client.fleet = desk.fleet._replace(**{field: object() for field in UNUSED_FIELDS})
+    assert desk.overview is before
+    assert overview.build_overview(desk.fleet, desk.marks, desk.now()) == before
+
+
 def test_list_when_any_field_of_the_fleet_changes_then_it_is_worked_out_again(monkeypatch):
     monkeypatch.setattr(overview, "build_overview", lambda *_: object())
     desk = WindowState(FakeClient(fleet()))
-    for field in set(Fleet._fields) - {"registry", "lock"}:
+    for field in set(Fleet._fields) - {"registry", *UNUSED_FIELDS}:
         before = desk.overview
         desk.client.fleet = desk.fleet._replace(**{field: object()})
         assert desk.overview is not before, field
+
+
+@pytest.mark.parametrize("ends_by", ["keys are done", "time is up"])
+async def test_update_when_keys_come_first_then_requests_wait_and_run_once(monkeypatch, ends_by):
+    now, keys, updates = [0.0], ["j"], asyncio.Queue()
+    monkeypatch.setattr(key_queue, "monotonic", lambda: now[0])
+    update = key_queue.PostponableUpdate(lambda: updates.put_nowait(1), lambda: bool(keys))
+    update.request()
+    now[0] += key_queue.MAX_POSTPONE_SECS / 2
+    update.request()
+    assert updates.empty()
+    if ends_by == "keys are done":
+        keys.clear()
+    else:
+        now[0] += key_queue.MAX_POSTPONE_SECS / 2
+    await asyncio.wait_for(updates.get(), 60)
+    assert updates.empty()
 
 
 async def test_screen_when_left_alone_then_ages_wait_but_states_keys_and_notices_do_not():

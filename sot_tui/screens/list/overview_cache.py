@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet import overview
+from sot_tui.fleet.values import LockState
 
 if TYPE_CHECKING:
     from sot_tui.fleet.overview import Overview
@@ -14,6 +15,7 @@ if TYPE_CHECKING:
 
 AHEAD_SECS = 20
 """How far ahead the overview is computed. Time alone must not change an entry and change it back within this period."""
+_FREE_LOCK = LockState()
 
 
 class _CachedOverview(NamedTuple):
@@ -27,9 +29,9 @@ class _CachedOverview(NamedTuple):
     """The earliest second at which computing ahead is worth trying."""
 
 
-def _without_poll_times(fleet: Fleet) -> Fleet:
-    """Return a copy of the agents' snapshot without the poll timestamps, which change on every tick."""
-    return fleet._replace(registry=fleet.registry._replace(read_at=None), lock=fleet.lock._replace(looked_at=0.0))
+def _without_unused_fields(fleet: Fleet) -> Fleet:
+    """Return a copy of the agents' snapshot without the fields that change often and do not affect the overview."""
+    return fleet._replace(registry=fleet.registry._replace(read_at=None), lock=_FREE_LOCK, git={}, revision=0, events=0)
 
 
 class OverviewCache:
@@ -39,7 +41,7 @@ class OverviewCache:
 
     def get(self, fleet: Fleet, marks: UserMarks, now: float) -> Overview:
         last, second = self._cached, int(now)
-        if last and last.fleet is not fleet and _without_poll_times(last.fleet) == _without_poll_times(fleet):
+        if last and last.fleet is not fleet and _without_unused_fields(last.fleet) == _without_unused_fields(fleet):
             last = self._cached = last._replace(fleet=fleet)
         if last is None or last.fleet is not fleet or last.marks is not marks or second < last.seconds.start:
             ahead_from = second + 2  # a busy fleet has changed again by then
