@@ -6,6 +6,7 @@ import shutil
 
 import pytest
 
+from sot_tui.base import about
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.core import EngineCore
 from sot_tui.engine.git import status
@@ -141,6 +142,7 @@ async def test_engine_when_at_rest_or_unwatched_then_it_starts_no_git(comm_home,
         await until(lambda: reads.add(engine.fleet.registry.read_at) or len(reads) > 20)
         await until(lambda: not engine.fleet.git or len(polls) > first_poll + 20)
 
+    about.build_time()  # in a clone, this asks git once per process
     environ, before = {**os.environ, "SOT_SELF_HOST": HOST}, git_calls()
     async with Engine(CommHome(str(comm_home)), environ, window=False, reads_git=True, tick_s=0.02) as engine:
         await engine.serving.wait()
