@@ -66,7 +66,7 @@ check: $(STAMP) ## check lint, format, types, portability, import layers and cyc
 	$(BIN)/python tools/clauses.py
 	$(BIN)/deptry .
 
-bench: $(STAMP) ## run the benchmarks and write docs/internals/benchmarks.md (eight minutes)
+bench: $(STAMP) ## run the benchmarks and write docs/internals/benchmarks.md (a quarter of an hour)
 	-@$(BIN)/python -m pip install --quiet --disable-pip-version-check --group peers
 	-@$(BIN)/python tools/live.py --pinned --install-only
 	@$(BIN)/python -m bench --write

@@ -7,6 +7,7 @@ from contextlib import asynccontextmanager
 import pytest
 
 from sot_tui.comm.home import current_home
+from sot_tui.screens.list.columns import ListEntryHeading
 from sot_tui.screens.machines.connections import MachineConnections
 from sot_tui.wire.machines import stored
 from tests.screens.real import joined, put
@@ -140,3 +141,8 @@ async def test_key_from_another_machine_never_resolves_to_a_third_one(comm_home,
         assert borg.find_entry("@atlas/api") is None
         assert borg.find_entry("api") is None
         assert borg.qualify_key("@atlas/api") == "@borg/@atlas/api"
+
+
+@pytest.mark.parametrize(("cells", "shown"), [(14, "shop/li…@atlas"), (18, "shop/limits@atlas "), (7, "shop/l…")])
+def test_name_that_is_cut_keeps_its_machine(cells, shown):
+    assert ListEntryHeading("shop/limits@atlas", "").fit_to_width(cells) == (shown, "")

@@ -37,8 +37,17 @@ class ListEntryHeading(NamedTuple):
         """Return the name and the title in exactly `cells` cells. A title is dropped rather than cut to a stub."""
         rest = cells - show.cell_width(self.name)
         if not self.title or (self.width > cells and rest < len(SEPARATOR) + _MIN_TITLE_CELLS):
-            return show.fit_to_width(self.name, cells), ""
+            return _fit_name_keeping_machine(self.name, cells), ""
         return self.name, show.fit_to_width(SEPARATOR + self.title, rest)
+
+
+def _fit_name_keeping_machine(name: str, cells: int) -> str:
+    """Shorten a name such as `shop/limits@atlas` before its `@`, unless the machine would take most of the room."""
+    project, at, machine = name.rpartition("@")
+    room = cells - show.cell_width(at + machine)
+    if show.cell_width(name) <= cells or not project or room < cells // 3:
+        return show.fit_to_width(name, cells)
+    return show.fit_to_width(project, room) + at + machine
 
 
 class EntryHeight(NamedTuple):
