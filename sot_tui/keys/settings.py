@@ -1,7 +1,8 @@
 """Builds the keymap from the `[keys]` table of the settings, and describes the entries that cannot be used.
 
-An entry directly in `[keys]` applies wherever an action has that name. One in a table such as `[keys.in_changes]`
-applies only there, and takes precedence. An entry with a problem is left out whole, so its action keeps its keys.
+An entry directly in `[keys]` applies to every action of that name. An entry in a table such as `[keys.in_changes]`
+applies only to that key context, and takes precedence. An entry with a problem is ignored entirely, so its action keeps
+its keys.
 """
 
 from __future__ import annotations
@@ -44,7 +45,7 @@ def get_section_name(context: KeyContext) -> str:
 
 
 def load_keymap(settings: config.Config) -> tuple[Keymap, list[str]]:
-    """Return the keys in effect, and one warning with its line for each entry that is not used."""
+    """Return the keymap, and a warning (with the line number) for each `[keys]` entry that was ignored."""
     if not settings.key_bindings:
         return Keymap(), []
     entries: list[_KeyEntry] = []
@@ -130,7 +131,11 @@ def _parse_keys(name: str, value: object) -> tuple[str, ...]:
 
 
 def _assign_keys(actions: list[UserAction], keys: tuple[str, ...]) -> dict[UserAction, tuple[str, ...]]:
-    """Give the keys to each action. One in a text field gets only keys that type nothing, or else keeps its own."""
+    """Return the keys that each action gets from one `[keys]` entry.
+
+    An action in a text field cannot take keys that are needed for typing. If only such keys are given, the action is
+    left out and keeps its current keys. Raises _UnusableEntryError if every action is left out.
+    """
     assigned = {}
     for action in actions:
         usable = tuple(key for key in keys if not (action.where in table.WITH_TEXT_FIELD and names.edits_text(key)))
@@ -148,7 +153,7 @@ def _build_keymap(entries: list[_KeyEntry]) -> Keymap:
 
 
 def _find_conflict(entries: list[_KeyEntry]) -> tuple[_KeyEntry, str] | None:
-    """Return an entry that gives an action a key of another action on the same screen, and a description."""
+    """Find a `[keys]` entry that gives one key to two actions on a screen. Return it with a message, or None."""
     keymap = _build_keymap(entries)
     sources = {action: index for index, entry in enumerate(entries) for action in entry.keys}
     for context in KeyContext:

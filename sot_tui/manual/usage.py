@@ -34,7 +34,8 @@ class VerbSyntax(NamedTuple):
 def load_help(verb: str) -> str:
     """Return a subcommand's help text.
 
-    A literal `USAGE` is read from the source without importing it, because our dependencies are absent during a build.
+    If the module's `USAGE` is a string literal, it is read from the source. An import would fail while the wheel is
+    built, because sot-tui's dependencies are not installed then.
     """
     module = cli.subcommand_module_name(verb)
     with open(os.path.join(os.path.dirname(cli.__file__), *module.split(".")[1:]) + ".py", "rb") as file:

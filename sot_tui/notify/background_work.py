@@ -1,4 +1,4 @@
-"""Detects a Claude Code turn that ended while background tasks still run, so that another turn will follow.
+"""Detects a Claude Code turn that ended with background tasks still running, which means another turn will follow.
 
 The hook's task list has no start times, so the time each task was first seen is stored in a file per session. If that
 file cannot be written, background commands do not delay a push: a server that never exits must not silence every later

@@ -26,7 +26,7 @@ def submit_to_notify_daemon(
 ) -> bool:
     """Send an event to the notify daemon at `path`, and return whether it took responsibility for delivery.
 
-    `deadline` is on the monotonic clock, and applies if it is sooner than the end of `budget`.
+    Gives up after `budget` seconds or at `deadline` (a monotonic clock time), whichever comes first.
     """
     end = clock.monotonic() + budget
     if deadline is not None:

@@ -1,9 +1,9 @@
-"""Runs an external helper program that summarises a finished turn in one sentence for its push.
+"""Runs an external program (the composer) that summarises a finished turn in one sentence for its push.
 
-Only the daemon composes, with one try for each accepted completion that has a reliable identity. The result never
-affects whether or how urgently we push (NFA-07); on failure we use the assistant's own text (NFA-08). The helper's time
+Only the daemon runs it, once for each accepted finished turn that has a reliable id. The summary never affects whether
+or how urgently a push is sent (NFA-07). On failure the push uses the assistant's own text (NFA-08). The program's time
 and output are limited, its whole process group is killed, and the push secrets are removed from its environment.
-Failures are reported as fixed messages; the helper's own error text is never logged.
+Failures are reported as fixed messages; the program's own error text is never logged.
 """
 
 from __future__ import annotations
@@ -117,8 +117,8 @@ def encode_request(
 def parse_response(data: bytes, status: int, label: str = "", *, refresh: bool = False) -> SummaryResult:
     """Parse the summary program's output and exit status. Anything unexpected becomes an error result.
 
-    The output may hold a new session label only if `refresh` asked for one. It may omit it if the session already has a
-    label.
+    Without `refresh`, the output must not contain a new session label. With `refresh` it must contain one, unless the
+    session already has a `label`.
     """
     fields = frames.parse_json_line(data, len(data))
     if fields is None or type(fields.get("version")) is not int or fields["version"] != 1:
@@ -148,7 +148,8 @@ def make_push_text_generator(
 ) -> Callable[[NotifyEvent], GeneratedPushText]:
     """Return a function that gives an event's push its title (the session label) and a generated summary.
 
-    `composer` is None if its settings are invalid. Stored labels change only when a finished turn is summarised.
+    `composer` runs the summary program, and is None if that program's settings are invalid. Stored labels change only
+    when a finished turn is summarised.
     """
 
     def generate_text(event: NotifyEvent) -> GeneratedPushText:

@@ -1,8 +1,8 @@
 """Decides whether an event is pushed, and how urgently.
 
-The first matching rule wins, and only the event's kind matters: a session's text never changes the urgency, and
-`ignored` events are never pushed. Sub-agents, and turns that an active goal will continue, are silent, so the user gets
-one push per finished turn.
+The first matching rule wins. The rules look at the kind of event, so a session's text never changes the urgency.
+`ignored` events are never pushed. Neither are events from sub-agents, or turns after which the agent continues towards
+an active goal, so the user gets one push per finished turn.
 """
 
 from __future__ import annotations

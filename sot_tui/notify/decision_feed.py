@@ -1,8 +1,8 @@
 """Follows the log of push decisions like `tail -F`, and describes new entries for the user.
 
-Entries from before the first poll are skipped. The file is kept open, so a rotated log is read to its end before any
-later one. A truncated log is read from the start. If the log grows too fast, only the newest part is shown. Skipped
-entries are reported. A partial line is held until it is complete.
+Entries from before the first poll are skipped. The file is kept open, so a rotated log is read to its end before the
+file that replaced it. A truncated log is read from the start. If the log grows too fast, only the newest part is shown
+and the gap is reported. A partial line is held until it is complete.
 """
 
 from __future__ import annotations

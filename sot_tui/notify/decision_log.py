@@ -58,7 +58,7 @@ class SendResult(NamedTuple):
 
     @property
     def cause(self) -> str:
-        """The category of a failed send that only the user can fix, or "" for any other result."""
+        """The cause of a failed send if only the user can fix it, such as a TLS error; otherwise ""."""
         return self.tls_error or _REFUSALS.get(self.status, "")
 
     @property

@@ -1,8 +1,9 @@
 """Delivers an event: decides whether to push, builds the text, sends it and logs the result.
 
-An event is prepared once, whether the daemon or the hook's fallback delivers it (NFR-16). Both call `deliver`, so the
-text is the same except that only the daemon may use a composer. Silent events are logged too. The composer can change
-the title and body, but never whether or how urgently an event is pushed.
+An event is prepared once, whether the daemon delivers it or the hook does so as a fallback (NFR-16). Both call
+`deliver_event`, so the text is the same, except that only the daemon may run the summary program (composer). That
+program can change the title and body, but never whether or how urgently an event is pushed. Events that are not pushed
+are logged too.
 """
 
 from __future__ import annotations

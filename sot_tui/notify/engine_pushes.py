@@ -1,9 +1,10 @@
 """Push notifications that the daemon's engine sends itself, rather than for an agent's hook.
 
 They report mail to the user, a stuck registry lock, and waiting agents that no hook reports (`unhooked_needs`). They
-never pass through the notify socket, which is only for hooks. This module decides which inbox lines are new and words
-their pushes. Each push has a key that is recorded in a stored ledger, so nothing is pushed twice after a restart or
-hand-over. Mail from before the first start is not pushed. All functions are pure.
+never pass through the notify socket, which is only for hooks. This module decides which inbox lines are new and builds
+their pushes. Each push has a key that is recorded in a stored ledger (`PushQueueState`), so nothing is pushed twice
+after a restart or when another engine takes over. Mail from before the first start is not pushed. All functions are
+pure.
 """
 
 from __future__ import annotations
@@ -100,7 +101,7 @@ class QueuedPush(NamedTuple):
 
 
 class PushQueueState(NamedTuple):
-    """The engine's stored record of what it has pushed, and its send queue."""
+    """The push ledger: the engine's stored record of what it has pushed, and its send queue."""
 
     mail: Mapping[str, tuple[InboxLineFingerprint, ...]] = {}
     """The newest lines seen in each handle's inbox. A missing handle has never been scanned."""
@@ -169,9 +170,9 @@ def queue_stuck_lock_push(
 
 
 def queue_attention_pushes(ledger: PushQueueState, pushes: Iterable[QueuedPush], closed: set[str]) -> PushQueueState:
-    """Return the ledger with pushes about waiting agents queued, skipping any that were queued before.
+    """Queue pushes about waiting agents, skipping any that were queued before. Return the new ledger.
 
-    The keys in `closed` are forgotten, so that they can be pushed again.
+    `closed` holds the push keys of dialogs that have closed. They are forgotten, so that they can be pushed again.
     """
     new = [push for push in pushes if push.key not in ledger.needs]
     needs = (*(key for key in ledger.needs if key not in closed), *(push.key for push in new))[-MAX_NEEDS:]
@@ -181,9 +182,10 @@ def queue_attention_pushes(ledger: PushQueueState, pushes: Iterable[QueuedPush],
 def record_pushed_dialogs(
     ledger: PushQueueState, dialogs: Iterable[tuple[str, str, bool]], *, has_buttons: bool
 ) -> PushQueueState:
-    """Return the ledger with already pushed dialogs recorded, so that none is pushed twice.
+    """Record which agent dialogs count as pushed, so that none is pushed twice. Return the new ledger.
 
-    A dialog has two keys. Both are recorded if either is known, or if the dialog is due and is pushed with buttons.
+    Each dialog has two deduplication keys (see `codex_dialog_push_keys`). Both are recorded if the ledger already has
+    one of them, or if the dialog is due and goes out as a push with answer buttons instead.
     """
     known = ledger.needs
     for *keys, is_due in dialogs:

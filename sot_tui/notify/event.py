@@ -1,8 +1,8 @@
 """The notification event that a hook payload is converted to, and its validation rules.
 
-An adapter builds each event once (NFR-14), with no control characters in its metadata (NFR-21). The frame decoder, the
-encoder and the adapters all validate it here. A validated event is never changed and has only its fourteen fields: no
-environment, transcript path or raw hook payload.
+Each event is built once from its payload (NFR-14), with no control characters in its metadata (NFR-21). It is validated
+here when it is built, and when it is encoded for or decoded from the notify socket. A validated event is never changed
+and has only its fourteen fields: no environment, transcript path or raw hook payload.
 """
 
 from __future__ import annotations

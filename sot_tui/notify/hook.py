@@ -1,8 +1,8 @@
-"""Converts the JSON on a hook's stdin, in Claude Code's format or the canonical one, to an event.
+"""Converts the JSON on a hook's stdin, in Claude Code's format or the notify protocol's own, to an event.
 
 A payload becomes an event only once (NFR-14). Only the first JSON value is read, and unknown keys are ignored. Errors
-name the broken rule in a fixed message and never include the payload. How the event is prepared depends on the harness,
-not on the format.
+name the broken rule in a fixed message and never include the payload. How the event is built depends on the agent
+program (harness) that sent the payload, not on the payload's format.
 """
 
 from __future__ import annotations
@@ -102,11 +102,11 @@ def parse_payload(data: bytes, harness: str = "") -> NotifyHookPayload:
 
 
 def build_event(home: CommHome, payload: NotifyHookPayload) -> NotifyEvent:
-    """Build the event for a payload, scanning its transcript once. Raises events.InvalidEvent.
+    """Build the event for a hook's payload, scanning its transcript once. Raises events.InvalidEvent.
 
-    Pi sends its own completion id and texts, so its transcript is never opened. For Claude Code the id comes only from
-    the transcript (NFR-15), because an id in the hook may belong to another response. If the transcript is unreliable,
-    the hook's texts are used and the completion has no id.
+    The Pi agent sends the finished turn's id and texts itself, so its transcript is never opened. For Claude Code the
+    id comes only from the transcript (NFR-15), because an id in the payload may belong to another response. If the
+    transcript is unreliable, the payload's texts are used and the turn has no id.
     """
     kind = events.classify_event(payload.harness, payload.hook_event_name, payload.notification_type)
     completion_id, texts, goal_active = "", ("", ""), False

@@ -1,9 +1,9 @@
 """Stores session labels: short generated descriptions that are used as push titles.
 
-Labels come only from the composer, which the daemon runs once for each accepted completion with a reliable identity
-(NFA-07). Each session has one small file in a private folder. A file that is not exactly in our format is left
-untouched and treated as unavailable rather than missing. Only completions write; lookups create nothing. A label never
-affects whether or how urgently we push.
+Labels come only from the summary program (composer), which the daemon runs once for each accepted finished turn with a
+reliable id (NFA-07). Each session has one small file in a private folder. A file that is not exactly in the expected
+format is left untouched and treated as unavailable rather than missing. Files are written only when a turn finishes;
+lookups create nothing. A label never affects whether or how urgently a push is sent.
 """
 
 from __future__ import annotations
@@ -199,7 +199,7 @@ def _record_path(state_dir: str, harness: str, session: str) -> str:
 
 
 def _check_label_folder(home: CommHome, state_dir: str, folder: str) -> bool:
-    """Return whether the label folder exists. Raises LabelsUnavailable if it is not our own private directory."""
+    """Return whether the label folder exists. Raises LabelsUnavailable if it is not this user's private directory."""
     try:
         if not stat.S_ISDIR(home.disk.stat(state_dir).st_mode):
             raise LabelsUnavailable

@@ -1,8 +1,8 @@
-"""Reports the state of phone notifications: configuration, server, quiet hours and last result.
+"""Reports the state of phone notifications: configuration, notify server, quiet hours and last result.
 
-It only reads files, and neither connects to the socket nor takes a lock. The server is the process named in the lock
-file, if that is alive. The last result comes from the decision log. The status never includes the topic's address, the
-token or the text of a push.
+This module only reads files, and neither connects to the notify socket nor takes a lock. The server is the process
+named in the socket's lock file, if that process is alive. The last result comes from the log of push decisions. The
+status never includes the topic's address, the token or the text of a push.
 """
 
 from __future__ import annotations

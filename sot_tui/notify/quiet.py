@@ -1,8 +1,8 @@
 """Quiet hours: which pushes are held back, and the digest that summarises them afterwards.
 
-Any gap in delivery must end and be visible (NFA-01), so held pushes are sent as one digest when the hours end. The
-settings can let pushes about blocked agents through. The functions are pure: the caller supplies the time and stores
-the held pushes.
+Held pushes are sent as one digest when the hours end, because a pause in delivery must be temporary and visible to the
+user (NFA-01). The settings can let pushes about blocked agents through. The functions are pure: the caller supplies the
+time and stores the held pushes.
 """
 
 from __future__ import annotations

@@ -118,7 +118,7 @@ class HeldPushQueue:
             self._home.disk.close(lock)
 
     def _acquire_lock(self, wait_secs: float) -> int | None:
-        """Lock the queue and return the lock's descriptor, or None after `wait_secs`."""
+        """Lock the queue and return the lock's descriptor, or None if the lock is not acquired within `wait_secs`."""
         disk, clock = self._home.disk, self._home.clock
         descriptor = disk.open(f"{self.path}.lock", os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW)
         deadline = clock.monotonic() + wait_secs

@@ -1,8 +1,9 @@
 """The notify daemon: accepts events on a private socket, acknowledges them at once, then delivers them.
 
-The order is fixed: validate the request, claim the completion atomically if it is eligible, reply (NAK-01), and only
-then compose and push (NAK-04). Read time, connection count and shutdown time are all limited. A second daemon refuses
-to start if the lock is held or the socket is in use, so a live socket is never replaced.
+The order is fixed: validate the request, atomically mark a finished turn as taken if it can be deduplicated (see
+`claims`), reply (NAK-01), and only then summarise and push (NAK-04). Read time, connection count and shutdown time are
+all limited. A second daemon refuses to start if the lock is held or the socket is in use, so a live socket is never
+replaced.
 """
 
 from __future__ import annotations
@@ -135,7 +136,7 @@ def is_socket_file_unchanged(home: CommHome, listening: NotifySocket) -> bool:
 def read_socket_owner(home: CommHome, path: str) -> NotifySocketOwner | None:
     """Return the live process named in the socket's lock file, or None.
 
-    This only reads the file, so it does not find another daemon implementation that writes no record.
+    Only the lock file is read. Another implementation of the daemon that does not name itself in it is not found.
     """
     try:
         fields = home.disk.read_up_to(f"{path}.lock", _RECORD_BYTES).decode("utf-8", "replace").split()
@@ -301,7 +302,8 @@ class NotifyServer:
     def _poll_once(self, end: float | None = None) -> set[int]:
         """Poll once, until `end` at the latest, and acknowledge complete requests. Return the ready descriptors.
 
-        Deliveries start only when no request is waiting: an acknowledgement has 250 ms, but a push has seconds.
+        Waiting requests go before deliveries, because an acknowledgement is due within 250 ms but a push may take
+        seconds.
         """
         ready = {number for number, _ in self._poll.poll(self._poll_timeout_ms(end))}
         if self._wakeup_reader.fileno() in ready:

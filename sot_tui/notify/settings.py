@@ -48,8 +48,8 @@ def read_saved_topic(home: CommHome, environ: Mapping[str, str]) -> str:
 def topic_override_env_var(environ: Mapping[str, str]) -> str:
     """Return the name of the environment variable that overrides the saved topic, or "" if none is set.
 
-    Inside an agent terminal (row) the saved topic is ignored, because that terminal's daemon decides and may have
-    pushes off.
+    `SOT_WORKSPACE_ID`, which is set in an agent's terminal, counts as an override: the daemon that runs the terminal
+    chooses the topic, and may have pushes turned off.
     """
     names = ("STEWARD_NTFY_URL", "STEWARD_NTFY_URL_FILE", "SOT_WORKSPACE_ID")
     return next((name for name in names if environ.get(name)), "")

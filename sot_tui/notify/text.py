@@ -1,9 +1,9 @@
 """Truncates notification text and strips its Markdown.
 
 The user's and the assistant's text share 8192 bytes: each is guaranteed 4096 and may use what the other leaves, and an
-oversized text keeps its end (NFR-17). An input event's message is reduced to plain text of at most 160 bytes (NFR-18).
-Limits count UTF-8 bytes, and cuts never split a character. Every function terminates on any input, and `strip_markdown`
-is idempotent.
+oversized text keeps its end (NFR-17). The message of an agent that asks for input is reduced to plain text of at most
+160 bytes (NFR-18). Limits count UTF-8 bytes, and cuts never split a character. Every function terminates on any input,
+and `strip_markdown` is idempotent.
 """
 
 from __future__ import annotations
@@ -225,7 +225,7 @@ def _is_opening_emphasis_marker(line: str, at: int, after: int) -> bool:
 
 
 def _looks_like_code(word: str, marker: str) -> bool:
-    """Return whether a word containing the marker is a name, path or glob, like `__init__.py` or `**/*.ts`."""
+    """Return whether a word with an emphasis marker is a name, path or glob, like `__init__.py` or `**/*.ts`."""
     word = word.rstrip(_CLOSES_AFTER)
     if len(word) > 2 * len(marker) and word.startswith(marker) and word.endswith(marker):
         return not _LETTER.search(word, len(marker), len(word) - len(marker))

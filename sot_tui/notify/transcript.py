@@ -1,8 +1,8 @@
-"""Scans a Claude Code transcript for the goal state, the last response's id and the latest messages.
+"""Scans a Claude Code transcript for an active goal, the last response's id and the latest messages.
 
-One pass at each Stop finds the newest user and assistant text, the state of the goal, and an id that reliably names the
-completion (NFR-15). The file is untrusted, so it is streamed line by line with limits on memory and time. Anything
-unexpected marks the id as unreliable; it is never guessed.
+The file is read once each time the Stop hook runs. The id identifies the finished turn (NFR-15). An active goal means
+that the agent will continue by itself. The file is untrusted, so it is streamed line by line with limits on memory and
+time. Anything unexpected marks the id as unreliable; it is never guessed.
 """
 
 from __future__ import annotations
@@ -186,7 +186,7 @@ def _join_text_blocks(content: object) -> str:
 
 
 def _extract_user_text(content: object) -> str:
-    """Return the text that the user typed, leaving out tool results and text injected by the harness."""
+    """Return the text that the user typed, leaving out tool results and text that Claude Code inserted."""
     if isinstance(content, str):
         typed = text.replace_surrogates(content)
     elif any(block.get("type") == "tool_result" for block in _message_content_blocks(content)):

@@ -1,7 +1,9 @@
 """Finds agents that need the user but whose hooks will not say so, for the engine to push once. No I/O.
 
-This covers crashes, failed turns, the dialogs and finished turns of agents whose hooks do not push or cannot reach us,
-and finished turns whose push was held back for a background command that never ends.
+This covers:
+- crashes and failed turns;
+- dialogs and finished turns of agents whose hooks do not push or cannot reach the notifier;
+- finished turns whose push was held back for a background command that never ends.
 """
 
 from __future__ import annotations
@@ -42,8 +44,11 @@ def build_attention_pushes(
     """Yield a push for each agent that needs the user and whose hooks will not report it.
 
     The same situation always gets the same push key. `hooks_push` returns whether the hook for an event sends pushes.
-    If `dialogs` is false, answerable dialogs are left to the pushes with buttons. Dialogs are also delayed after the
-    engine has `started`: only a dialog's request, which arrives later than its state, shows that it was already pushed.
+    If `dialogs` is false, dialogs that can be answered from the phone are skipped, because they get a push with
+    buttons.
+
+    No dialog is pushed just after the engine has `started`. The engine learns that an agent is blocked before it
+    receives the dialog's request, and only the request shows whether the dialog was already pushed.
     """
     for key in dict.fromkeys((*map(rules.terminal_list_key, fleet.rows), *fleet.sessions)):
         agent = rules.find_agent(fleet, key)
@@ -70,8 +75,8 @@ def build_attention_pushes(
 def codex_dialog_push_keys(fleet: Fleet, now: float) -> Iterator[tuple[str, str, bool]]:
     """Yield the deduplication keys of each dialog that Codex's app server reports.
 
-    Each item is the push key, a key that survives restarts, and whether the push is due. Two keys are needed because
-    the server does not report when a dialog opened, so each engine gives it a new time.
+    Each item is the push key, a key that survives restarts, and whether the push is due. The push key alone is not
+    enough: it depends on when the dialog opened, which Codex does not report, so each engine assigns a new time.
     """
     for key in dict.fromkeys((*map(rules.terminal_list_key, fleet.rows), *fleet.sessions)) if fleet.requests else ():
         agent = rules.find_agent(fleet, key)
@@ -98,7 +103,7 @@ def _push_deduplication_key(fleet: Fleet, agent_key: str, agent: Agent, need: Ne
 
 
 def is_showing_dialog(fleet: Fleet, agent: Agent) -> bool:
-    """Return whether the agent runs in one of our terminals (rows) and has a dialog open there."""
+    """Return whether the agent runs in a terminal that sot-tui manages, and is showing a dialog."""
     evidence = rules.collect_state_evidence(fleet, agent)
     return evidence.in_row and not evidence.ended and (evidence.best_report.is_blocked or evidence.screen.is_blocked)
 

@@ -35,7 +35,10 @@ def use_keymap(keymap: Keymap) -> None:
 
 
 def translate_key_event(event: Key, pressed: str, context: KeyContext, *, in_text_field: bool) -> Key | None:
-    """Return the event that the screen should get for the key named `pressed`, or None if it should get none."""
+    """Translate a key that the user has rebound into an event for its action's default key, which screens bind.
+
+    Return `event` itself if the key `pressed` needs no translation, or None if the screen should not get it.
+    """
     key = _keymap.translate(pressed, context, in_text_field=in_text_field) if _keymap.changes else pressed
     if key is None or key == pressed:
         return event if key else None
@@ -103,7 +106,7 @@ def key_for(name: str, context: KeyContext = KeyContext.AGENTS) -> str:
 
 
 def key_for_answer(default_key: str, context: KeyContext = KeyContext.AGENTS) -> str:
-    """Return the key that picks an answer, given its digit, or `enter` for submitting."""
+    """Return the display name of the user's key for an answer. `default_key` is its digit, or `enter` to submit."""
     if not default_key.isdecimal():
         return key_for("open", context)
     keys = _keymap.get_keys(find_action(context, "answer"))

@@ -1,9 +1,9 @@
 """Alerts: a toast for each push notification, and a terminal notification when an agent needs the user.
 
-A "need" is a reason why an agent is waiting for the user. It is announced once, when it appears in the agent list.
-Needs that existed at startup, are snoozed, or were only hidden by a failed read of the agents are not new. Pushes are
-identified by time and text, so a window that switches engines does not repeat them. Notification text is untrusted: it
-is cut to one short line without control characters.
+A "need" is a reason why an agent is waiting for the user. It is announced once, when it appears in the agent list. A
+need is not announced if it existed at startup, is snoozed, or only reappears after a failed read of the agents. Pushes
+are identified by time and text, so a window that switches engines does not repeat them. Notification text is untrusted:
+it is cut to one short line without control characters.
 """
 
 from __future__ import annotations
@@ -140,7 +140,10 @@ class MachineAlerts:
         return previous != self._event_count
 
     async def read_toasts(self) -> tuple[list[tuple[str, bool]], bool]:
-        """Return the toasts for new pushes, and whether the engine may have turned queued prompts into drafts."""
+        """Return the toasts for new pushes, and whether the event log has a new notice.
+
+        A notice may mean that the engine has turned queued prompts into drafts.
+        """
         events = (await self._event_reader.read_new_events()).lines
         prefix = self.machine.machine and f"{self.machine.machine}: "
         toasts = [(prefix + text, good) for text, good in format_push_toasts(self._pushes.take_new_pushes(events))]

@@ -209,7 +209,7 @@ class SotApp(App[None]):
         self.shown.set()
 
     def _display(self, screen: Screen[object], renderable: RenderableType | None) -> None:
-        """Let our driver draw the frame: it sends only the cells that changed, and never waits for the terminal."""
+        """Draw through sot-tui's own driver, which sends only the changed cells and never waits for the terminal."""
         if isinstance(self._driver, TerminalDriver) and isinstance(renderable, ScreenUpdate):
             if self._running and not self._closed and not self._batch_count:  # Textual's own conditions
                 self._driver.draw_frame(renderable)
@@ -363,7 +363,7 @@ class SotApp(App[None]):
             self._write_to_terminal(alerts.BELL)
 
     def _alert_sources(self) -> list[alerts.MachineAlerts]:
-        """Return the alerts of each connected machine. A machine's first connection only sets its baseline."""
+        """Return the alert detector of each connected machine. Agents already waiting when it connects get no alert."""
         for name, machine in self.window_state.machines.items():
             if not machine.outage and (name not in self._alerts or self._alerts[name].machine is not machine):
                 self._alerts[name] = alerts.MachineAlerts(machine)
@@ -423,7 +423,7 @@ class SotApp(App[None]):
         self.nav.terminal.go_to_next_waiting_agent()
 
     def action_show(self, what: str) -> None:
-        """Show the items behind a count in the top bar."""
+        """Show the messages, drafts or agents that a clicked count in the top bar refers to."""
         self.nav.show_counted_items(what)
 
     def action_change_theme(self) -> None:

@@ -1,7 +1,8 @@
 """Base classes for all screens and dialogs: shared window state, key bindings and update hooks.
 
-A screen is notified when the snapshot of all agents (the fleet) changes, and reads it itself. It is also notified that
-time has passed: every second, or every five while the list is idle. It redraws only the parts that changed.
+`fleet_changed` tells a screen that there is a newer snapshot of all agents (the fleet), which the screen then reads.
+`time_passed` is called every second, or every five while the list is idle. A screen redraws only the parts that
+changed.
 """
 
 from __future__ import annotations
@@ -60,7 +61,7 @@ class BaseScreen(Screen[T]):
     VERTICAL_BREAKPOINTS = _HEIGHTS
 
     def __init_subclass__(cls) -> None:
-        """Bind the keys that the action table lists for `WHERE`, before Textual collects the bindings."""
+        """Bind the action table's keys for the subclass's key context (`WHERE`), before Textual collects bindings."""
         if "WHERE" in vars(cls):
             cls.BINDINGS = [*actions.make_bindings(cls.WHERE)]
         super().__init_subclass__()
@@ -73,7 +74,7 @@ class BaseScreen(Screen[T]):
         """Workers that are waiting for the user's answer. Key presses must not be queued behind them."""
 
     def get_cached_child(self, name: str, kind: type[W]) -> W:
-        """Return the child widget with this id. Cached, because an update may arrive while the screen is closing."""
+        """Return the child widget with this id. It is cached, so an update still finds it while the screen closes."""
         widget = self._parts.get(name)
         if widget is None:
             widget = self._parts[name] = self.query_one(f"#{name}", kind)

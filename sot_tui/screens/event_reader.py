@@ -1,7 +1,8 @@
 """Reads the event log incrementally, and detects when it belongs to a different engine.
 
-A window switches engines when its engine exits. The new engine has its own log, which may be longer or shorter, so the
-length proves nothing. Instead the last event read is requested again and compared.
+A window switches engines when its engine exits. The new engine has its own log, which may be longer or shorter, so a
+switch cannot be detected from the log's length. Instead the last event read is requested again, to see if it is still
+the same.
 """
 
 from __future__ import annotations

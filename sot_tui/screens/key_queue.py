@@ -1,7 +1,8 @@
 """Delivers keys in the order typed, each to the screen that the earlier keys have led to.
 
-Textual gives a key to whichever widget has focus when it arrives, while earlier keys are still in other queues. Text
-typed after `Enter` would therefore act on the list. Here each key waits until all effects of the previous one are done.
+Textual gives a key to whichever widget has focus when it arrives, even if earlier keys are still being handled. Text
+typed right after `Enter` would therefore go to the agent list, not to what `Enter` opens. This queue holds each key
+until all effects of the previous one are done.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ _POSTPONE_POLL_SECS = 0.02
 
 
 class KeyQueue:
-    """Queues input events and passes them to `deliver` one at a time, waiting for the tasks from `blockers`."""
+    """Passes input events to `deliver` one at a time, first waiting for any tasks that `blockers` returns."""
 
     def __init__(
         self, app: App[None], deliver: Callable[[Event], Awaitable[None]], blockers: Callable[[], Iterable[object]]

@@ -40,7 +40,7 @@ class LiveSettings:
     def __init__(
         self, file: SettingsFile, window_state: WindowState, on_change: Callable[[Config], None], *, readonly: bool
     ) -> None:
-        """Apply the settings now. `on_change` is called after each later change, for those that the app holds."""
+        """Apply the settings now. `on_change` is called after each later change, so the app can apply its part."""
         self._file, self._window_state, self._on_change, self._readonly = file, window_state, on_change, readonly
         self._at_start = file.config
         self._apply(file.config)
@@ -60,7 +60,7 @@ class LiveSettings:
             await self.apply_changes()
 
     async def apply_changes(self) -> None:
-        """Apply the file if it has changed, and say so unless there is a warning to show instead."""
+        """Apply the settings file if it has changed, and show a confirmation or, if there is one, a warning."""
         if not await asyncio.to_thread(self._file.reload_if_changed):
             return
         config, state = self._file.config, self._window_state
@@ -72,7 +72,7 @@ class LiveSettings:
         self._on_change(config)
 
     async def open_in_editor(self, app: App[None]) -> None:
-        """Let the user edit the file. A missing one is first created with commented examples."""
+        """Open the settings file in the editor. If it is missing, first create it with commented examples."""
         from sot_tui.screens.messages.editor import edit_file  # noqa: PLC0415  (not in the first frame)
 
         path = self._file.config.path

@@ -1,8 +1,8 @@
 """The locks screen: the holder, age and waiters of the registry and inbox locks, and proof of a dead holder.
 
-Locks are only inspected, never acquired, so this screen blocks nobody. It reports what cannot be seen from this
-machine. Only the registry lock can outlive its holder, so only it can be recovered; the kernel releases an inbox lock
-when its holder exits.
+Locks are only inspected, never acquired, so this screen blocks nobody. It says so when this machine cannot see some of
+that information. Only the registry lock can outlive its holder, so only it can be recovered; the kernel releases an
+inbox lock when its holder exits.
 """
 
 from __future__ import annotations
@@ -183,13 +183,16 @@ class LocksScreen(BaseScreen[None]):
             self.action_clear_lock()
 
     def refusal_reason(self, name: str) -> str:
-        """Also refuse to recover an inbox lock: only the registry lock can be recovered."""
+        """Return why an action is refused. Recovering is refused for an inbox lock: it applies only to the registry."""
         if name == "clear_lock" and (self.get_cached_child("locks", LineList).selected or _REGISTRY).startswith(_INBOX):
             return "An inbox lock needs no clearing: it is released when its holder ends"
         return super().refusal_reason(name)
 
     def should_show_key(self, name: str) -> bool:
-        """Offer to clear the lock only if this machine can prove its holder dead. Otherwise the dialog says who can."""
+        """Show the hint for clearing the lock only if this machine can prove that its holder is dead.
+
+        The key works without the hint, and its dialog then says who can clear the lock.
+        """
         return super().should_show_key(name) and (name != "clear_lock" or self.window_state.fleet.lock.dead)
 
     def symbol_legend(self) -> tuple[tuple[str, str], ...]:
@@ -202,7 +205,7 @@ class LocksScreen(BaseScreen[None]):
 
 
 def _build_entries(locks: AllLockStates, now: float) -> dict[str, LockListEntry]:
-    """Return the list entries by key: the registry lock, its markers, and the inbox locks that are held."""
+    """Return the list entries by key: the registry lock, markers of attempts to clear it, and held inbox locks."""
     rows = {_REGISTRY: _registry_lock_entry(locks.registry, now)}
     for number, marker in enumerate(locks.markers.chain):
         rows[f"{_MARKER} {number}"] = _lock_marker_entry(marker)
@@ -272,7 +275,7 @@ def _format_process_detail(process: LockProcess) -> str:
 
 
 def _build_lock_notes(locks: AllLockStates) -> list[str]:
-    """Return the notes below the list: which locks are free, and what cannot be seen from here."""
+    """Return the notes below the list: which locks are free, and what this machine cannot see."""
     inboxes, others = locks.inboxes, locks.markers.others
     notes = []
     if inboxes.unknown:

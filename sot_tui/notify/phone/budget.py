@@ -1,7 +1,8 @@
 """Keeps pushes within ntfy's limits: a burst of 60, then one per 5 seconds, and 250 a day on ntfy.sh.
 
-Pushes about agents that need the user may use nearly all of that. Other pushes stop well before, and are sent later as
-one digest. Only this process's pushes are counted; the pause after HTTP 429 covers the rest.
+Pushes about agents that need the user may use nearly the whole allowance. Other pushes stop well short of it, and are
+sent later as one digest. Only this process's pushes are counted. If other processes exceed the limit, the pause after
+HTTP 429 (see `rate_limit`) takes effect.
 """
 
 from __future__ import annotations

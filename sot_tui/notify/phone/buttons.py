@@ -125,7 +125,7 @@ def _build_permission_pushes(
 ) -> tuple[PushContent, PushContent]:
     """Return the push that asks for a permission, and the push that asks to confirm the answer.
 
-    They are the same if no confirmation applies.
+    If the answer needs no confirmation, the same push is returned twice.
     """
     (allowing, refusing), (approval, reason) = options, assessment
     first_refusal = dict([*refusing.items()][:1])

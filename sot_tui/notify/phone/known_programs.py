@@ -1,6 +1,6 @@
 """The allow-list of programs that only read, test or build, and the arguments that keep them harmless.
 
-An option that is not listed makes a command unknown, so `sort -o` or `rg --pre` need no rule of their own.
+A command with an unlisted option does not count as harmless, so `sort -o` or `rg --pre` need no rule of their own.
 """
 
 from __future__ import annotations
@@ -73,7 +73,7 @@ class AllowedArguments(NamedTuple):
 def _parse_allowed_option(argument: str, remaining: Iterator[str], known: dict[str, str]) -> tuple[str, str] | None:
     """Return a command-line option's name and value, or None if the option is not allowed.
 
-    For combined short options like `-rnA3`, return the last.
+    For combined short options like `-rnA3`, return the last option (`-A`) and its value.
     """
     if re.fullmatch(r"-[0-9]+", argument):
         return "", ""

@@ -1,7 +1,8 @@
-"""Tracks the buttons that were pushed and decides what a tap on one does. No I/O.
+"""Tracks the answer buttons sent to the phone, and decides what a tap on one does. No I/O.
 
-A button posts a random code, of which only the hash is stored. The caller saves the ledger before sending a push and
-before giving an answer. The whole answer topic can therefore be replayed after a restart without repeating anything.
+A button posts a random code to the ntfy answer topic, and only the code's hash is stored. The caller saves this record
+before sending a push and before answering an agent. After a restart, all taps on the topic can therefore be read again
+without any push or answer being repeated.
 """
 
 from __future__ import annotations
@@ -55,7 +56,7 @@ class PushedButtons:
 
 
 class PushedButtonRegistry:
-    """The ledger of pushes with buttons. Damaged saved data is discarded, which only disables old buttons."""
+    """The record of pushes with answer buttons. Damaged saved data is discarded, which only disables old buttons."""
 
     def __init__(self, saved: Any) -> None:
         try:
@@ -69,7 +70,7 @@ class PushedButtonRegistry:
                 self.finish_button_tap(offer, INTERRUPTED)
 
     def to_json(self) -> dict[str, object]:
-        """Return a copy of the ledger as JSON data."""
+        """Return a copy of the recorded pushes as JSON data."""
         return {"offers": [asdict(offer) for offer in self.all], "notes": list(self.notes)}
 
     def already_pushed_request_keys(self) -> set[str]:
@@ -117,7 +118,10 @@ class PushedButtonRegistry:
         self.all[:-MAX_OFFERS] = [offer for offer in self.all[:-MAX_OFFERS] if offer.stands and offer.need in waiting]
 
     def find_push_for_button_tap(self, message_id: str, code: str) -> PushedButtons | None:
-        """Return the push whose button was tapped, or None if the tap is unknown, replayed or one too many."""
+        """Return the push whose button was tapped.
+
+        Return None if the code is unknown, this tap was already handled, or the push has had `MAX_TAPS` taps.
+        """
         code_hash = hash_secret(code)
         match = next((offer for offer in self.all if code_hash in offer.answers), None)
         return match if match and message_id not in match.taps and len(match.taps) < MAX_TAPS else None

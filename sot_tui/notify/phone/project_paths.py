@@ -52,7 +52,7 @@ class ProjectPathChecker:
 
     @property
     def contains_home_directory(self) -> bool:
-        """Whether the folder contains the home directory, which makes it too broad to count as a project."""
+        """Whether the project folder contains the home directory, which makes it too broad to count as a project."""
         return self.contains(self._home)
 
     def contains(self, path: str) -> bool:

@@ -23,7 +23,7 @@ MAX_CHARS = 10_000
 
 
 class PhoneApproval(Enum):
-    """How many taps it takes to allow an agent's request from the phone, or that it cannot be allowed there."""
+    """Whether allowing an agent's request from the phone takes one tap or two, or is not possible."""
 
     ONE_TAP = "one tap"
     CONFIRM = "confirming push"
@@ -105,7 +105,7 @@ def _risk_from_warning_signs(signs: list[str], *, is_outside: bool) -> RiskAsses
 def _dialog_text(request: Request) -> str:
     """Return a dialog's text without its options and hints, which mention unrelated paths.
 
-    The text is repeated as a single line, since the terminal may have wrapped it.
+    A copy joined into one line is appended, because the terminal may have wrapped a command across lines.
     """
     dialog = "\n".join(filter(None, (line.strip(" │─╌") for line in request.lines)))
     above = re.sub(rf"(?s)(.*)\n\W*1\. {re.escape(request.options[0])}.*", r"\1", dialog) if request.options else dialog

@@ -1,6 +1,6 @@
-"""Finds signs that a request is destructive, for requests that the allow-list does not cover.
+"""Finds signs that an agent's permission request is destructive, for requests that the allow-list does not cover.
 
-A match removes the Yes button. The absence of a match proves nothing, so the request still needs confirmation.
+If a sign is found, the push has no Yes button. Finding none proves nothing, so Yes still needs a confirming tap.
 """
 
 from __future__ import annotations

@@ -22,7 +22,7 @@ _PROMPT_PREFIX = "prompt:"
 
 
 class ReviewComments:
-    """The user's comments and marks on one agent's diff. `by_id` holds the comments oldest first."""
+    """The user's comments and viewed-file marks on one agent's diff. `by_id` holds the comments oldest first."""
 
     def __init__(self, window_state: WindowState, folder: str) -> None:
         self._window_state, self._folder = window_state, folder
@@ -102,7 +102,7 @@ class ReviewComments:
         await self._flush_review_writes()
 
     async def send(self, recipient: str, name: str) -> None:
-        """Send the finished comments to the agent. On success, delete the comments that were sent earlier."""
+        """Send the finished comments to the agent. On success, delete the comments from previous sends."""
         ready = self.ready_to_send
         text = format_comments(ready)
         outcome = await send_text(self._window_state, recipient, text, " ".join(comment.id for comment in ready))

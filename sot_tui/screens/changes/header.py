@@ -44,7 +44,7 @@ def format_tabs(status: GitStatus, selected: DiffRange, cells: int) -> list[tupl
 
 
 def format_branch_line(loaded: LoadedDiff, viewed_marks: Collection[str], now: float) -> Content:
-    """Return the branch, the number of viewed files, the distance from the base, and the age of the diff."""
+    """Return the branch and its distance from the base branch, the number of viewed files, and the diff's age."""
     status, files = loaded.status, loaded.diff.files
     viewed = sum(entry.fingerprint in viewed_marks for entry in files)
     parts = (

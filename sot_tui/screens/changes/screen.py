@@ -329,7 +329,7 @@ class ChangesScreen(BaseScreen[None]):
             self._rewrap_diff()
 
     def action_mark(self) -> None:
-        """Mark the current file as viewed, fold it and go to the next one that is not. On a viewed file, undo that."""
+        """Mark the current file as viewed, fold it and go to the next unviewed file. If it is viewed, unmark it."""
         files, number = self._shown.diff.files, self.diff.cursor_row.file if self.diff.cursor_row else 0
         if not files[number].fingerprint:
             self.window_state.show_error("This file was not read, so a later change in it would go unnoticed")
@@ -362,7 +362,7 @@ class ChangesScreen(BaseScreen[None]):
         self.diff.repaint()
 
     def action_back(self) -> None:
-        """End the search or the range selection or, without either, close the screen."""
+        """End the search or the range selection. If neither is active, close the screen."""
         if self.search.display:
             self.search.close()
             return
@@ -483,7 +483,7 @@ class ChangesScreen(BaseScreen[None]):
             self._finish_comment(name)
 
     def _finish_comment(self, action: str) -> None:
-        """Close the comment editor, if it is open. After the action `back`, a new comment stays a draft."""
+        """Close the comment editor, if it is open. If the `back` action closed it, a new comment stays a draft."""
         if self._editor.editing_id:
             self._editor.close(is_finished=action != "back")
             self.fleet_changed()

@@ -28,7 +28,7 @@ _COUNTS_OTHERS_FROM = 100
 
 
 def find_agent_folder(fleet: Fleet, line: AgentListEntry | None) -> str:
-    """Return the folder that a listed agent works in. Empty if it is not on the machine that `fleet` comes from."""
+    """Return the folder that a listed agent works in. Empty if `fleet` is the snapshot of a different machine."""
     is_agent_here = line and line.state is not State.YOU and rules.is_local(fleet, line.agent)
     return work_folder(fleet, line.agent) if line and is_agent_here else ""
 
@@ -66,7 +66,7 @@ def format_conflict_warning(fleet: Fleet, line: AgentListEntry, list_width: int)
 
 
 def format_list_suffix(fleet: Fleet, line: AgentListEntry) -> list[LineSpan]:
-    """Return the pull request's number and the counts of added and removed lines that end an agent's list entry."""
+    """Return the end of an agent's list entry: its pull request number and its added and removed line counts."""
     status = find_git_status(fleet, line)
     counts = format_line_counts(status.totals.added, status.totals.removed) if status and status.totals else []
     if line.state is State.SHELL or rules.describe_pull_request_news(fleet, line.agent, line.state):
@@ -99,7 +99,10 @@ def format_details(fleet: Fleet, line: AgentListEntry, now: float) -> list[tuple
 
 
 def render_changes_panel(fleet: Fleet, line: AgentListEntry, width: int, messages: Callable[[int], Content]) -> Content:
-    """Render the conflicting and most changed files beside the messages, which `messages` renders at a given width."""
+    """Render two columns: an agent's conflicting and most changed files, and its messages.
+
+    `messages` renders the second column at a given width.
+    """
     status, cells = find_git_status(fleet, line), width * 2 // 5
     if status is None or not (status.totals and status.totals.files):
         return messages(width)

@@ -1,8 +1,8 @@
 """A conversation with a scroll position and a search. Calls may block, and run in the view's worker thread.
 
 The position is a block (a message or tool calls) and a line offset from its top. Scrolling only changes the offset;
-`render_frame` then loads and renders just enough to show that position. So only a search, which runs in small steps,
-takes longer on a larger log. While a page from another machine is on its way, the previous frame stays.
+`render_frame` then loads and renders just enough to show that position. The log's size therefore affects only searches,
+which run in small steps. While a page is being fetched from another machine, the previous frame stays on screen.
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
 """Reads a conversation log on another machine, without ever waiting for the network.
 
-Pages are cached, and the next one is requested before it is needed. A page that is missing raises `PageNotReadyError`,
-and the view is told when it has arrived. Reading runs in the view's worker thread, and the rest on the UI loop.
+Pages are cached, and the next one is requested before it is needed. Reading a page that is not cached raises
+`PageNotReadyError`, and the view is told when the page arrives. The cache is read in the view's worker thread;
+everything else runs on the UI loop.
 """
 
 from __future__ import annotations
@@ -62,7 +63,7 @@ class RemoteTranscriptReader(TranscriptReader):
                 self._error = None
 
     def expire_if_engine_changed(self) -> None:
-        """Like `expire`, but rarely while nothing changes on that machine, to keep an idle link quiet."""
+        """Call `expire` if the remote engine's state has changed, or else only rarely, to keep an idle link quiet."""
         if self._client.fleet.revision != self._seen_revision or monotonic() - self._expired_at > IDLE_CHECK_SECS:
             self.expire()
 

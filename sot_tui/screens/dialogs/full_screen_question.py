@@ -32,7 +32,7 @@ _OTHER_ROWS = 4
 
 
 class FullScreenQuestion(BaseScreen[str]):
-    """Returns the key of the chosen answer, `TERMINAL_KEY` to open the terminal, or "" if cancelled."""
+    """Shows a long question. Returns the chosen answer's key, `TERMINAL_KEY` for the terminal, or "" if cancelled."""
 
     WHERE = KeyContext.QUESTION
     DEFAULT_CSS = """
@@ -109,7 +109,7 @@ class FullScreenQuestion(BaseScreen[str]):
             view.scroll_to_unseen()
 
     def action_open(self) -> None:
-        """Submit the checked options, or open the terminal if the question can only be answered there."""
+        """Submit the checked options, or open the agent's terminal if this dialog cannot answer the question."""
         if not self._question.answers:
             self.dismiss(TERMINAL_KEY)
         elif self._question.answer_for_key(SUBMIT_KEY):

@@ -1,7 +1,7 @@
 """Dialogs that set up push notifications, and hooks for agents running outside the dashboard.
 
-Each is offered once if it is missing on the dashboard's own machine. The engine of the selected agent's machine does
-the work. Nothing is written or sent until the user confirms.
+Each setup is offered once if it is missing on the dashboard's own machine. The setup is carried out by the engine of
+the selected agent's machine. Nothing is written or sent until the user confirms.
 """
 
 from __future__ import annotations
@@ -68,7 +68,7 @@ def _name_machine(window_state: WindowState, preposition: str) -> str:
 
 
 def _report_outcome(window_state: WindowState, outcome: CommandOutcome, completes: str = "") -> None:
-    """Show an outcome with the name of its machine. If it is good, drop the first-start hint `completes`."""
+    """Show a setup result with its machine's name. After a local success, remove the setup hint named `completes`."""
     if window_state.machine and window_state.machine not in outcome.sentence.split(":")[0].split():
         outcome = CommandOutcome(outcome.good, f"{window_state.machine}: {outcome.sentence}")
     if outcome.good and not window_state.machine:

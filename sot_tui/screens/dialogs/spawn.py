@@ -70,7 +70,7 @@ def _build_form_row(name: str, *widgets: Widget, label: bool = True) -> Horizont
 class StartAgentDialog(Dialog[str]):
     """The form for starting an agent. Returns the id of its new terminal (row), or "" if cancelled.
 
-    `window_state` is that of the machine chosen in the form.
+    `window_state` belongs to the machine that is chosen in the form.
     """
 
     WHERE = KeyContext.NEW_AGENT
@@ -291,7 +291,7 @@ class StartAgentDialog(Dialog[str]):
 
     @property
     def _active_autocomplete(self) -> Autocomplete:
-        """The suggestions of the base or account field if it has focus, otherwise the folder suggestions."""
+        """The suggestions of the base branch or account field if it has focus, otherwise the folder suggestions."""
         if self.get_cached_child("spawn-base", TextField).has_focus:
             return self._base_autocomplete
         return (
@@ -374,7 +374,10 @@ class StartAgentDialog(Dialog[str]):
         return [] if matches == [typed or self._branches.default] else matches
 
     def _handle_base_key(self, key: str) -> bool:
-        """Let Tab and Enter take the selected branch and move on. A default that was not typed stays the default."""
+        """Handle a key in the base branch field. Tab and Enter accept the selected branch and go to the next field.
+
+        If the field is empty and the default branch is selected, the field stays empty.
+        """
         if key in {"up", "down"}:
             return self._handle_suggestion_key(key)
         if self._form.base or self.get_cached_child("spawn-bases", LineList).selected != self._branches.default:

@@ -33,7 +33,7 @@ REMOTE_HOME = "~/"
 
 
 def get_known_environment(machine: WindowState) -> Mapping[str, str]:
-    """Return the variables with which typed paths and commands are expanded. Of another machine, only HOME is known."""
+    """Return the environment variables for expanding typed paths and commands. For another machine, only HOME."""
     if not machine.machine:
         return os.environ
     return RemoteEnvironment({"HOME": home} if (home := machine.fleet.user_home) else {})

@@ -112,7 +112,7 @@ class HistoryBrowser(BaseScreen[None]):
         )
 
     def show_failure(self, reason: str) -> None:
-        """Say that the results are missing or incomplete, so that they are not taken for all there is."""
+        """Tell the user that the results are missing or incomplete, so that the list is not mistaken for a full one."""
         self.show_title("incomplete" if self.hits else "not available")
         self.window_state.show_error(
             f"Could not read the conversations: {reason}. Press {key_for('reload', KeyContext.HISTORY)} to try again"

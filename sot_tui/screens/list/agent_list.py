@@ -1,8 +1,8 @@
 """The agent list widget: agents that need the user come first, then working ones, then quiet ones.
 
 Entries do not move while the user may be about to pick one. An agent that no longer needs the user keeps its position
-until the cursor leaves it. Any other entry keeps it briefly after being selected, and all do while the pointer moves
-over them.
+until the cursor leaves it. Any other entry keeps its position briefly after being selected. No entry moves while the
+mouse pointer moves over the list.
 """
 
 from __future__ import annotations

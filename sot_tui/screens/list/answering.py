@@ -1,8 +1,8 @@
 """Answers the selected agent's question: through its hook or server if it has one, else by keys in its terminal.
 
-A request cannot be approved until all of it has been on the screen, and keys are ignored for a question that has only
-just appeared by itself. An answer that also applies to later requests is confirmed first. Afterwards the next agent
-that needs the user is selected.
+A request cannot be approved until all of it has been on the screen. Answer keys are ignored briefly after a question
+appears without any action by the user. An answer that also applies to later requests is confirmed first. After an
+answer, the next agent that needs the user is selected.
 """
 
 from __future__ import annotations
@@ -244,7 +244,7 @@ class QuestionAnswerer:
         return True
 
     def _advance_after_answer(self, line: AgentListEntry, question: AgentQuestion, key: str) -> None:
-        """Select the next agent that needs the user, unless this one has more questions."""
+        """Select the next agent that needs the user, unless the agent just answered has more questions."""
         window_state, request = self._window_state.for_entry(line), question.request
         current = window_state.find_entry(line.key)
         if current is None or key in question.unfinished:
@@ -261,7 +261,7 @@ class QuestionAnswerer:
         self.select_next_waiting_agent(line.key)
 
     def select_next_waiting_agent(self, answered: str) -> None:
-        """Select the next agent that needs the user, unless the user has left the answered one meanwhile."""
+        """Select the next agent that needs the user, unless the user has already moved away from the answered agent."""
         if self._selection.key == answered and self._screen.list_has_focus():
             self._selection.select(self._selection.find_next_waiting_agent(shown_only=True))
             self._selection.by_user, self._advanced_at = False, monotonic()

@@ -1,7 +1,7 @@
 """Pure functions that divide a list row's width between an agent's heading, summary and location.
 
-Nothing is truncated while cells are free. When space is short, the location goes first, then the ends of the summary
-and the title.
+Nothing is truncated while there is room. When space is short, the location is dropped first, and then the summary and
+the title are shortened.
 """
 
 from __future__ import annotations
@@ -58,7 +58,7 @@ class EntryHeight(NamedTuple):
 
 
 def split_title(heading: ListEntryHeading, room: int, *, keep_whole: bool) -> tuple[ListEntryHeading, str]:
-    """Split an agent's heading into the part that fits in one row and the rest of its title (possibly all of it)."""
+    """Split an agent's heading over two rows. Return the first row's heading and the title text for the second."""
     if keep_whole and show.cell_width(heading.title) <= room:
         return heading._replace(title=""), heading.title
     start, rest = wrap_into_rows(heading.title, room - show.cell_width(heading.name) - len(SEPARATOR), 2)
@@ -75,7 +75,10 @@ def location_beside_heading(label: AgentLabel, heading: ListEntryHeading, room: 
 
 
 def location_beside_summary(label: AgentLabel, summary: str, room: int, *, briefly: bool, asks: bool) -> str:
-    """Return the agent kind and location for a single-row entry, if they fit. A question is never cut for them."""
+    """Return the agent kind and location for a single-row entry, if they fit.
+
+    If the summary is a question (`asks`), it is never shortened to make room for them.
+    """
     cells = show.cell_width(summary) + 1
     reserved = cells if asks else min(cells, _MIN_SUMMARY_CELLS)
     return _first_text_that_fits(
@@ -97,7 +100,8 @@ def shared_heading_width(longest: int, width: int, *, titled: bool) -> int:
 def choose_heading_width(heading: ListEntryHeading, summary: str, column: int, room: int, *, narrow: bool) -> int:
     """Return the width for an agent's heading.
 
-    This is the shared column width, adjusted if the heading or the summary needs space that the other leaves free.
+    This is normally the shared width `column`. A long heading may take space that the summary leaves free, and a long
+    summary may take space that the heading leaves free.
     """
     free = room - show.cell_width(summary) - 2
     if heading.width >= column:

@@ -1,8 +1,12 @@
 """Pure layout: divides the window between list and terminal, and assigns list entries to rows.
 
-When space is short, the list drops in this order: extra rows of quiet agents, blank rows, second rows of working agents
-and then of agents that need the user, quiet agents, working agents. Agents that need the user collapse last, and stay
-on top while the rest scrolls. Each collapsed group is one row that counts the hidden entries.
+When space is short, the list gives up, in this order:
+- the extra rows of quiet agents, then blank rows;
+- the second rows of working agents, then those of agents that need the user;
+- quiet agents, then working agents.
+
+Agents that need the user collapse last, and stay on top while the rest scrolls. Each collapsed group is one row that
+counts the hidden entries.
 """
 
 from __future__ import annotations
@@ -59,7 +63,7 @@ class WindowSplit(NamedTuple):
 def choose_window_split(width: int, height: int, lines: int, needs: int) -> WindowSplit:
     """Choose the window layout for a list of `lines` entries.
 
-    In a short window, the terminal pane shrinks to make room for the `needs` agents that are waiting for the user.
+    `needs` is the number of agents waiting for the user. In a short window, the terminal pane shrinks to fit them.
     """
     if width >= BESIDE_FROM:
         cells = max(_LIST_CELLS[0], min(_LIST_CELLS[1], width - _TERMINAL_CELLS - 2))

@@ -71,7 +71,10 @@ async def end_agent(screen: BaseScreen[None], line: AgentListEntry) -> None:
 
 
 async def run_again(screen: BaseScreen[None], line: AgentListEntry, size: Callable[[], tuple[int, int]]) -> None:
-    """Restart an agent that has ended, after showing its command. The window may be resized while that is shown."""
+    """Restart an agent that has ended, once the user has confirmed its command.
+
+    `size` is called afterwards for the terminal size, because the window may be resized during the confirmation.
+    """
     window_state = screen.window_state.for_entry(line)
     if row := rules.find_terminal(window_state.fleet, line.agent):
         command = await window_state.client.run_command(GetResumeCommand(row.id))

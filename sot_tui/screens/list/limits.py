@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 async def continue_agents(screen: BaseScreen[None], line: AgentListEntry | None, identity: str) -> None:
     """Continue the selected agent if it is interrupted, else all stopped agents that can continue.
 
-    Asks first if that would start agents that the user has not selected, or if no usage limit has reset.
+    Asks for confirmation if other agents were interrupted, or if no stopped agent's usage limit has reset yet.
     """
     window_state = screen.window_state.for_entry(line)
     now = window_state.now()

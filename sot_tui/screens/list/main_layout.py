@@ -34,7 +34,7 @@ class MainLayout:
         self._selected_folder = ("", "")
 
     def compose(self) -> show.BlankContainer:
-        """Return the widgets with their first layout, because a later change of classes restyles all of them."""
+        """Return the widgets with their layout classes already set, because setting them later restyles them all."""
         shape = self.window_split
         self.pane.set_class(shape.kind == "beside", "beside", update=False)
         side = show.BlankContainer(self.pane, self.prompt_bar, id="side")
@@ -55,7 +55,7 @@ class MainLayout:
         return shape.while_prompting() if self.prompt_bar.draft else shape
 
     def terminal_size(self, *, filtered: bool = False) -> tuple[int, int]:
-        """Return the size of a terminal that has the focus, with or without the filter line above it."""
+        """Return the size that a terminal has while focused. `filtered` subtracts a row for the filter line."""
         width, height = self._screen.app.size
         banners = self._screen.get_cached_child("banners", Vertical).outer_size.height
         return self.window_split.terminal_size(width, height - 3 - filtered - banners)

@@ -104,7 +104,7 @@ class NavScreen(BaseScreen[None]):
 
     @property
     def is_current(self) -> bool:
-        """Whether the screen is visible. Textual also reports this below an opaque screen, and would repaint it."""
+        """Whether the screen is visible. Textual's version is also true under an opaque screen, causing repaints."""
         return super().is_current and all(screen.is_modal for screen in self.app.screen_stack[1:])
 
     def list_has_focus(self) -> bool:
@@ -413,7 +413,7 @@ class NavScreen(BaseScreen[None]):
         self.answerer.handle_answer_key(key)
 
     async def key_enter(self, event: Key) -> None:
-        """Submit ticked options. Only the key does this, not a double click or the palette's "open"."""
+        """Submit a question's ticked options. Only Enter does this, not a double click or the palette's "open"."""
         if self.focused is self.selection.lines and self.answerer.has_ticked_options:
             event.stop()
             await self.action_act("answer", SUBMIT_KEY)

@@ -42,7 +42,7 @@ def make_message_dialog(window_state: WindowState, selection: AgentSelection) ->
 
 
 def _question_answerable_by_mail(window_state: WindowState, line: AgentListEntry) -> str:
-    """Return the question that a message to this agent would answer. A dialog in its terminal does not count."""
+    """Return the agent's question that a message would answer, or "". A dialog in its terminal does not count."""
     if line.why is not rules.NeedReason.BLOCKED or line.agent.label:
         return ""
     verdict = rules.get_state_with_source(window_state.fleet, line.agent, window_state.now())

@@ -33,7 +33,7 @@ class SeenWorkTracker:
 
     @property
     def is_latest_message(self) -> bool:
-        """Whether no other status message has been shown since an agent was last marked as seen."""
+        """Whether the status message about the last "seen" mark is still the most recent one."""
         return self._window_state.last_outcome is self._last_message
 
     def mark_seen(self, line: AgentListEntry | None, *, explicit: bool = True) -> None:

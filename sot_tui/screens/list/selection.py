@@ -110,7 +110,7 @@ class AgentSelection:
         return line
 
     def stop_selecting_top_entry(self) -> None:
-        """Keep the selection where it is when another entry moves to the top."""
+        """Stop the selection from following whichever entry is at the top of the list."""
         self._follows_top_until, self._followed_key = 0.0, None
 
     def refresh(self) -> None:

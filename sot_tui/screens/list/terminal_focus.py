@@ -56,7 +56,10 @@ class TerminalFocus:
         return self._pane.view.typing and self._screen.is_active
 
     def ignore_keys_until_pause(self) -> None:
-        """Ignore keys until the user stops typing: the terminal has closed, and the list would run them as commands."""
+        """Ignore keys until the user stops typing.
+
+        Used when a terminal has closed, because the list would run keys meant for the terminal as commands.
+        """
         self.ignores_keys_until = monotonic() + PAUSE_SECS
 
     def enter_terminal(

@@ -70,7 +70,7 @@ def state_symbol(line: AgentListEntry) -> tuple[str, str]:
 
 
 def describe_exit(row: RowSnapshot) -> str:
-    """Return a short description of how an agent's run ended, such as "Crashed (exit 1)"."""
+    """Return a short description of how an agent's process ended, such as "Crashed (exit 1)"."""
     if row.error:
         return f"Could not run: {row.error}"
     if "at the dashboard" in row.ended:

@@ -1,4 +1,4 @@
-"""Keeps one connection open for each machine in the user's list, and tells the window when one is lost or back."""
+"""Keeps one connection open to each of the user's machines, and tells the window when one is lost or restored."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ class MachineConnections:
         self._draft_tasks: set[asyncio.Task[None]] = set()
 
     def show_only(self, host: str) -> None:
-        """Show one machine's agents and no others. It need not be in the list. Raises SotError."""
+        """Show one machine's agents and no others, even if it is not in the user's machine list. Raises SotError."""
         from sot_tui.wire.machines import stored  # noqa: PLC0415  (not in the first frame)
 
         machine = stored.find_machine(stored.list_machines(self.home, self.environ), host) or stored.parse_machine(host)
@@ -122,7 +122,10 @@ class MachineConnections:
         client.start()
 
     def _report_cut_off_command(self, state: WindowState, notice: MachineNotice) -> None:
-        """Say what became of a command that a lost link had cut off. A prompt that arrived is no longer a draft."""
+        """Show the result of a command that was interrupted by a lost connection.
+
+        If the command was a prompt and it reached the agent, its draft is removed.
+        """
         state.show_command_result(CommandOutcome(notice.good, notice.text))
         if notice.ran and notice.good and isinstance(notice.command, SendPrompt):
             task = asyncio.create_task(state.prompts.forget_delivered_prompt(state.machine, notice.command.id))

@@ -33,7 +33,7 @@ _NAME_CELLS = 16
 
 
 class MachinesDialog(Dialog[str]):
-    """Returns the name of the machine on which the user wants to start an agent, or an empty string."""
+    """Lists the other machines. Returns the name of the one on which the user wants to start an agent, or ""."""
 
     WHERE = KeyContext.MACHINES
     OFFERS = True

@@ -53,5 +53,5 @@ def describe_unseen_machines(window_state: WindowState) -> list[str]:
 
 
 def format_nobody_needs_you(window_state: WindowState) -> str:
-    """Say that nobody needs the user, unless that is not known for every machine."""
+    """Return the text for when no agent needs the user: "No known needs" if some machine's agents cannot be seen."""
     return "No known needs" if describe_unseen_machines(window_state) else overview.format_need_you_count(0)

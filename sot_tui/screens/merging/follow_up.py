@@ -1,4 +1,4 @@
-"""What the user can do after a merge, from either dialog: hand a failure back to its agent, or undo a success."""
+"""Actions after a merge, shared by the merge and queue dialogs: ask the agent to fix a failure, or undo a success."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def can_receive_prompt(machine: WindowState, agent: str) -> bool:
 async def send_fix_prompt(
     machine: WindowState, agent: str, prompt: str, source: str, subject: str = "the task"
 ) -> CommandOutcome:
-    """Send an agent the prompt that asks it to fix its branch. The same `source` never sends the prompt twice."""
+    """Send an agent the prompt that asks it to fix its branch. Calls with the same `source` id send it only once."""
     line = machine.find_entry(agent)
     if line is None:
         return CommandOutcome.failure(f"Not sent: {AGENT_REMOVED_MESSAGE}")
@@ -48,9 +48,10 @@ async def send_fix_prompt(
 async def confirm_and_undo(
     screen: BaseScreen[Any], machine: WindowState, folder: str, commit: str = ""
 ) -> CommandOutcome | None:
-    """Offer to undo the last merge in a folder's repository, if it landed `commit` or none is given.
+    """Undo the last merge in a folder's repository, after confirmation. Call it in a worker.
 
-    Return None if the user declines. Call it in a worker.
+    If `commit` is given, fail unless the last merge produced that commit. Return the outcome, or None if the user
+    declines.
     """
     plan = await machine.client.run_command(PlanMergeUndo(folder))
     if plan.fault:

@@ -21,9 +21,9 @@ if TYPE_CHECKING:
 
 
 def open_merge_dialog(app: App[None], window_state: WindowState, entries: Sequence[AgentListEntry]) -> None:
-    """Show the plan for these agents, one machine at a time. If all are already queued, show the queue.
+    """Show the merge plan for these agents, one machine at a time. If all are already queued, show the queue.
 
-    A single agent whose pull request is open or merged gets that dialog instead.
+    For a single agent whose pull request is open or merged, show the pull request dialog instead.
     """
     by_machine: dict[str, list[AgentListEntry]] = {}
     for entry in entries:

@@ -1,7 +1,7 @@
 """The merge dialog: shows the plan for one agent's branch or for several, and hands them to the engine's merge queue.
 
-Cancel has focus at first. The dialog stays open during a single merge, to show its output and result: `Esc` cancels it,
-and `z` leaves it running. Several merges are followed in the queue's own dialog.
+Cancel has focus at first. The dialog stays open during a single merge, to show its output and result: `Esc` cancels the
+merge, and `z` leaves it running. The progress of several merges is shown in the queue dialog instead.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ _CHANGES_PLAN = frozenset({"confirm", "reply", "method", "reload", "target", "co
 
 
 class MergeDialog(Dialog[bool]):
-    """Plans the merge of one or several agents' branches on one machine. Returns True if it left them to the queue."""
+    """Plans the merge of agents' branches on one machine. Returns True if it closes with the merges queued."""
 
     WHERE = KeyContext.MERGE
     AUTO_FOCUS = "#merge-back"
@@ -52,8 +52,8 @@ class MergeDialog(Dialog[bool]):
     def __init__(self, window_state: WindowState, *keys: str, follow: bool = True, prefers_local: bool = False) -> None:
         """`keys` are the keys or identities of the agents' list entries, in merge order.
 
-        With `follow`, the dialog stays open until its single merge has finished. If the project's method is `pr`, it
-        hands over to the pull request dialog at once, unless `prefers_local`.
+        With `follow`, the dialog stays open until its single merge has finished. If the project's merge method is `pr`,
+        the pull request dialog opens instead, unless `prefers_local` is set.
         """
         super().__init__(window_state)
         self._prefers_local = prefers_local
@@ -196,7 +196,11 @@ class MergeDialog(Dialog[bool]):
         return not is_typing and super().should_show_key(name)
 
     def _why_cannot_start(self) -> str:
-        """An agent can edit the set-up and check commands, so all of them must be visible before they run."""
+        """Return why the merge cannot start, or "" if it can.
+
+        The set-up and check commands must fit on the screen, because an agent can edit them and the user must see them
+        before they run.
+        """
         proposal = self._proposal
         fits = proposal.method == PULL_REQUEST or proposal.commands_fit(self._text_width, max(2, self._plan_rows - 1))
         return proposal.blocker or "The check is too long to show here. Use sot-tui merge" * (not fits)
@@ -342,7 +346,7 @@ class MergeDialog(Dialog[bool]):
 
     @work(group=OPENING, exit_on_error=False)
     async def action_reply(self) -> None:
-        """Send the agent a prompt that asks it to fix the check, commit, or resolve the conflicts."""
+        """Send the agent a prompt that asks it to fix the failed check, commit its work, or resolve the conflicts."""
         outcome = await follow_up.send_fix_prompt(self.window_state, self._agents[0], self._fix_prompt, self._source)
         self._finish_follow_up(outcome)
 
@@ -362,7 +366,7 @@ class MergeDialog(Dialog[bool]):
             self._update_display()
 
     def _close_with_message(self, outcome: CommandOutcome) -> None:
-        """Return to the agent list, also from the changes screen, and show the result there."""
+        """Close every screen above the agent list, including this dialog, and show the result."""
         for screen in self.app.screen_stack[:0:-1] if self.is_open else ():
             screen.dismiss()
         self.window_state.show_command_result(outcome)

@@ -48,7 +48,7 @@ def format_list_badge(fleet: Fleet, line: AgentListEntry) -> tuple[str, str] | N
 
 
 def format_list_summary(fleet: Fleet, line: AgentListEntry, now: float) -> str:
-    """Return the step or failure of an agent's merge, unless the agent has something newer or more urgent to say."""
+    """Return the current step or the failure of an agent's merge, unless its own status is newer or more urgent."""
     merge = _find_merge(fleet, line)
     if merge is None or line.why not in {None, NeedReason.DONE} or line.state in {State.WORKING, State.BLOCKED}:
         return ""

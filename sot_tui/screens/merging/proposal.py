@@ -1,4 +1,4 @@
-"""The plans that the merge dialog shows, with the user's choices, and what follows from both. No I/O."""
+"""The merge dialog's model: the merge plans, the user's choices, and the resulting text and requests. No I/O."""
 
 from __future__ import annotations
 
@@ -110,7 +110,7 @@ class MergeProposal:
 
     @property
     def blocker(self) -> str:
-        """Why nothing can start. With several agents, one that cannot be merged does not block the others."""
+        """Why no merge can start, or "". With several agents, one that cannot be merged does not block the others."""
         if self.is_single and self.previews[0].error:
             return self.previews[0].error
         if self.method == PULL_REQUEST:

@@ -212,7 +212,7 @@ class MergeQueueDialog(Dialog[None]):
 
     @work(group=OPENING, exit_on_error=False)
     async def action_reply(self) -> None:
-        """Send the selected failure's prompt to its agent, and go to the next failure."""
+        """Ask the agent of the selected failed merge to fix its branch, and select the next failed merge."""
         if item := self._selected:
             machine, merge = item
             output = await machine.client.run_command(ReadMergeOutput(merge.id))

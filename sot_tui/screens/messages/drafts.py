@@ -2,10 +2,10 @@
 
 The engine stores each draft on disk until its message is in the recipient's inbox, so a failed send, a closed dialog or
 quitting never loses text. There is one draft per slot (a recipient, or a message being replied to), and writing to that
-slot again resumes it. Dashboard windows share drafts. Each stores its edits under its own name, so none overwrites
-another's, and a draft sent from one window disappears from the others.
+slot again resumes it. Dashboard windows share drafts. Each window stores its edits under its own name, so none
+overwrites another's, and a draft sent from one window disappears from the others.
 
-Drafts for agents on other machines are stored on this one, so that losing the connection loses no text.
+Drafts for agents on other machines are stored locally, so that losing the connection loses no text.
 """
 
 from __future__ import annotations
@@ -104,7 +104,7 @@ class Draft:
 
     @property
     def machine(self) -> str:
-        """The machine through which a message is sent; empty for this one."""
+        """The name of the machine through which the message is sent; empty for the local machine."""
         return split_key(self.slot)[0]
 
     @property
@@ -323,7 +323,7 @@ class DraftStore:
     async def was_handled_elsewhere(self, draft: Draft) -> bool:
         """Return whether another dashboard window has already sent or deleted the draft.
 
-        If so, this attempt to send it fails, but a retry sends it.
+        If so, the draft gets a send error and no longer counts as stored, so a second attempt to send it goes through.
         """
         if draft.stored is None:
             return False

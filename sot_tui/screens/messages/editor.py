@@ -93,7 +93,7 @@ async def _run_in_foreground(argv: list[str], terminal: int | None, folder: str 
 
 @contextmanager
 def _ignore_sigquit() -> Iterator[None]:
-    """Ignore SIGQUIT, which the quit key sends to this process just before and after the editor owns the terminal.
+    """Ignore SIGQUIT, which Ctrl+Backslash sends to this process just before and after the editor owns the terminal.
 
     Uses a handler rather than SIG_IGN, which the editor would inherit. SIGINT still exits the dashboard cleanly.
     """

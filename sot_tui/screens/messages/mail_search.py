@@ -325,12 +325,12 @@ class ThreadListScreen(SingleAddressMailScreen):
         return list(self._threads)
 
     def message_for_key(self, key: str) -> InboxMessage | None:
-        """Return the newest message exchanged with a peer."""
+        """Return the newest message exchanged with the correspondent whose address is the list key."""
         thread = self._threads.get(key)
         return self._messages.get(thread[0]) if thread else None
 
     def format_entry(self, message: InboxMessage, width: int) -> tuple[LineSpan, ...]:
-        """Return the spans of a thread's list entry: unread symbol, peer, message count and latest message."""
+        """Return the spans of a thread's list entry: unread symbol, correspondent, message count and latest message."""
         peer = correspondent_address(message, self._owner)
         thread = [self._messages[key] for key in self._threads.get(peer, ())]
         new = sum(item.inbox == self._owner and not item.opened for item in thread)
@@ -362,7 +362,7 @@ class ThreadListScreen(SingleAddressMailScreen):
 
 
 class ThreadScreen(SingleAddressMailScreen):
-    """Lists the messages exchanged with one peer, newest last."""
+    """Lists the messages exchanged with one correspondent (the peer), newest last."""
 
     def __init__(self, window_state: WindowState, owner: str, peer: str, messages: list[InboxMessage]) -> None:
         super().__init__(window_state, owner)
