@@ -25,13 +25,19 @@ FIRST_STYLESHEETS = (_FOLDER / "app.tcss", _FOLDER / "list/nav.tcss")
 
 
 def deferred_stylesheets() -> list[Path]:
-    """Return the style sheets that the first frame does not need. The widgets' come first, so screens override them."""
+    """Return the style sheets that the first frame does not need.
+
+    Widget sheets come before screen sheets, so that a screen's rules override a widget's.
+    """
     paths = (path for path in _FOLDER.rglob("*.tcss") if path not in FIRST_STYLESHEETS)
     return sorted(paths, key=lambda path: (path.parent.name != "widgets", path))
 
 
 async def import_screens_and_engine() -> None:
-    """Import every screen and the whole engine now, so that an upgrade cannot mix two versions in a dashboard."""
+    """Import every screen and the whole engine now.
+
+    A module imported later could come from a newer version, if sot-tui is upgraded while the dashboard runs.
+    """
     steps = preload.import_modules_one_by_one("sot_tui.screens.app")
     while await asyncio.to_thread(next, steps, None):  # in a thread, so that keys do not wait for imports
         pass
@@ -44,7 +50,7 @@ class ScreenOpener:
         self._app, self._window_state = app, window_state
 
     def for_machine(self, window_state: WindowState) -> ScreenOpener:
-        """Return an opener whose screens are about another machine."""
+        """Return an opener whose screens show another machine's data."""
         return ScreenOpener(self._app, window_state)
 
     def open_lock_recovery(self) -> AwaitMount:

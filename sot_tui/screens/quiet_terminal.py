@@ -1,7 +1,7 @@
 """Keeps Python's own diagnostics off the dashboard's terminal.
 
-Log records, warnings and uncaught exceptions of threads go to stderr by default. There they would corrupt the screen,
-and block the engine thread while the terminal is not being read.
+Log records, warnings and uncaught exceptions of threads go to stderr by default. Writing them to stderr would corrupt
+the screen, and would block the engine thread while the terminal is not being read.
 """
 
 from __future__ import annotations

@@ -268,7 +268,7 @@ class SafeText(Static):
 
 
 class BlankContainer(Vertical):
-    """A container that its children cover completely. It is left blank so that Textual does not repaint it."""
+    """A container that its children cover completely. It draws nothing itself, so that Textual does not repaint it."""
 
     BLANK = True
 
@@ -285,7 +285,10 @@ class ClickableText(SafeText):
 
 
 class Buttons(SafeText):
-    """A line of text whose parts each run an action when clicked. Textual's links would all share one colour."""
+    """A line of text whose parts each run an action when clicked.
+
+    Textual's links are not used, because they would all have the same colour.
+    """
 
     ALLOW_SELECT = False
     _ends: Sequence[tuple[int, str]] = ()

@@ -78,9 +78,10 @@ def _ignore_signal(*_: object) -> None:
 
 
 class TerminalOutput:
-    """The file that Textual's writer thread writes to. It drops output if the terminal is closed or in other use.
+    """The file that Textual's writer thread writes to. It drops output if the terminal is closed or the shell has it.
 
-    It is unbuffered: a thread that is blocked in `sys.stderr` holds a lock that the interpreter needs to exit.
+    It is unbuffered and avoids `sys.stderr`, because a thread that is blocked in `sys.stderr` holds a lock that the
+    interpreter needs to exit.
     """
 
     def __init__(self, descriptor: int, encoding: str, on_drained: Callable[[], None]) -> None:
@@ -240,7 +241,10 @@ class TerminalDriver(LinuxDriver):
         """Ignore SIGTSTP and keep running."""
 
     def _sigcont_application(self, *_: object) -> None:
-        """Set the terminal up again after SIGSTOP, from the loop: a signal handler can interrupt anything."""
+        """Set the terminal up again after SIGSTOP.
+
+        The work is left to the event loop, because a signal handler can interrupt any code.
+        """
         with suppress(RuntimeError):  # the loop is closed
             self._loop.call_soon_threadsafe(self._retake_terminal)
 
@@ -260,7 +264,10 @@ class TerminalDriver(LinuxDriver):
         self._foreground_poll = self._loop.call_later(_FOREGROUND_POLL_S, self._retake_terminal)
 
     def _request_terminal_sync_mode_support(self) -> None:
-        """Also ask for left and right margins. Apple's Terminal has neither, and would print part of the query."""
+        """Ask the terminal whether it supports synchronized output, and left and right margins.
+
+        Apple's Terminal is not asked: it supports neither, and would print part of the query.
+        """
         super()._request_terminal_sync_mode_support()
         if self.input_tty and os.environ.get("TERM_PROGRAM") != "Apple_Terminal":
             self.write(_SIDE_MARGINS_QUERY)
@@ -356,13 +363,13 @@ class TerminalDriver(LinuxDriver):
             self.process_message(_cursor_report_to_key(message) if parser.exact else message)
 
     def write(self, data: str) -> None:
-        """Queue output without waiting. There is no writer while an editor has the terminal."""
+        """Queue output without waiting. It is dropped while an external editor has the terminal."""
         if self._writer_thread is not None:
             with suppress(Full):
                 self._writer_thread._queue.put_nowait(data)  # noqa: SLF001  (Textual is pinned)
 
     def close(self) -> None:
-        """Wait for the queued output. An exiting dashboard gives up on a terminal that is not being read."""
+        """Wait until the queued output is written. On exit, stop waiting if the terminal is not being read."""
         thread, self._writer_thread = self._writer_thread, None
         if thread is None:
             return

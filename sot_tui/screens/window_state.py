@@ -61,7 +61,7 @@ _SERVICE_ADVICE = {
 
 
 class _PerMachineState:
-    """The attributes that each machine has for itself. All others are in one `__dict__`, which the machines share."""
+    """The `WindowState` attributes that differ between machines. The rest are in one shared `__dict__`."""
 
     __slots__ = ("__dict__", "_overview_cache", "answered", "client", "machine", "open", "outage")
 
@@ -76,7 +76,7 @@ class _PerMachineState:
 
 @dataclass(eq=False)
 class WindowState(_PerMachineState):
-    """The state that all screens of one dashboard window share, with the engine of one machine."""
+    """The state that all screens of one dashboard window share, bound to the engine of one machine."""
 
     client: EngineClient
     editor: str = "vi"
@@ -159,9 +159,10 @@ class WindowState(_PerMachineState):
         return self.machines.get(name) or self._removed_machines[name]
 
     def resolve_key(self, key: str) -> tuple[WindowState | None, str]:
-        """Return the machine that a key refers to, or None if it was removed, and that machine's own key.
+        """Split an agent list key into its machine's state (None if removed) and the key that this machine uses.
 
-        On another machine's state, every key refers to that machine: keys may come from it, and it is not trusted.
+        When called on a remote machine's state, it resolves every key to that machine. The key may have come from that
+        machine, which is not trusted to refer to others.
         """
         machine, own_key = split_key(key)
         if self.machine:
@@ -169,7 +170,10 @@ class WindowState(_PerMachineState):
         return self.machines.get(machine), own_key
 
     def qualify_key(self, key: str) -> str:
-        """Return the combined list's key for one of this machine's keys. A key that is already one stays as it is."""
+        """Prefix one of this machine's keys with the machine's name, as in the list of all machines' agents.
+
+        Keys of the local machine, and keys that already have the prefix, are returned unchanged.
+        """
         return qualify_key(self.machine, self.resolve_key(key)[1]) if self.machine else key
 
     @property
@@ -182,16 +186,16 @@ class WindowState(_PerMachineState):
         return self.clicked_at == self.typed_at
 
     def now(self) -> float:
-        """Return the time on this machine's clock, for its agents' ages. It stands still during an outage."""
+        """Return the time on this machine's clock, used for its agents' ages. It stops while the machine is offline."""
         return self.outage.since_there if self.outage else self.client.now()
 
     def clock(self) -> float:
-        """Return the dashboard's own time."""
+        """Return the time on the machine that runs the dashboard."""
         return self.local.client.now()
 
     @property
     def overview(self) -> Overview:
-        """This machine's agents in list order, by its own keys."""
+        """This machine's agents in list order, under keys without a machine prefix."""
         return self._overview_cache.get(self.fleet, self.marks, self.now())
 
     @property
@@ -274,7 +278,7 @@ class WindowState(_PerMachineState):
             await self._saving
 
     def open_draft(self, fresh: Draft) -> Draft:
-        """Return the draft of a message on this machine that has the same slot as `fresh`, or else add `fresh`."""
+        """Return the existing draft for the same machine and slot as `fresh`. Otherwise add and return `fresh`."""
         fresh.slot = qualify_key(self.machine, fresh.slot or "new") if self.machine else fresh.slot
         return self.drafts.open(fresh)
 

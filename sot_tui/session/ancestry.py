@@ -162,7 +162,7 @@ def _is_native_child(child: AncestorProcess, agent: str, agent_args: tuple[str, 
 def _is_capsule_of_row(args: Sequence[str], row: str) -> bool:
     """Return whether a `sot-capsule` process hosts the agent terminal `row`.
 
-    It does if an argument before `--` is the terminal's folder or one of its runs.
+    It does if an argument before `--` is the terminal's folder, `workspaces/<row>`, or a path in its `voyages/`.
     """
     for argument in args[1:]:
         if argument == "--":

@@ -34,7 +34,7 @@ def has_unannounced_mail(home: CommHome, session: str, count: inbox.UnreadCount)
 
 
 def count_if_unannounced(home: CommHome, handle: str, session: str) -> inbox.UnreadCount | None:
-    """Return the inbox count if there is unannounced mail; None if there is none or the inbox is busy."""
+    """Return the inbox's length if it has unannounced mail; None if it has none or the inbox is busy."""
     count = inbox.count_unread(home, handle, wait_s=_WAIT_SECS)
     return count if isinstance(count, inbox.UnreadCount) and has_unannounced_mail(home, session, count) else None
 

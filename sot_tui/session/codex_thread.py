@@ -1,7 +1,8 @@
 """Adjusts the environment of commands and hooks that Codex runs, and limits what they may start.
 
-On Codex's shared server they inherit the environment of the process that started the server, which may be another
-session's row. A session there is identified only by its thread id, and gets its own identity file when it joins.
+On Codex's shared server, commands and hooks inherit the environment of the process that started the server. That
+environment may belong to another session's terminal (row). A session on the shared server is therefore identified only
+by its thread id, and gets its own identity file when it joins.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Updates a session's own registry entry under the lock, with status facts and the marks that hooks store.
+"""Writes a session's status, and the markers that its hooks store, to its own registry entry under the lock.
 
 All updates go through one writer (WRI-01), which only merges (WRK-05). A process may update only its own entry.
 Ownership is checked again under the lock, so an entry that was removed or taken by another terminal is not written.
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
 
 class EntryUpdated(NamedTuple):
-    """The registry entry is up to date."""
+    """The result of an update that succeeded: the registry entry is up to date."""
 
 
 class UpdateDiscarded(NamedTuple):

@@ -24,10 +24,10 @@ def queue_task_as_prompt(daemon: rows.DaemonTarget, row: str, task: str) -> None
 def send_mail(
     daemon: rows.DaemonTarget, context: SessionIdentity, handle: str, task: str, non_user_reason: str, timeout: float
 ) -> None:
-    """Send the task as mail from this session's handle. Raises SotError.
+    """Send the task as mail from this session's address (handle). Raises SotError.
 
-    `non_user_reason` explains why it cannot be a prompt. A new handle accepts mail only after its agent has joined or
-    the daemon has marked it live, so this waits up to `timeout` seconds.
+    `non_user_reason` explains why the task cannot be sent as a prompt. A new address accepts mail only after its agent
+    has joined or the daemon has marked it live, so this waits up to `timeout` seconds.
     """
     if identity.send_refusal_reason(context):
         raise SotError(

@@ -1,8 +1,8 @@
-"""Builds the sot-comm instructions that a session receives when it starts.
+"""Builds the messaging (sot-comm) instructions that a session receives when it starts.
 
-A terminal keeps its handle across a compaction or a clear, with no further setup (CAS-02). A session in a terminal
-joins when it starts. Outside a terminal, only a session that has already joined is greeted, so that an ordinary session
-never gets an address (handle) that it did not ask for.
+A session in an agent terminal (row) joins when it starts. It keeps its address (handle) when its context is compacted
+or cleared, with no further setup (CAS-02). Any other session gets the instructions only if it has already joined, so
+that an ordinary session never gets an address that it did not ask for.
 """
 
 from __future__ import annotations
@@ -62,7 +62,7 @@ def join_and_greet(home: CommHome, context: SessionIdentity, environ: Mapping[st
 def _start_session_with_retries(
     home: CommHome, context: SessionIdentity, environ: Mapping[str, str], cwd: str
 ) -> session_start.SessionStartResult:
-    """Start the session, retrying while the registry is locked and there is time for another full wait."""
+    """Start the session. While the registry is locked, retry as long as another full lock timeout fits in the time."""
     # Written first, because the agent may kill this hook while it waits.
     scratch.write(home, scratch.pending_join_marker_name(context.row), environ.get("SOT_COMM_NAME", ""))
     last_attempt_at = home.clock.monotonic() + START_SECS - RegistryTimeout.RULED.seconds

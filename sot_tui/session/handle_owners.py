@@ -1,8 +1,8 @@
 """Determines which project owns an address (handle) (decision 0040).
 
-A registry entry is authoritative. Without one, a handle is still reserved by a terminal that was created with it, an
-identity file that names it, or the project whose mail is in its inbox. Join and spawn both use this to choose among the
-three derived handles (NAM-06). Nothing here takes a handle.
+A registry entry is authoritative. Without one, an address is still reserved by a terminal that was created with it, an
+identity file that names it, or the project whose mail is in its inbox. Join and spawn both use this to choose among a
+project's three default addresses (NAM-06). This module only looks up owners, and never registers an address.
 """
 
 from __future__ import annotations
@@ -68,7 +68,10 @@ class AddressOwnership:
         )
 
     def candidate_handles(self, snapshot: Registry, raw_host: str) -> list[str]:
-        """Return the project's default addresses in the order to try. Its previous one is first, to keep its mail."""
+        """Return the project's default addresses in the order to try.
+
+        An address that the project used before comes first, so that the project keeps its mail.
+        """
         derived = [names.derive_handle(self.project.folder, raw_host, tier) for tier in names.TIERS]
 
         def is_new(handle: str) -> bool:
@@ -106,7 +109,7 @@ def has_mail(home: CommHome, handle: str) -> bool:
 
 
 def _read_row_handles(home: CommHome, environ: Mapping[str, str]) -> Iterator[tuple[str, str]]:
-    """Yield (address, project root) from each agent terminal's config file, even ended ones. Needs no daemon."""
+    """Yield (address, project root) from the config file of each agent terminal, running or ended. Needs no daemon."""
     folder = f"{paths.config_folder(environ)}/workspaces-{names.declared_host(environ, home.procs)}"
     for _, data in _read_matching_files(home, folder, ".toml"):
         with suppress(ValueError):
@@ -116,7 +119,7 @@ def _read_row_handles(home: CommHome, environ: Mapping[str, str]) -> Iterator[tu
 
 
 def _read_matching_files(home: CommHome, folder: str, suffix: str) -> Iterator[tuple[str, bytes]]:
-    """Yield the path and contents of matching files, skipping unreadable ones, which cannot grant an address."""
+    """Yield the path and contents of each matching file. An unreadable file is skipped, and reserves no address."""
     with suppress(OSError):
         for path in [f"{folder}/{name}" for name in home.disk.listdir(folder) if name.endswith(suffix)]:
             with suppress(OSError, ValueError):

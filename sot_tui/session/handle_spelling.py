@@ -32,7 +32,10 @@ def resolve_handle_spelling(home: CommHome, snapshot: Registry | RegistryReadFai
 
 
 def resolve_spelling_for_join(home: CommHome, context: SessionIdentity, text: str) -> tuple[str, tuple[str, ...]]:
-    """Return the address to register, and any warning. Another project's address must be spelled exactly."""
+    """Return the address to register, and any warnings.
+
+    Letter case is corrected only to one of this project's addresses. A near match in another project gives a warning.
+    """
     name = user_input.parse_handle(text) or text
     known = resolve_handle_spelling(home, context.registry_snapshot, text) if text and not context.row else name
     if not known or known == name or not isinstance(context.registry_snapshot, Registry):

@@ -1,9 +1,9 @@
 """Works out who this process is: its project, its agent terminal (row) and its address (handle).
 
-To use a handle, a process needs an identity file (self file) that names this project, and at most one agent above it
-(SUB-03). To use a row's handle, it must run in that row (ROW-01). The checks fail closed: an unreadable self file or
-ancestry means refusal, and a handle that the registry assigns to another row is not used. Nothing here sends or takes a
-handle.
+To use an address, a process needs an identity file (self file) that names this project, and at most one agent among its
+ancestors (SUB-03). To use an agent terminal's address, it must run in that terminal (ROW-01). The checks fail closed:
+an unreadable identity file or ancestry means refusal, and an address that the registry assigns to another terminal is
+not used. This module never sends a message or registers an address.
 """
 
 from __future__ import annotations
@@ -96,7 +96,10 @@ class TerminalMembership(Enum):
 
 
 class SessionIdentity(NamedTuple):
-    """A process's resolved identity. If `refusal` is set, it has none and may not read, send or update its status."""
+    """A process's resolved identity.
+
+    If `refusal` is set, the process has no identity, and may not read mail, send mail or update its status.
+    """
 
     host: str
     """The host name that this machine declares in the registry."""
@@ -158,9 +161,9 @@ def resolve_identity(
 def find_terminal_membership(
     snapshot: Registry | RegistryReadFailed, handle: str, row: str
 ) -> tuple[TerminalMembership, str]:
-    """Return whether the registry assigns an address to the agent terminal `row` or another, and that terminal's id.
+    """Return whether the registry assigns `handle` to the agent terminal `row`, to another one, or to none.
 
-    An empty `row` means outside any terminal.
+    The second value is the id of the terminal that has the address. An empty `row` means outside any agent terminal.
     """
     if isinstance(snapshot, RegistryReadFailed):
         return TerminalMembership.UNREADABLE, ""
@@ -310,7 +313,7 @@ def _locate_self_file(home: CommHome, environ: Mapping[str, str], cwd: str, host
 def shared_self_file_path(home: CommHome, environ: Mapping[str, str], host: str, project: Project) -> str:
     """Return the path of the identity (self) file that plain terminals share.
 
-    If another project has taken that file over, return this project's own instead.
+    If another project has taken that file over, return the path of this project's private identity file instead.
     """
     shared = f"{home.self_folder}/{host}__{NO_ROW}.txt"
     project_file = terminal_self_files.project_self_file(home, environ, host, project.root)
@@ -335,7 +338,7 @@ def _parse_terminal_id_from_file_name(file: str, host: str) -> str:
 def _load_self_file(home: CommHome, slot: SelfFile, raw_host: str, project: Project) -> SelfFile:
     """Return `slot` with the contents of its identity (self) file filled in.
 
-    If the file is missing, a legacy file named after the raw host is used, provided that it names this project.
+    If the file is missing, a legacy file named after the raw host name is used, provided that it names this project.
     """
     data = _read_self_file(home, slot.path)
     if data is not None:

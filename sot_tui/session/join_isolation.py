@@ -55,7 +55,10 @@ def join_environment(
 
 
 def is_using_other_agents_handle(home: CommHome, environ: Mapping[str, str], context: SessionIdentity) -> bool:
-    """Return whether this unregistered agent gets another running agent's address from the shared identity file."""
+    """Return whether this process runs under an agent, and would use another running agent's address.
+
+    That happens when it reads its address from the identity file that plain terminals share.
+    """
     is_other_agents = (
         bool(context.name)
         and context.self_file.shared
@@ -99,9 +102,10 @@ def _is_attached_to_terminal() -> bool:
 
 
 def _join_needs_isolation(home: CommHome, environ: Mapping[str, str], cwd: str) -> bool:
-    """Return whether this registration needs protecting: it is by an agent or a terminal, or would displace one.
+    """Return whether this join must be kept from overwriting another session's identity.
 
-    If only scripts are involved, the last join wins (LAY-15).
+    That is so if it comes from an agent or an interactive terminal, or would displace one. If only scripts are
+    involved, the last join wins (LAY-15).
     """
     context = identity.resolve_identity(home, environ, cwd)
     if context.refusal:

@@ -254,7 +254,7 @@ def _candidate_handles(context: SessionIdentity, request: JoinRequest) -> Iterat
 
 
 def _self_file_handle(context: SessionIdentity) -> str:
-    """Return the address in this project's identity (self) file, even if another terminal or project now has it."""
+    """Return the address in this project's identity (self) file, even if another terminal or project now holds it."""
     return context.name or (context.self_file.handle if context.held_by_row or context.taken_by_project else "")
 
 
@@ -311,7 +311,8 @@ def _handle_takeover_warning(state: _HandleChoiceInputs, handle: str) -> tuple[s
 def _choose_derived_handle(state: _HandleChoiceInputs, context: SessionIdentity) -> _HandleChoice:
     """Choose the first free one of the project's three default addresses, noting why an earlier one was skipped.
 
-    The address of an agent terminal (row) is skipped by processes outside rows. Another project's is always skipped.
+    An address that another project owns is always skipped. One that an agent terminal (row) holds is skipped only if
+    this process runs outside any agent terminal.
     """
     handle = row = ""
     first_skip: _SkippedAddressNote | None = None
@@ -373,7 +374,7 @@ def _find_terminal_holding_address(
 ) -> str:
     """Return the id of the agent terminal (row) that keeps this process from taking `handle`; empty if none.
 
-    A join from inside a row may take an address (handle) back from any row.
+    Always empty for a process inside an agent terminal, which may take an address back from any other terminal.
     """
     return "" if context.row else row_claims.find_terminal_holding_address(snapshot, handle, context, clearance)
 
@@ -451,9 +452,9 @@ class LeaveFailure(NamedTuple):
 
 
 def leave(home: CommHome, context: SessionIdentity) -> LeaveSuccess | LeaveFailure:
-    """Remove this session's registry entry and then its identity file. The inbox and cursor are kept.
+    """Remove this session's registry entry and then its identity file. The inbox and read cursor are kept.
 
-    An entry that another project or row has since taken over is left alone.
+    An entry that another project or agent terminal (row) has since taken over is left alone.
     """
     if context.row:
         scratch.remove(home, scratch.pending_join_marker_name(context.row))
@@ -525,7 +526,10 @@ def remove_entry(
 
 
 def _record_handle_owner(home: CommHome, environ: Mapping[str, str], snapshot: Registry, handle: str) -> None:
-    """Record which project owns a removed address's inbox, in case an older version or another client registered it."""
+    """Record which project owns the inbox of an address that is being removed.
+
+    The record may not exist yet if an older version or another client registered the address.
+    """
     if names.is_file_safe_handle(handle) and (root := identity.registered_project_root(snapshot, handle)):
         self_files.record_owning_project(home, environ, handle, root)
 

@@ -41,7 +41,10 @@ def is_operator_handle(home: CommHome, handle: str) -> bool:
 
 
 def operator_refusal_reason(home: CommHome, handle: str, pid: int) -> str:
-    """Return why process `pid` may not use a human user's address; empty if it may, or if it is not a user's."""
+    """Return why process `pid` may not use a human user's address.
+
+    The result is empty if it may, or if the address does not belong to a human user.
+    """
     reason = ancestry.non_user_reason(home, pid) if handle and is_operator_handle(home, handle) else ""
     return (
         reason

@@ -32,7 +32,10 @@ def is_run_by_agent(home: CommHome, environ: Mapping[str, str]) -> bool:
 def next_poll_page(
     home: CommHome, environ: Mapping[str, str], handle: str, start: int, entries: Sequence[bytes], page_size: int
 ) -> MessageOutputPage:
-    """Return the next page of `entries`, which begin at inbox line `start`. A new session restarts a long message."""
+    """Return the next page of `entries`, which begin at inbox line `start`.
+
+    A long message that an earlier session read only in part is shown again from its beginning.
+    """
     position, _, offset = scratch.read(home, _position_file_name(handle)).rpartition(" ")
     is_continuation = (
         position == _read_position_key(environ, start, entries[0]) and offset.isascii() and offset.isdecimal()

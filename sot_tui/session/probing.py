@@ -1,7 +1,7 @@
-"""Probe rows: plain shells for trying things out, each in its own folder in the message folder.
+"""Runs probes: terminals (rows) with a plain shell, for trying things out.
 
-A probe row runs in `probe/<handle>/` (LAY-17). Its handle is built from the probe's name and the host. It has no agent,
-so nothing joins automatically. An existing probe row is reused.
+Each probe runs in its own folder, `probe/<handle>/` in the message folder (LAY-17). Its address (handle) is built from
+the probe's name and the host name. It has no agent, so nothing joins automatically. An existing probe is reused.
 """
 
 from __future__ import annotations

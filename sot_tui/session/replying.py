@@ -1,4 +1,4 @@
-"""Sends the reply to a question exactly once: under a lock, it files the reply and then marks the question.
+"""Sends the reply to a question exactly once: under a lock, it delivers the reply and marks the question answered.
 
 A crash between the two steps leaves the question open. The next attempt finds the reply in the asker's inbox and only
 adds the mark.

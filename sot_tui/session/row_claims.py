@@ -1,9 +1,10 @@
-"""Asks the daemon whether an agent terminal (row) holds an address (handle), and reports a row's new handle.
+"""Asks the daemon whether an agent terminal (row) holds an address (handle), and tells it a terminal's new address.
 
-Only processes in a row may read or take that row's handle (HLD-01). The daemon's ruling overrides the registry; without
-one, the registry's binding applies. The daemon is asked before the registry lock is taken, so an entry that has since
-moved to another row, or is on another machine, still counts as held. Silence from the daemon is never taken as
-permission.
+Only processes in a terminal may read or take that terminal's address (HLD-01). The daemon's answer overrides the
+registry. Without an answer, the terminal named in the registry holds the address: silence is never taken as permission.
+
+The daemon is asked before the registry lock is taken. An address therefore still counts as held if its entry has since
+moved to another terminal, or is on another machine.
 """
 
 from __future__ import annotations
@@ -116,7 +117,7 @@ def report_handle_to_daemon(home: CommHome, environ: Mapping[str, str], context:
 
 
 def _registration_fingerprint(snapshot: Registry | RegistryReadFailed, handle: str) -> tuple[object, ...] | None:
-    """Return the fields that tell one registration of an address from a later one: row, host and join time."""
+    """Return the fields that tell one registration of an address from a later one: terminal, host and join time."""
     if isinstance(snapshot, registry.RegistryReadFailed):
         return None
     entry = snapshot.entry(handle) or {}

@@ -1,7 +1,7 @@
-"""A client for the daemon's requests that list, create and destroy rows (docs/reference/socket.md).
+"""A client for the daemon's requests that list, create and destroy agent terminals (rows).
 
-Each function sends one request. Refusals are reported in the daemon's words. If a request that changes something gets
-no answer, its outcome is reported as unknown. Authorization is up to the caller.
+Each function sends one request (docs/reference/socket.md). A refusal is reported with the daemon's own message. If a
+request that changes something gets no answer, its outcome is reported as unknown. Authorization is up to the caller.
 """
 
 from __future__ import annotations
@@ -95,7 +95,7 @@ def query_daemon_host(daemon: DaemonTarget) -> str | TerminalRequestFailure:
 
 
 class RemoteProject(NamedTuple):
-    """What the daemon on another machine says about a folder there. All of it is untrusted."""
+    """A remote daemon's description of a project folder on its machine. All fields are untrusted."""
 
     root: str
     repo: str
@@ -105,7 +105,7 @@ class RemoteProject(NamedTuple):
 
 
 def describe_project(daemon: DaemonTarget, folder: str) -> RemoteProject | TerminalRequestFailure | None:
-    """Ask a daemon which project a folder belongs to. Return None if it does not know that request."""
+    """Ask a daemon which project a folder belongs to. Return None if the daemon does not support this request."""
     response = _send_daemon_request(daemon, "tui.project", {"folder": folder})
     if isinstance(response, TerminalRequestFailure):
         return None if "unknown op" in response.reason else response
@@ -204,7 +204,7 @@ def send_prompt(daemon: DaemonTarget, row: str, text: str, prompt_id: str) -> Te
 
 
 def _request_terminal_change(daemon: DaemonTarget, op: str, request: Mapping[str, Any]) -> str | TerminalRequestFailure:
-    """Send the daemon a request that changes an agent terminal (row) and returns its id on success."""
+    """Send the daemon a request that changes an agent terminal (row). On success, return the terminal's id."""
     response = _send_daemon_request(daemon, op, request)
     if isinstance(response, TerminalRequestFailure):
         return response

@@ -1,8 +1,8 @@
 """Small files in `state/` that carry state from one hook of a session to the next (LAY-16).
 
-The files are bounded in size and never swept. They hold no mail or facts, and only affect how often a session gets the
-same notice. A missing or unreadable file counts as never written. A failed write is reported to the caller, which must
-then avoid repeating its notice forever.
+The files are bounded in size and never cleaned up. They hold no mail or session status, and only affect how often a
+session gets the same notice. A missing or unreadable file counts as never written. A failed write is reported to the
+caller, which must then avoid repeating its notice forever.
 """
 
 from __future__ import annotations

@@ -1,8 +1,11 @@
-"""Parses and audits self files, which store a session's address (handle) and project. Records handle owners.
+"""Parses and audits identity files (self files), which store a session's address (handle) and project.
 
-The audit checks that a self file keyed by a workspace has a matching `repo=`, allowing for a suffix or path added to
-make the name unique (VRB-06). A self file that names another project sends its terminal's mail to the wrong reader. An
-inbox outlives its entry and self file, so the project that last joined as a handle is recorded under the state root.
+An identity file that names the wrong project sends its terminal's mail to the wrong reader. The audit therefore checks
+that the terminal named in a file's name matches the `repo=` inside it, allowing for a suffix or path added to make the
+name unique (VRB-06).
+
+This module also records, under the state root, which project last joined with each address. The record is needed
+because an inbox outlives its registry entry and identity file.
 """
 
 from __future__ import annotations
@@ -77,14 +80,17 @@ def is_damaged(data: bytes) -> bool:
 
 
 def last_owner_root(home: CommHome, environ: Mapping[str, str], snapshot: Registry, handle: str) -> str:
-    """Return the project root that last joined as `handle`, from the registry or our record; empty if unknown."""
+    """Return the root of the project that last joined as `handle`; empty if unknown.
+
+    It comes from the registry, or else from the file that `record_owning_project` wrote.
+    """
     if (entry := snapshot.entry(handle)) is not None:
         return get_str(entry, "root")
     return read_owning_project(home, environ, handle)
 
 
 def read_owning_project(home: CommHome, environ: Mapping[str, str], handle: str) -> str:
-    """Return the project root that `record_owning_project` stored for a handle in this comm home, or ""."""
+    """Return the project root that `record_owning_project` stored for an address in this message folder, or ""."""
     try:
         recorded_home, _, root = home.disk.read_up_to(
             _handle_owner_file(environ, handle), MAX_SELF_FILE_BYTES

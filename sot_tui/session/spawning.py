@@ -1,8 +1,9 @@
 """Starts (spawns) an agent terminal, called a row, for a project, and stops (despawns) one.
 
-A row is named after its repository, not its task (NAM-01). A root has at most one workspace (NAM-15), and an address
-(handle) that is still in the registry is not reused (NAM-17). A process whose identity was refused cannot start or stop
-rows (SUB-12). If the registry is unreadable, both operations fail before the daemon is asked to change anything.
+A terminal is named after its repository, not its task (NAM-01). A project root has at most one terminal, which the
+protocol calls a workspace (NAM-15). An address (handle) that is still in the registry is not reused (NAM-17). A process
+whose identity was refused cannot start or stop terminals (SUB-12). If the registry is unreadable, both operations fail
+before the daemon is asked to change anything.
 """
 
 from __future__ import annotations
@@ -335,7 +336,7 @@ def _locate_local_project(home: CommHome, typed: str) -> _LocatedProject | Termi
 def _locate_remote_project(
     daemon: DaemonTarget, environ: Mapping[str, str], context: SessionIdentity, typed: str
 ) -> _LocatedProject | TerminalCommandFailure:
-    """Let the daemon on another machine judge a folder. This machine's disk says nothing about it."""
+    """Ask the daemon on another machine to validate a folder and find its project. The local disk is not consulted."""
     folder = typed if typed.startswith("~") else os.path.abspath(typed)
     described = rows.describe_project(daemon, folder)
     if isinstance(described, TerminalRequestFailure):

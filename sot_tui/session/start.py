@@ -1,9 +1,11 @@
-"""Joins sot-comm when a session starts, and reports the result in one line.
+"""Joins the messaging system (sot-comm) when a session starts, and reports the result in one line.
 
-A terminal that lost its address (handle) prints `@<h> moved to row <id>` and joins again (HLD-18). Outside a terminal,
-a held handle is skipped without a MISMATCH (HLD-12). An identity file that names another project is overwritten only if
-a name is pinned. Every start ends with a `BOOTSTRAP-ARM` line. Despite that name nothing needs arming: the daemon wakes
-the terminal.
+An agent terminal (row) that lost its address (handle) prints `@<h> moved to row <id>` and joins again (HLD-18). A
+session outside any agent terminal skips an address that a terminal holds, without reporting a MISMATCH (HLD-12). An
+identity file that names another project is overwritten only if the session was given a fixed name.
+
+Every start ends with a `BOOTSTRAP-ARM` line. Despite that name, the session has nothing to set up: the daemon notifies
+the terminal of new mail.
 """
 
 from __future__ import annotations
@@ -66,7 +68,7 @@ def _try_start_session(
 def _is_self_file_taken(context: SessionIdentity) -> bool:
     """Return whether the identity (self) file belongs to another project.
 
-    An address that an agent terminal (row) holds is treated separately.
+    False if an agent terminal (row) holds the file's address, since that case is handled separately.
     """
     return (
         bool(context.self_file.handle) and not context.name and not context.held_by_row and not context.taken_by_project

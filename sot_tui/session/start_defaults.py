@@ -1,4 +1,4 @@
-"""Remembers the agent that the user last started in each project, and the extra arguments for each agent there.
+"""Remembers, for each project, the agent that the user last started and the extra arguments for each agent.
 
 Stored in `tui/start-defaults.json`. A worktree shares the entry of its main checkout. Only the user's own choices are
 stored: an agent must not be able to change how the user's next agent starts.

@@ -62,7 +62,10 @@ def project_self_file(home: CommHome, environ: Mapping[str, str], host: str, roo
 
 
 def find_private_self_file(home: CommHome, environ: Mapping[str, str], host: str, root: str = "") -> str:
-    """Return the existing identity file of the parent agent, or else of this terminal and project; empty if neither."""
+    """Return the path of this process's private identity file; empty if none exists.
+
+    The file of the agent that runs this process comes first, then the file for this terminal and project.
+    """
     files = _list_private_self_files(home, environ, host)
     if not any(name[0].isdecimal() and name.endswith(".txt") for name in files):
         return ""

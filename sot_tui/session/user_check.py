@@ -1,7 +1,7 @@
-"""Checks that a process acts for the user. Only the user may answer an agent, since that lets it run a command.
+"""Checks that a process acts for the user. Only the user may answer an agent, since an answer can allow a command.
 
-This blocks what agents do in their normal work. docs/guide/security.md describes what cannot be prevented within one OS
-account.
+The check stops an agent from answering in the course of its normal work. docs/guide/security.md describes what cannot
+be prevented within one OS account.
 """
 
 from __future__ import annotations
@@ -56,7 +56,10 @@ def _is_agent_command(argv: Sequence[str], table: AgentDefinition) -> bool:
 
 
 def _is_orphaned_process(pid: int) -> bool:
-    """Return whether a process was reparented. A real child shares its parent's session or leads its own."""
+    """Return whether a process was reparented after its parent exited.
+
+    A process that still has its original parent either shares that parent's Unix session or leads its own.
+    """
     parent = next(processes.iter_ancestors(pid), 0)
     session = processes.read_session_id(pid)
     if session is processes.UNKNOWN:

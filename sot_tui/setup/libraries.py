@@ -1,7 +1,8 @@
 """Checks that the installed libraries match this program's requirements.
 
-pip lets another program in the same environment replace them. The requirements come from our own metadata and the
-versions from the names of `.dist-info` folders, which is fast enough for every start of the dashboard.
+Installing another program into the same environment with pip can replace them. The requirements come from sot-tui's
+package metadata and the versions from the names of `.dist-info` folders, which is fast enough for every start of the
+dashboard.
 """
 
 from __future__ import annotations

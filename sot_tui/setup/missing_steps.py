@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 def find_targets_without_hooks(home: CommHome, environ: Mapping[str, str], *, notify: bool) -> list[InstallTarget]:
-    """Return the agents' settings folders that lack our hooks. With `notify`, the hooks for pushes count too."""
+    """Return the agents' settings folders that lack sot-tui's hooks. `notify` also requires the notification hooks."""
     targets = install_targets.existing_install_targets(environ)
     return [target for target in targets if install_targets.lacks_hooks(home, target, notify=notify)]
 

@@ -1,4 +1,4 @@
-"""Finds another program named `sotd`, such as that of the protocol's reference, and passes commands to it."""
+"""Finds another program named `sotd`, such as the protocol's reference daemon, and passes commands to it."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def pass_on_if_possible(environ: Mapping[str, str], args: Sequence[str]) -> None
 
 
 def _is_ours(path: str) -> bool:
-    """Return whether a program is the script that an installer writes for sot-tui, which names our package."""
+    """Return whether a program is sot-tui's own `sotd`: an installer's launcher script that names this package."""
     try:
         with open(path, "rb") as file:
             head = file.read(_HEAD_BYTES)

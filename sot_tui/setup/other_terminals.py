@@ -269,7 +269,10 @@ def _uninstall_from_account(home: CommHome, target: InstallTarget) -> str:
 
 
 def _install_or_remove_scripts(home: CommHome, environ: Mapping[str, str], planned: SetupPlan) -> None:
-    """Install or remove the `comm-*.sh` scripts. Any from before setup are kept, since other machines may use them."""
+    """Install or remove the `comm-*.sh` scripts.
+
+    Scripts that existed before `setup` ran are never removed, since other machines may use them.
+    """
     if planned.scripts and planned.removes:
         scripts.uninstall(home)
         _update_created_paths(home, environ, planned.scripts, created=False)
@@ -295,7 +298,7 @@ def _setup_record_path(environ: Mapping[str, str]) -> str:
 
 
 def _read_created_paths(home: CommHome, environ: Mapping[str, str]) -> set[str]:
-    """Return the paths that `setup` created; without a readable record, none is removed."""
+    """Return the paths that `setup` created. Empty if its record cannot be read, so that nothing is removed."""
     file = JsonFile(home.disk, _setup_record_path(environ))
     return file.read_or(lambda fields: {expect_type(str, path) for path in expect_type(list, fields["created"])}, set())
 

@@ -179,7 +179,7 @@ def install(home: CommHome, release: str, *, force: bool = False, steward: bool 
 
 
 def uninstall(home: CommHome) -> None:
-    """Remove our scripts, VERSION and the manifest, and keep other clients' files. Raises OSError."""
+    """Remove sot-tui's scripts, VERSION and the manifest, and keep other clients' files. Raises OSError."""
     folder = f"{home.path}/bin"
     recorded = _read_manifest(home, f"{folder}/{MANIFEST}")
     for name in {*SCRIPTS, *recorded} - {STEWARD}:  # installed services may still call it

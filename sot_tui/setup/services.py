@@ -260,9 +260,9 @@ def unload_command(service_file: ServiceFile) -> str:
 
 
 def find_missing_settings(disk: Disk, service_file: ServiceFile, text: str) -> tuple[str, ...]:
-    """Return the settings that the service file lacks for keeping agent terminals alive.
+    """Return the settings that keep agent terminals alive and that the service file lacks.
 
-    The last assignment of a key wins, and drop-in files come last.
+    As in systemd, the last assignment of a key wins, and drop-in files are read last.
     """
     if service_file.manager is ServiceManager.LAUNCHD:
         return () if "<key>AbandonProcessGroup</key><true/>" in text.replace("\n", "") else ("AbandonProcessGroup",)

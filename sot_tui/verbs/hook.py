@@ -474,9 +474,10 @@ def _will_engine_queue_notice(home: CommHome, call: _HookInvocation) -> bool:
 
 
 def _build_continue_response(call: _HookInvocation, reason: str) -> dict[str, object]:
-    """Return the hook output that makes a turn continue.
+    """Return the hook output that makes the agent continue its turn.
 
-    A Claude Code that sends no `background_tasks` field is too old to support `additionalContext` here.
+    If Claude Code's input has no `background_tasks` field, that version is too old to accept `additionalContext` in
+    this output.
     """
     if call.event == "stop-gently" and "background_tasks" in call.input.fields:
         return {"hookSpecificOutput": {"hookEventName": "Stop", "additionalContext": reason}}

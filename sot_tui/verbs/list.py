@@ -141,7 +141,7 @@ def _format_liveness(entry: dict[str, Any], now: float) -> str:
 
 
 def _format_status_line(fleet: Fleet, agent: Agent, now: float) -> str:
-    """Format an agent's status line. A stale agent shows its last known status; another line marks it stale."""
+    """Format an agent's status line. For a stale agent it has the last known status; a separate line says "stale"."""
     if agent.handle == fleet.operator:
         return f"    [{State.YOU.value}]"
     verdict = rules.get_state_with_source(fleet, agent, now)

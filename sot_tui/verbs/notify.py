@@ -143,7 +143,7 @@ def _parse_input_and_send_push(
 def _can_daemon_push_for_terminal() -> bool:
     """Return whether a daemon may send the push notification for this agent terminal (row).
 
-    Agent terminals are not given the ntfy topic, because it is a secret.
+    The terminal cannot send it itself: agent terminals are not given the ntfy topic, because it is a secret.
     """
     is_off = settings.is_disabled(os.environ)
     return "SOT_WORKSPACE_ID" in os.environ and not is_off and os.path.exists(settings.socket_path(os.environ))
@@ -154,7 +154,7 @@ def _defer_for_background_work(
 ) -> bool:
     """Return whether the agent still has background work after its turn, and log it if so.
 
-    The daemon's message format cannot express this, so the caller sends no notification.
+    In that case the caller sends no notification, because the daemon's message format cannot say that work continues.
     """
     base = options.state_base or settings.notify_state_dir(os.environ)
     seen_path = f"{base}/background/{payload.session_id}"

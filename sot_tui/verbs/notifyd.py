@@ -52,7 +52,10 @@ def main(argv: list[str]) -> int:
 
 
 def _will_daemon_notify_about_dialog(home: CommHome, target: PushTarget | None, session: str) -> bool:
-    """Return whether the engine already notifies the same ntfy topic of this session's dialog, with answer buttons."""
+    """Return whether the engine itself sends a push about this session's dialog, to the same ntfy topic.
+
+    The engine's push has answer buttons.
+    """
     from sot_tui.notify.phone import switch  # noqa: PLC0415  (only needed once the server runs)
     from sot_tui.wire.local_engine import LocalEngineClient  # noqa: PLC0415
 

@@ -1,7 +1,8 @@
 """`sot-tui prompt-channel`: relay lines between Claude Code's plugin and the engine while the session runs.
 
-Any process listening on the engine's socket could prompt the agent as the user. The plugin cannot ask the kernel for
-the peer's identity, so this process does, with the same check as a hook that waits for an answer.
+Any process that listens on the engine's socket could prompt the agent as the user, so the listener must be verified.
+The plugin cannot ask the kernel who is listening. This process does so for it, with the same check as a hook that waits
+for an answer.
 """
 
 from __future__ import annotations

@@ -434,7 +434,7 @@ def _why_cannot_reply(message: InboxMessage, me: str) -> str:
 
 
 def describe_delivery(message: InboxMessage, *, ended: bool = False) -> str:
-    """Describe a message's delivery status, such as "Delivered, agent told, read". Unknown facts are omitted."""
+    """Describe a message's delivery status, such as "Delivered, agent told, read". Unknown steps are left out."""
     if message.kind is MessageKind.UNPARSED:
         return "In the inbox"
     facts = ["Delivered"]

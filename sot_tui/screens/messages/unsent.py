@@ -133,7 +133,7 @@ class DraftsScreen(BaseScreen[None]):
         )
 
     def _is_orphaned_prompt(self, draft: Draft) -> bool:
-        """Return whether a draft is a prompt whose agents have all been removed from the list."""
+        """Return whether a draft is a prompt whose recipients have all been removed from the agent list."""
         return draft.is_prompt and not format_recipient_names(self.window_state, draft.recipients)
 
     def _paint_entry(self, key: str, width: int, selected: bool) -> tuple[LineSpan, ...]:

@@ -31,7 +31,7 @@ class EscapeWriter:
         self._link = ""
 
     def forget_style(self) -> None:
-        """Send the next style in full, because something else may have changed the terminal's."""
+        """Send the next style in full, because other output may have changed the terminal's current style."""
         self._style = None
 
     def take_frame(self) -> str:

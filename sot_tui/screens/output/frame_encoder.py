@@ -1,7 +1,7 @@
-"""Keeps a copy of what the user's terminal shows, and encodes each of Textual's updates as the difference to it.
+"""Keeps a copy of what the user's terminal shows, and encodes each Textual update as the changes to that copy.
 
-Every frame that is returned must reach the terminal. If one may not have, or if anything else may have drawn there,
-call `forget_screen`.
+The copy is only correct if every encoded frame reaches the terminal. Call `forget_screen` if a frame may have been
+lost, or if anything else may have drawn on the terminal.
 """
 
 from __future__ import annotations
@@ -79,7 +79,10 @@ class FrameEncoder:
         return self._writer.take_frame()
 
     def _apply_update(self, update: ScreenUpdate, color_system: ColorSystem) -> dict[tuple[int, int], list[int]]:
-        """Store the update's cells. Return the lines that changed in each range of columns, which is one widget's."""
+        """Store the update's cells, and return the numbers of the changed lines, grouped by column range.
+
+        Each column range corresponds to one widget.
+        """
         changed_lines = defaultdict(list)
         for x, y, strip in _positioned_strips(update):
             line = self._wanted[y]
@@ -126,7 +129,7 @@ def _positioned_strips(update: ScreenUpdate) -> Iterator[tuple[int, int, Strip]]
 
 
 def _overwrite_cells(line: list[OutputCell], x: int, cells: list[OutputCell]) -> list[OutputCell]:
-    """Return a line with `cells` written at column `x`. What is left of a wide character becomes a space."""
+    """Return a line with `cells` written at column `x`. A half-overwritten wide character becomes a space."""
     before, after = line[:x], line[x + len(cells) :]
     if before and not line[x].text:
         before[-1] = make_cell(" ", before[-1].style)
@@ -136,7 +139,7 @@ def _overwrite_cells(line: list[OutputCell], x: int, cells: list[OutputCell]) ->
 
 
 def _find_changed_spans(old: Sequence[OutputCell], new: Sequence[OutputCell]) -> Iterator[tuple[int, int]]:
-    """Yield the ranges of columns to draw. They never split a wide character."""
+    """Yield the column ranges of a line that must be redrawn. A range never splits a wide character."""
     if scrolling.may_be_misaligned(old) or scrolling.may_be_misaligned(new):
         yield 0, len(new)
         return

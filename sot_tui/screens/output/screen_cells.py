@@ -1,7 +1,7 @@
 """Splits Textual's strips into one cell for each column, so that two frames can be compared.
 
-Styles and cells are interned and compared by identity, which keeps comparing a line out of Python's loop. If a cache
-evicts one, equal cells look different and are sent again, which is harmless.
+Styles and cells are interned and compared by identity, so comparing two lines needs no Python-level loop. If a cache
+evicts a style or cell, equal cells look different and are sent again, which is harmless.
 """
 
 from __future__ import annotations

@@ -41,7 +41,7 @@ def may_be_misaligned(line: Sequence[OutputCell]) -> bool:
 
 
 def find_moved_region(old: Lines, new: Lines, lines: range, left: int, right: int) -> ScrollRegion | None:
-    """Return the part of a rectangle that moved, by the distance that most of its lines agree on."""
+    """Return the part of a rectangle that moved up or down. The distance is the one by which most lines moved."""
     before = {y: tuple(old[y][left:right]) for y in lines}
     after = {y: tuple(new[y][left:right]) for y in lines}
     old_position = {cells: y for y, cells in before.items()}
@@ -73,7 +73,7 @@ def simulate_scroll(screen: Lines, region: ScrollRegion) -> list[list[OutputCell
 
 
 def is_worth_scrolling(unscrolled: Lines, scrolled: Lines, wanted: Lines) -> bool:
-    """Return whether reaching `wanted` probably takes fewer bytes after the scroll."""
+    """Return whether scrolling first probably reduces the bytes needed to draw the `wanted` lines."""
     return _SCROLL_BYTES + _estimate_bytes(scrolled, wanted) < _estimate_bytes(unscrolled, wanted)
 
 

@@ -26,7 +26,10 @@ if TYPE_CHECKING:
 
 
 class PromptBox(Vertical):
-    """A prompt editor, hidden until `open` is called. Enter calls `submit` with the draft; hiding calls `closed`."""
+    """A prompt editor, hidden until `open` is called.
+
+    It calls `submit` with the draft when the user presses Enter, and `closed` when it is hidden.
+    """
 
     DEFAULT_CSS = """
     PromptBox { height: auto; display: none; }
@@ -85,7 +88,7 @@ class PromptBox(Vertical):
         self._note.set_content(Content("\n").join(show.safe_content(line, "b $error") for line in error.split("\n")))
 
     def run_box_action(self, action: str) -> None:
-        """Run an action for a key press or a click on a key hint. Any action not listed here submits the prompt."""
+        """Run the action of a key or a clicked hint: `new_line`, `open_editor` or `back`. Any other one submits."""
         if action == "new_line":
             self.field.insert("\n")
         elif action == "open_editor":

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 class SubmitField(SanitizedTextArea):
-    """A text area that posts `Acted` for the action keys of the context `where`, and treats other keys as text."""
+    """A text area that posts `Acted` for keys bound to an action in the key context `where`. Other keys type text."""
 
     class Acted(Message):
         """Posted when the user presses a key that is bound to an action."""

@@ -215,7 +215,10 @@ class QueueDialog(Dialog[None]):
 
     @work(group=OPENING, exit_on_error=False)
     async def _move_prompt(self, prompt_id: str, position: int) -> None:
-        """Move a prompt within the queue. Further keys wait for the new order, so that they do not repeat the move."""
+        """Move a prompt within the queue.
+
+        Later key presses wait until the new order is shown, so that they do not repeat the same move.
+        """
         outcome = await self.window_state.client.run_command(MovePrompt(prompt_id, position))
         if outcome.good:
             await self.window_state.wait_until(lambda: self._selected_index in {position, None})

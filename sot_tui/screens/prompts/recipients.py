@@ -27,7 +27,7 @@ def recipient_for_agent(fleet: Fleet, line: AgentListEntry) -> str:
 
 
 def is_mail_recipient(recipient: str) -> bool:
-    """Return whether a recipient is a mail address (handle). A prompt queue's key always contains a colon."""
+    """Return whether a recipient is a mail address rather than a prompt queue's key, which always has a colon."""
     return is_handle(split_key(recipient)[1])
 
 

@@ -75,7 +75,7 @@ class PromptSender:
         return task
 
     async def forget_delivered_prompt(self, machine: str, prompt_id: str) -> None:
-        """Take a recipient off a failed draft, because the prompt turns out to have arrived after all."""
+        """Remove a recipient from a failed draft, because the prompt turned out to have reached it after all."""
         drafts = self._window_state.drafts
         for draft in drafts.list_unsent():
             arrived = {

@@ -1,1 +1,1 @@
-"""The dialogs for a pull request: its next step, and its feedback."""
+"""The dialogs that open, update or merge a pull request, and that show its failed checks and comments."""

@@ -1,7 +1,8 @@
-"""The pull request dialog: shows the next step for an agent's branch, and takes it when the user confirms.
+"""The pull request dialog: shows the next step for an agent's branch, and runs it when the user confirms.
 
-The engine does all the work. Cancel has focus at first, and confirming shows the rest of a plan that does not fit, so
-no commit is published and no command is run unseen. Closing the dialog stops a running check, but not a push.
+The engine does all the work. No commit is published and no command is run unseen: Cancel has focus at first, and if the
+plan does not fit, confirming shows its next page instead. Closing the dialog stops the project's check if it is
+running, but does not stop a push.
 """
 
 from __future__ import annotations
@@ -106,7 +107,7 @@ class PullRequestDialog(Dialog[None]):
     # -- planning ------------------------------------------------------------------------------------------------------
 
     def action_reload(self) -> None:
-        """Ask GitHub again."""
+        """Fetch the pull request's state from GitHub again."""
         self._progress, self._error, self._hint, self._fix_prompt, self._output = "Asking GitHub …", "", "", "", ()
         self._update_display()
         self._fetch_plan()
@@ -206,7 +207,7 @@ class PullRequestDialog(Dialog[None]):
         await self.action_act(str(event.button.id).removeprefix("pull-"))
 
     def action_confirm(self) -> None:
-        """Take the step, or show the plan's next page if the user has not seen all of it."""
+        """Run the planned step, or show the plan's next page if the user has not seen all of it."""
         line = self.window_state.find_entry(self._key)
         if line is None or self._plan is None:
             self._error = jobs.AGENT_GONE
@@ -249,7 +250,7 @@ class PullRequestDialog(Dialog[None]):
         self.app.run_worker(send(self._fix_prompt), exit_on_error=False)
 
     def _finish(self, outcome: CommandOutcome) -> None:
-        """Return to the agent list after a success. A failure stays in the dialog, with the title and body."""
+        """Return to the agent list after a success. After a failure, show the error and keep the title and body."""
         if self.is_open and not outcome.good:
             self._progress, self._error = "", outcome.sentence
             self._update_display()

@@ -1,6 +1,6 @@
 """Shows a pull request's failed checks and comments as the prompt that the agent would get.
 
-Other people wrote that text, so it is sent only by a key press, and only after its end has been on screen.
+Other people wrote that text, so it is sent only when the user presses a key, after having scrolled to its end.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""A scrolling text that knows whether the user has had all of it on screen."""
+"""A scrollable text widget that tracks whether all of its text has been on screen."""
 
 from __future__ import annotations
 
@@ -25,7 +25,10 @@ class PagedText(VerticalScroll, can_focus=False):
         yield self._text
 
     def set_content(self, content: Content, *, from_end: bool = False) -> None:
-        """Show a text. A different one counts as unseen, and is scrolled to its start or, if asked, to its end."""
+        """Show a text.
+
+        If it differs from the current one, mark it unseen and scroll to its start or, if asked, its end.
+        """
         if content != self._text.content:
             self._text.set_content(content)
             self._has_reached_end = False
@@ -36,7 +39,7 @@ class PagedText(VerticalScroll, can_focus=False):
         self._has_reached_end |= old_value < new_value >= self.max_scroll_y
 
     def show_unseen_page(self) -> bool:
-        """Scroll a page down if the end has not been on screen yet, and return whether it had to."""
+        """Scroll down one page if the end of the text has not been on screen yet. Return whether it scrolled."""
         if self._has_reached_end or (self._text.size.height and self.scroll_y >= self.max_scroll_y):
             return False
         self.scroll_page_down(animate=False)

@@ -1,7 +1,8 @@
-"""Renders a plan's Markdown, but only if the result shows every word of it.
+"""Renders an agent's plan as Markdown, but only if the result shows every word of the plan.
 
 Markdown has many ways to hide text: link titles, unused link definitions, surplus table cells, words after a code
-fence, deep nesting. Instead of handling each, the letters and digits of source and result are compared.
+fence, deep nesting. One check covers them all: it compares the letters and digits of the source with those of the
+result.
 """
 
 from __future__ import annotations
@@ -39,7 +40,7 @@ _LINK_DEFINITION = re.compile(r"^[\W\d]*\[[^\]]*\]:", re.MULTILINE)
 
 
 def render_plan(source: str, width: int) -> list[Content]:
-    """Return the rendered rows, or none if rendering would hide something."""
+    """Return the plan as rendered lines, or no lines if rendering would hide some of its text."""
     if _LINK_DEFINITION.search(source):
         return []
     lines = EntryRenderer(RenderOptions(width + len(INDENT), 0, _STYLES), "").render_markdown(source)

@@ -93,7 +93,10 @@ def question_from_dialog(dialog: RowDialog) -> AgentQuestion:
 
 
 def option_line_ranges(dialog: RowDialog) -> list[range]:
-    """Return which lines each option of a numbered dialog takes. Earlier numbered lines belong to its text."""
+    """Return the range of lines that each option of a numbered dialog occupies.
+
+    Numbered lines above the options count as part of the question's text.
+    """
     from sot_tui.wake.dialog import OPTION  # noqa: PLC0415  (not in the first frame)
 
     if dialog.labels or not dialog.keys:

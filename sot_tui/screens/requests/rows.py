@@ -97,7 +97,7 @@ def _render_markdown(lines: Sequence[str], room: int) -> list[Content]:
 
 
 def render_answers(question: AgentQuestion, width: int, ticks: Collection[str] = ()) -> list[QuestionRow]:
-    """Render every answer or, if there are none, a row that leads to the agent's terminal."""
+    """Render every answer. If the question has none, render a row that points the user to the agent's terminal."""
     if not question.answers:
         return [QuestionRow(_prefix_with_key("enter", Content("Answer it in its terminal")), TERMINAL_KEY)]
     rows: list[QuestionRow] = []
@@ -163,7 +163,10 @@ def render_rule(text: str, width: int, style: str) -> QuestionRow:
 def key_hints(
     question: AgentQuestion | None, next_step: str = "", *, can_submit: bool = False
 ) -> list[tuple[Content, str]]:
-    """Return the key hints for the answers. `next_step` labels the number keys while they cannot answer yet."""
+    """Return the key hints for a question's answers.
+
+    While the number keys cannot answer yet, `next_step` is the label that says what they do instead.
+    """
     if question is not None and not question.answers:
         return []
     groups: list[tuple[tuple[str, ...], str]]

@@ -17,7 +17,10 @@ if TYPE_CHECKING:
 
 
 def is_still_open(window_state: WindowState, line: AgentListEntry, question: AgentQuestion) -> bool:
-    """Return whether a question is still open and unchanged. For a dialog, the engine also compares the screen."""
+    """Return whether a question is still open and unchanged.
+
+    For a dialog in a terminal, this only checks that the agent is still blocked. The engine compares the screen itself.
+    """
     fleet = window_state.fleet
     if question.request:
         return question.request in (*fleet.requests.values(), *fleet.get_mail(fleet.operator).questions)

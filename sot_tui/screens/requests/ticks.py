@@ -12,7 +12,7 @@ _MAX_REQUESTS = 100
 
 
 class TickedOptions:
-    """Stores the ticked options per request. A request that changes under the same id starts without ticks."""
+    """Stores the ticked options of each request. If a request changes but keeps its id, its ticks are cleared."""
 
     def __init__(self) -> None:
         self._keys: dict[Request | None, frozenset[str]] = {}

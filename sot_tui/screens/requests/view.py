@@ -55,7 +55,7 @@ class RequestView(show.SafeText):
         self.set_content(content)
 
     def show_footer(self, footer: Sequence[QuestionRow]) -> None:
-        """Show only these rows, below a dialog that the agent has drawn itself."""
+        """Show only the given footer rows. Used below a dialog that the agent has drawn in its own terminal."""
         self._question, self.all_seen = None, False
         self._show_rows(footer)
 

@@ -109,7 +109,10 @@ def render_row(
 def _render_cells(
     row: Sequence[Cell], end: int, palette: TerminalPalette | None, overlays: Sequence[OverlaySpan]
 ) -> list[tuple[Style, str, bool]]:
-    """Return each cell's style and text, and whether it needs its own segment so that it cannot join a neighbour."""
+    """Return each cell's style, its text, and whether it needs a segment of its own.
+
+    A separate segment keeps a character from joining its neighbour.
+    """
     rendered: list[tuple[Style, str, bool]] = []
     at = 0
     last = len(row)

@@ -1,7 +1,7 @@
 """The 16 ANSI colours for each theme, and pure functions that keep text readable on any background.
 
-Contrast is the WCAG ratio. Agents are told that the background is dark, so on a light one their own colours are
-darkened as far as needed.
+Contrast is measured as the WCAG ratio. Agents are told that the background is dark. In a light theme, the colours that
+they choose are therefore darkened until they are readable.
 """
 
 from __future__ import annotations

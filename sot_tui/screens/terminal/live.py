@@ -1,4 +1,4 @@
-"""A terminal widget that follows an agent: live while it runs, then its last screen, and live again on restart."""
+"""A widget that shows an agent's live terminal, keeps the last screen when it exits, and reconnects on a restart."""
 
 from __future__ import annotations
 
@@ -59,7 +59,10 @@ class LiveTerminal(TerminalDisplay):
             self.post_message(self.Copied(text))
 
     def follow_agent_terminal(self, row: RowSnapshot | None, client: EngineClient | None = None) -> None:
-        """Show an agent's terminal, connecting if needed. None disconnects. `client` names another machine's engine."""
+        """Show an agent's terminal, connecting if needed, or disconnect if given None.
+
+        For an agent on another machine, `client` is the connection to that machine's engine.
+        """
         previous, self.row = self.row, row
         is_other_machine, self._client = client not in {None, self._client}, client or self._client
         if (previous and previous.id) != (row and row.id) or (row and is_other_machine):

@@ -1,7 +1,8 @@
-"""Repaints a widget's changed lines without rendering again those that only moved, as most do when a log scrolls.
+"""Repaints a widget's changed lines, reusing the rendering of lines that only moved, as when a log scrolls.
 
-Textual caches a widget's finished lines by their position, so a scroll would discard them all. This moves them within
-that cache, which is private; Textual's version is pinned. Textual still clears the cache when a style changes.
+Textual caches a widget's rendered lines by their position, so a scroll would discard them all. This module moves the
+lines within that cache instead. The cache is private, which is safe because Textual's version is pinned. Textual still
+clears the cache when a style changes.
 """
 
 from __future__ import annotations
@@ -17,10 +18,10 @@ if TYPE_CHECKING:
 
 
 def refresh_changed_lines(widget: Widget, painted: Sequence[Hashable], changed: Mapping[int, Hashable]) -> list[int]:
-    """Refresh the lines in `changed`, and return those that were reused and will not be passed to `render_line`.
+    """Refresh the lines in `changed`. Return the numbers of those reused from the cache, which skip `render_line`.
 
-    Both arguments hold keys that determine how a line looks: `painted` as last rendered, and `changed` as it is now.
-    The widget must have no border or padding at its top.
+    `painted` and `changed` map line numbers to keys that determine how a line looks: `painted` as last rendered, and
+    `changed` as it is now. The widget must have no border or padding at its top.
     """
     cache = widget._styles_cache  # noqa: SLF001
     strips, dirty = cache._cache, cache._dirty_lines  # noqa: SLF001

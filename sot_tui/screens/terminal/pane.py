@@ -152,7 +152,7 @@ class Pane(Horizontal):
             self.switch_view(to_conversation=False)
 
     def switch_view(self, *, to_conversation: bool) -> None:
-        """Choose whether agents' conversations or their terminals are shown."""
+        """Switch the pane between showing the selected agent's conversation and its terminal."""
         self.close_search()
         self._prefers_conversation, self._scrolled_back = to_conversation, ""
         self._choose_terminal_or_transcript()

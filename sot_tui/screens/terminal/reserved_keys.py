@@ -23,7 +23,7 @@ _F9, _BACKSLASH = KeyPress("f9"), KeyPress("\\", ctrl=True)
 
 
 class ReservedKeys(NamedTuple):
-    """The keys that are not passed to the agent. Each field is a setting, and None if that is empty."""
+    """The keys that are not passed to the agent. Each field holds one setting, or None if the setting is empty."""
 
     leave_key: KeyPress | None = KeyPress("f12")
     second_leave_key: KeyPress | None = _BRACKET
@@ -36,7 +36,7 @@ class ReservedKeys(NamedTuple):
 
     @property
     def next_need_keys(self) -> tuple[KeyPress, ...]:
-        """The keys that go to the next agent who needs the user. On a Mac, F9 needs fn, so it gets a second key."""
+        """The keys that go to the next agent that needs the user. A Mac gets a second key, because F9 needs fn."""
         if sys.platform == "darwin" and self.next_need_key == _F9 and _BACKSLASH not in self:
             return (_BACKSLASH, _F9)
         return (self.next_need_key,) if self.next_need_key else ()

@@ -91,7 +91,7 @@ class TerminalView(LiveTerminal):
         self._start_sending_input()
 
     def show_static_screen(self, screen: ScreenSnapshot | None) -> None:
-        """Show a fixed screen. Input queued for the previous terminal goes only to that terminal."""
+        """Show a fixed screen. Input that is still queued goes to the terminal that it was typed for, and no other."""
         self._pending = deque()
         self._held_button, self._claimed = "", None
         super().show_static_screen(screen)
@@ -125,11 +125,14 @@ class TerminalView(LiveTerminal):
 
     @property
     def _uses_real_cursor(self) -> bool:
-        """Whether the real terminal cursor shows the agent's cursor, for its shape and for input methods."""
+        """Whether the user's real cursor stands in for the agent's, so that its shape and input methods work."""
         return self._is_typing and not self.app.is_headless
 
     def _place_cursor(self) -> None:
-        """Move the real cursor to the agent's, even if that is hidden: an input method composes text there."""
+        """Move the real cursor to the agent's cursor position.
+
+        This is done even if the agent hides its cursor, because an input method composes text at that position.
+        """
         cursor = self._cursor_position() if self._uses_real_cursor and self.app.screen is self.screen else None
         column = -1 if cursor is None else cursor.column
         state = None
@@ -234,7 +237,7 @@ class TerminalView(LiveTerminal):
     # -- the mouse ---------------------------------------------------------------------------------------------------
 
     def _agent_wants_mouse(self) -> bool:
-        """Return whether mouse events go to the agent. Only while typing, since watching must have no effect."""
+        """Return whether mouse events go to the agent. They do so only in typing mode: watching must not affect it."""
         screen = self._screen
         return (
             self._is_typing and self._viewer is not None and self._scroll_top is None and screen is not None

@@ -1,7 +1,7 @@
-"""The wall: up to nine terminals or conversations side by side. It is read-only, so no terminal is resized.
+"""The wall: a read-only grid of up to nine agents' terminals or conversations. It never resizes a terminal.
 
-It shows the marked agents and, if there are fewer than two, also those that need the user or are working. A tile keeps
-its position until a more important agent needs the space.
+It shows the agents that the user has marked. If fewer than two are marked, it adds those that need the user or are
+working. A tile keeps its position until a more important agent needs the space.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ _HEADING_CELLS = 40
 
 
 def _can_show_on_wall(machine: WindowState, line: AgentListEntry) -> bool:
-    """Return whether an agent has a running terminal in this dashboard, or else an ongoing conversation."""
+    """Return whether an agent can get a tile: its terminal is running or, if it has none, its conversation is."""
     fleet = machine.fleet
     row = rules.find_terminal(fleet, line.agent)
     return not machine.outage and (
@@ -171,9 +171,10 @@ class WallScreen(BaseScreen[tuple[str, list[str]]]):
     on_resize = fleet_changed = time_passed
 
     def _question_preview(self, line: AgentListEntry, width: int, height: int) -> Content:
-        """Return the start of an agent's question.
+        """Return the start of an agent's question, for its tile.
 
-        Its terminal may show only the options, and its conversation nothing.
+        The tile needs it because the terminal may show only the options, and the conversation may not show the question
+        at all.
         """
         machine = self.window_state.for_entry(line)
         fleet, now = machine.fleet, machine.now()

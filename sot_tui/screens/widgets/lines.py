@@ -360,7 +360,10 @@ class LineList(ScrollKeysMixin, ScrollView, can_focus=True):
         self.refresh()
 
     def watch_scroll_y(self, old_value: float, new_value: float) -> None:
-        """Record which line is on which row after a scroll. The user caused this move, so clicks are not ignored."""
+        """Record which line is on which row after a scroll.
+
+        The user moved the lines on purpose, so the next click is not ignored as it is after other moves.
+        """
         super().watch_scroll_y(old_value, new_value)
         self._layout_snapshot = self._snapshot_layout()
 

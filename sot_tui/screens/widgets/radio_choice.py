@@ -71,7 +71,7 @@ class RadioGroup(show.SafeText, can_focus=True):
         self.set_options((*self.options, *options))
 
     def set_options(self, options: Iterable[RadioOption]) -> None:
-        """Replace the options. Of several with one key, the first is kept."""
+        """Replace the options. If several have the same key, only the first is kept."""
         by_key: dict[str, RadioOption] = {}
         for option in options:
             by_key.setdefault(option.key, option)

@@ -132,7 +132,7 @@ class KeyLine(show.Buttons):
     on_mount = on_resize
 
     def _actions_that_fit(self, width: int) -> list[actions.UserAction]:
-        """Return the actions whose hints fit the width, in table order. Keys that leave the screen are kept first."""
+        """Return the actions whose hints fit the width, in their original order. `_hint_priority` picks them."""
         remaining = width + _GAP
         included: set[int] = set()
         for index in sorted(range(len(self._shown)), key=lambda index: _hint_priority(self._shown[index])):

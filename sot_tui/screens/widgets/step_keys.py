@@ -11,7 +11,7 @@ else:
 
 
 class ScrollKeysMixin(_Base):
-    """Implements four actions of `KeyContext.LISTS` for a widget that defines `step`."""
+    """Implements up, down, page up and page down (`KeyContext.LISTS`) for a widget that defines `step`."""
 
     def step(self, lines: int) -> None:
         """Move down, or up for a negative number."""

@@ -22,7 +22,10 @@ class Autocomplete:
     def __init__(
         self, field: TextField, lines: LineList, on_accept: Callable[[str], str], container: Widget | None = None
     ) -> None:
-        """`on_accept` maps an accepted suggestion to the input's new value. `container` hides with the list."""
+        """`on_accept` turns an accepted suggestion into the input's new value.
+
+        `container` is hidden whenever the list of suggestions is.
+        """
         self._field, self._lines, self._accept_callback = field, lines, on_accept
         self._container = container or lines
         lines.can_focus = False

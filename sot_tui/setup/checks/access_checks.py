@@ -1,7 +1,8 @@
 """Detects unusable folders: those that root owns after a sudo command, and read-only ones.
 
-In both cases the other checks would suggest fixes that cannot work, such as `chmod` on a file that root owns, so those
-are replaced by a working fix. `chown` is only suggested for paths inside a folder that the user owns.
+In both cases the other checks would suggest fixes that cannot work, such as `chmod` on a file that root owns. This
+module replaces those suggestions with one that works. `chown` is only suggested for paths inside a folder that the user
+owns.
 """
 
 from __future__ import annotations

@@ -124,7 +124,7 @@ def assess_topology(path: str, host: str, machines: Topology | NoRoute | None) -
 
 
 def assess_daemon(endpoint: str, notes: Sequence[str], ping_error: str = "", pid: str = "") -> DoctorFinding:
-    """Report whether the local daemon answers. None running is fine, since local messages need no daemon.
+    """Report whether the local daemon answers. It is fine if no daemon runs, since local messages need none.
 
     `ping_error` is why a listening daemon did not answer, and `pid` is the process that holds the daemon lock.
     """
@@ -163,8 +163,8 @@ def assess_daemon_version(running: str, installed: str) -> tuple[DoctorFinding, 
 def assess_hub_endpoint(endpoint: str, notes: Sequence[str], missing: str = "", hub: str = "") -> DoctorFinding:
     """Report how this machine reaches the hub, which relays messages between machines.
 
-    Without `hosts.toml`, the hub is the local daemon. `missing` is the path of a forwarded socket to `hub` that does
-    not exist.
+    Without `hosts.toml`, the hub is the local daemon. If the socket of the machine `hub` should be forwarded to this
+    machine but is not, `missing` is the path at which it was expected.
     """
     if notes:
         return DoctorFinding(FindingLevel.WARN, "relay", notes[0], "unset SOT_RELAY_ENDPOINT SOT_SPAWN_ENDPOINT")
@@ -257,7 +257,7 @@ class ServiceFacts(NamedTuple):
 
 
 def assess_service(facts: ServiceFacts) -> tuple[DoctorFinding, ...]:
-    """Report whether agent terminals survive the daemon's exit, and whether both survive a logout.
+    """Report whether agent terminals survive the daemon's exit, and whether they and the daemon survive a logout.
 
     Having no service installed is fine.
     """

@@ -116,7 +116,7 @@ def assess_home_folder(path: str, info: PathInfo, uid: int, *, anothers: bool = 
 
 
 def assess_permissions(home: CommHome, open_entries: Sequence[str]) -> DoctorFinding:
-    """Warn about files that are open to other users, although the private message folder still protects them."""
+    """Warn about files whose permissions admit other users, even though the message folder itself keeps them out."""
     if not open_entries:
         return DoctorFinding(FindingLevel.OK, "modes", "every entry is closed to others")
     top_level = sorted({name.partition("/")[0] for name in open_entries})
@@ -303,7 +303,10 @@ def assess_direct_delivery(
 
 
 def report_invalid_cursors(home: CommHome, handles: Sequence[str]) -> tuple[DoctorFinding, ...]:
-    """Warn about the first of the given inboxes, whose read cursors are neither a line count nor a timestamp."""
+    """Warn about a damaged read cursor: one that is neither a line count nor a timestamp.
+
+    `handles` lists the addresses with such a cursor. Only the first is reported.
+    """
     if not handles:
         return ()
     path = home.cursor(handles[0])
@@ -347,7 +350,7 @@ def _check_home_contents(home: CommHome, host: str) -> list[DoctorFinding]:
 
 
 def _report_shared_inboxes(home: CommHome, snapshot: Registry) -> list[DoctorFinding]:
-    """Report two registered addresses with one inbox file, which an earlier release or another client allowed."""
+    """Report two registered addresses that share an inbox file. An older release or another client can cause it."""
     for handle in filter(names.is_file_safe_handle, snapshot.agents):
         for other in letter_case.find_inbox_sharers(home, handle, snapshot.agents):
             fact = f"@{handle} and @{other} read each other's messages, because this disk ignores letter case"

@@ -90,7 +90,7 @@ def assess_hooks(status: HookInstallStatus) -> DoctorFinding:
 
 
 def describe_agent_channels(table: AgentDefinition, *, hooks: bool, rules: bool) -> DoctorFinding:
-    """Describe how an installed agent can be answered and messaged. `hooks` is whether it runs our hooks."""
+    """Describe how an installed agent can be answered and messaged. `hooks` is whether it runs sot-tui's hooks."""
     fact, step = table.doors if hooks else table.closed_doors, ""
     if table.sandbox_rules and not rules:
         fact, step = f"{fact}; its sandbox blocks the message commands", SANDBOX_STEP

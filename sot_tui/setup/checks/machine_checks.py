@@ -188,10 +188,10 @@ def assess_snooze_file(path: str, error: str) -> tuple[DoctorFinding, ...]:
 
 
 def assess_command_path(name: str, resolved: str, own: str, link: str) -> DoctorFinding:
-    """Check that the scripts in `bin/` would run this program.
+    """Check that the `comm-*.sh` scripts in `bin/` would run this installation of sot-tui.
 
-    They run `name`, which resolves to `resolved`. `own` is this program's path, and `link` is the shell command that
-    puts it on PATH.
+    The scripts run the command `name`, which PATH resolves to `resolved`. `own` is this program's path, and `link` is
+    the shell command that puts it on PATH.
     """
     what = "command"
     if not resolved and name != NAME:

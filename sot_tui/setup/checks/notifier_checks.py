@@ -42,7 +42,10 @@ def check_notifications(subject: CheckContext) -> list[DoctorFinding]:
 
 
 def assess_mismatched_sender(process: MismatchedSender, *, here: bool) -> DoctorFinding:
-    """Report a push sender whose settings differ from this shell's. It is fine if only this shell has no ntfy topic."""
+    """Report a running push sender whose settings differ from this shell's.
+
+    It is not a problem if the sender has an ntfy topic and this shell has none.
+    """
     facts = []
     if not process.same:
         other = "uses a different topic or token than this shell"

@@ -17,7 +17,7 @@ _MACOS_LIMITS = {
 
 
 def check_process_inspection(subject: CheckContext) -> list[DoctorFinding]:
-    """Report whether other processes can be read. If they cannot, the safety checks refuse."""
+    """Report whether other processes can be inspected. If not, the checks that guard answers and worktrees refuse."""
     source, pid = procfs.ROOT if processes.has_procfs() else "psutil", subject.home.procs.pid()
     effect = "so the checks that guard answers and worktrees refuse"
     if not processes.has_procfs() and find_spec("psutil") is None:

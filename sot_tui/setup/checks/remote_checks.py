@@ -1,4 +1,4 @@
-"""`doctor`'s checks of the other machines in the list, and of another program named `sotd`."""
+"""`doctor`'s checks of the machines that the user has added, and of another program named `sotd`."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 
 def check_other_sotd(_subject: CheckContext) -> list[DoctorFinding]:
-    """Report a second program named `sotd` on PATH, and which of the two that name runs."""
+    """Report a second program named `sotd` on PATH, and which of the two runs when the user types `sotd`."""
     other = other_sotd.find_other_sotd(os.environ)
     if other is None:
         return []
@@ -32,7 +32,7 @@ def check_other_sotd(_subject: CheckContext) -> list[DoctorFinding]:
 
 
 def check_machines(subject: CheckContext) -> list[DoctorFinding]:
-    """Try each machine that the user has added. No daemon is started there."""
+    """Try to connect to each machine that the user has added, without starting a daemon on it."""
     try:
         added = [machine for machine in stored.list_machines(subject.home, os.environ) if not machine.is_hub]
     except SotError as error:

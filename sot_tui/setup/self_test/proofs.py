@@ -1,7 +1,8 @@
-"""Starts a private daemon with one terminal, and checks that it joins, gets mail, is listed once and may not answer.
+"""The self-test's checks, which run against a private daemon with one stand-in agent.
 
-Everything lives in a temporary folder that stands in for the home folder, so the user's daemon, agents, settings and
-phone are not involved. The findings name no user, machine or home folder.
+They check that the agent joins, gets mail, is listed once, and may not answer as the user. Everything lives in a
+temporary folder that stands in for the home folder, so the user's daemon, agents, settings and phone are not involved.
+The findings name no user, machine or home folder.
 """
 
 from __future__ import annotations
@@ -39,7 +40,7 @@ _KEPT_VARIABLES = ("PATH", "LANG", "LC_ALL", "LC_CTYPE", "LD_LIBRARY_PATH", "PYT
 
 
 def run_self_test(environ: Mapping[str, str]) -> list[DoctorFinding]:
-    """Return a description of the system, then one finding for each proof. Nothing is left behind."""
+    """Run the self-test. Return a description of the system, then one finding per check. No files are left behind."""
     try:
         # Not $TMPDIR, which on a Mac is too long for a socket's path.
         folder = os.path.realpath(tempfile.mkdtemp(prefix="sot-self-test-", dir="/tmp"))
@@ -86,7 +87,7 @@ class SelfTest:
         self._row = ""
 
     def run_proofs(self) -> list[DoctorFinding]:
-        """Run the proofs in order. One whose precondition failed is reported as not tested."""
+        """Run the checks in order. A check that depends on a failed one is reported as not tested."""
         proofs = (
             ("daemon starts", None, self._prove_daemon_starts),
             ("terminal starts", "daemon starts", self._prove_terminal_starts),

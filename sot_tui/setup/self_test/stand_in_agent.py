@@ -36,7 +36,7 @@ def main(lifetime_secs: float, sot_tui: str) -> None:
 
 
 def _write_claude_session_file() -> None:
-    """Announce this process as Claude Code does, so that the daemon has to match the session to its terminal."""
+    """Write a session file as Claude Code does, so that the daemon has to match the session to its terminal."""
     folder = os.path.expanduser("~/.claude/sessions")
     os.makedirs(folder, exist_ok=True)
     now_ms = int(time.time() * 1000)

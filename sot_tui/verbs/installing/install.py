@@ -29,7 +29,10 @@ you pass --no-steward, and never replaces another program of that name.
 
 
 def main(argv: list[str]) -> int:
-    """Install the scripts. Exit with 1 on an error or if another client's are in the way, and 2 on a usage error."""
+    """Install the scripts.
+
+    Exit codes: 0, 1 (an error, or another client's scripts are in the way), 2 (usage).
+    """
     args = options.parse_args(argv, USAGE)
     if args.options_only_error:
         return report_usage_error(USAGE, f"sot-tui install: {args.options_only_error}")
@@ -61,7 +64,7 @@ def main(argv: list[str]) -> int:
 
 
 def _find_other_sot_command(folder: str) -> str:
-    """Return the path of another program named `steward` on PATH, which our script must not shadow, or ""."""
+    """Return the path of another program named `steward` on PATH, or "". sot-tui's script must not hide it."""
     path = os.environ.get("PATH", os.defpath).split(os.pathsep)
     others = os.pathsep.join(entry for entry in path if os.path.realpath(entry) != os.path.realpath(folder))
     return program.find_on_path(scripts.STEWARD, {"PATH": others})

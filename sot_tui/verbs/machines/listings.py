@@ -1,6 +1,6 @@
 """Adds the agents and requests of other machines to the output of `list` and `needs` (docs/reference/json.md).
 
-A machine speaks only for its own agents, and everything that it sends is labelled with its name here.
+A machine may report only its own agents. This module labels everything that a machine sends with that machine's name.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ def fetch_agents(session: RemoteDaemonSession) -> dict[str, Any]:
 
 
 def build_empty_listing(home: CommHome) -> dict[str, Any]:
-    """Return the document of `list --json` without any of this machine's agents."""
+    """Return the output of `list --json` with none of this machine's agents in it."""
     from sot_tui.fleet import as_json  # noqa: PLC0415  (the text listing does not need it)
 
     fleet = Fleet(home=home.path, host=names.declared_host(os.environ, home.procs), lock=LockState(LockPhase.FREE))
@@ -57,7 +57,7 @@ def build_empty_listing(home: CommHome) -> dict[str, Any]:
 
 
 def describe_machines(replies: Sequence[MachineReply]) -> list[dict[str, Any]]:
-    """Return the `machines` key of the JSON documents."""
+    """Return the value of `machines` in the output of `list --json` and `needs --json`: each machine's connection."""
     return [
         {
             "name": reply.machine.name,

@@ -1,4 +1,4 @@
-"""`sot-tui machine`: add, list and remove the other machines whose agents are shown here."""
+"""`sot-tui machine`: add, list and remove the other machines whose agents this machine shows."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ _FORMS = {
 
 
 def main(argv: list[str]) -> int:
-    """Run the action. Exit codes: 0, 1 (failed), 2 (usage)."""
+    """Run the `machine` subcommand. Exit codes: 0, 1 (failed), 2 (usage)."""
     args = options.parse_args(argv, USAGE)
     action, *operands = args.positionals or ["list"]
     if error := args.error or _find_usage_error(action, operands, args):
@@ -131,7 +131,8 @@ def _print_machines(home: CommHome, *, as_json: bool) -> int:
 def _serve(home: CommHome, *, may_start: bool) -> int:
     """Connect standard input and output to the daemon, starting it if needed.
 
-    As a key's forced command, it never runs the command that was asked for, and refuses any but our own.
+    As an SSH key's forced command, it never runs the command that the client asked for. It refuses unless that command
+    was `machine serve` or `sotd stdio-bridge`.
     """
     asked = os.environ.get("SSH_ORIGINAL_COMMAND", "machine serve")
     if not asked.removesuffix(" --no-start").endswith(("machine serve", "sotd stdio-bridge")):

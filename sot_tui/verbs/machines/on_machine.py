@@ -1,7 +1,8 @@
 """`sot-tui --on HOST COMMAND`: runs one subcommand against another machine.
 
-Most subcommands simply run there, without a terminal, and their output is sanitized here. Those in `RUN_HERE` use the
-machine's daemon instead, so that they work with a forced command, name their origin, and are applied at most once.
+Most subcommands run on HOST, without a terminal, and this process sanitizes their output. Those in `RUN_HERE` run
+locally and talk to HOST's daemon instead. That way they work with an SSH forced command, say which machine they came
+from, and are applied at most once.
 """
 
 from __future__ import annotations
@@ -29,7 +30,10 @@ _CHUNK = 1 << 16
 
 
 def resolve_machine(host: str) -> RemoteMachine:
-    """Return the listed machine with this name or destination, or else an unlisted one. Raises UsageError."""
+    """Return the added machine with this name or SSH destination, or else a machine that was not added.
+
+    Raises UsageError.
+    """
     if not host:
         raise UsageError("--on needs a machine, as in: sot-tui --on atlas")
     return stored.find_machine(stored.list_machines(current_home(), os.environ), host) or stored.parse_machine(host)
@@ -58,7 +62,7 @@ def run_there(machine: RemoteMachine, args: list[str]) -> int:
 
 
 def _copy_output(process: Popen[bytes]) -> bytes:
-    """Copy a process's output to ours, sanitized for a terminal. Return the last piece of its error output."""
+    """Copy a process's output to this process's output, sanitized for a terminal. Return the end of its stderr."""
     decoders = {
         pipe: codecs.getincrementaldecoder("utf-8")("replace") for pipe in (process.stdout, process.stderr) if pipe
     }

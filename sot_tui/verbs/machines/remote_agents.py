@@ -31,17 +31,23 @@ class RemoteAgent(NamedTuple):
 
 
 def why_not_user(home: CommHome) -> str:
-    """Return why this process does not count as the user; empty if it does. Another machine cannot see this."""
+    """Return why this process does not count as the user; empty if it does.
+
+    The check must run locally, because a remote machine cannot inspect this process.
+    """
     return user_check.user_refusal_reason(home, os.environ, home.procs.pid())
 
 
 def open_session(home: CommHome, machine: RemoteMachine) -> RemoteDaemonSession:
-    """Return a session whose commands run only if this process is the user's own."""
+    """Return a session with a remote daemon, which sends commands only if this process counts as the user."""
     return RemoteDaemonSession(home, os.environ, machine, lambda: why_not_user(home))
 
 
 def split_machine(home: CommHome, text: str, on: RemoteMachine | None) -> tuple[str, RemoteMachine | None]:
-    """Split `NAME@machine` into the name and a listed machine. Any other text is a name on `on`, or on this machine."""
+    """Split `NAME@machine` into the name and a machine that the user has added.
+
+    Any other text is returned whole, together with the machine `on`. None stands for this machine.
+    """
     name, _, suffix = text.rpartition("@")
     if not name.lstrip("@"):
         return text, on
@@ -52,10 +58,10 @@ def split_machine(home: CommHome, text: str, on: RemoteMachine | None) -> tuple[
 def find_remote_agent(
     home: CommHome, text: str, on: RemoteMachine | None, *, by_plain_name: bool = True
 ) -> RemoteAgent | None:
-    """Return the agent on another machine that a name stands for, or None if it is to be looked up on this one.
+    """Return the remote agent that a name refers to, or None if the name should be looked up on this machine.
 
-    With `by_plain_name`, an address that ends in a listed machine's name, such as `shop-atlas`, needs no `@atlas`.
-    Other machines are never searched for a name, since any of them could then claim what is meant for another.
+    With `by_plain_name`, an address that ends in an added machine's name, such as `shop-atlas`, needs no `@atlas`.
+    Other machines are never searched for a name, since any of them could then claim a name that is meant for another.
     """
     name, machine = split_machine(home, user_input.parse_handle(text), on)
     machine = machine or (_find_machine_of_address(home, name) if by_plain_name else None)
@@ -72,7 +78,7 @@ def find_remote_agent(
 
 
 def _find_machine_of_address(home: CommHome, address: str) -> RemoteMachine | None:
-    """Return the listed machine whose name ends an address, unless this machine's registry has that address."""
+    """Return the added machine whose name is the suffix of an address, unless the local registry has that address."""
     try:
         machines = stored.list_machines(home, os.environ)
     except SotError:

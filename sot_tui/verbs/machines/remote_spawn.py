@@ -1,4 +1,4 @@
-"""Starts an agent on another machine for `sot-tui spawn`. That machine judges the folder, the agent and the name."""
+"""Starts an agent on another machine for `sot-tui spawn`. That machine validates the folder, agent and name."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def split_machine_folder(home: CommHome, text: str, on: RemoteMachine | None) ->
 def spawn_on_machine(
     home: CommHome, machine: RemoteMachine, request: SpawnRequest
 ) -> TerminalCommandSuccess | TerminalCommandFailure:
-    """Start the agent and queue its task. A relative folder is taken from the home folder there."""
+    """Start the agent and queue its task. A relative folder is relative to the home folder on the remote machine."""
     if not request.folder:
         raise UsageError(f"say which folder on {machine.name}, as in: sot-tui spawn {machine.name}:src/api")
     notes: tuple[str, ...] = ()
@@ -60,7 +60,7 @@ def spawn_on_machine(
 
 
 def _find_folder(session: RemoteDaemonSession, request: SpawnRequest) -> tuple[str, list[str]]:
-    """Return the folder's path there, and the arguments that are remembered for the agent in that project."""
+    """Return the folder's path on the remote machine, and the agent's remembered arguments for that project."""
     folder, own_home = request.folder, paths.home_folder(os.environ)
     folder = folder if folder.startswith(("/", "~")) else f"~/{folder}"
     try:

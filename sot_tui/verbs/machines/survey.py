@@ -1,4 +1,4 @@
-"""Asks all other machines the same question at once, in the background, while a subcommand does its local work."""
+"""Sends one request to all other machines at once, in the background, while a subcommand does its local work."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ SURVEY_LOGIN_SECS = 6.0
 
 
 class MachineReply(NamedTuple):
-    """One machine's reply, or the error that took its place."""
+    """One machine's reply, or the error if the request failed."""
 
     machine: RemoteMachine
     payload: dict[str, Any]
@@ -32,7 +32,7 @@ class MachineReply(NamedTuple):
 
 
 class MachineSurvey:
-    """One question to every listed machine, or only to the machine `on`. Creating it starts the requests."""
+    """One request to every added machine, or only to the machine `on`. Creating the object starts sending it."""
 
     def __init__(
         self,
@@ -56,7 +56,7 @@ class MachineSurvey:
         self._threads = [self._start_asking(machine) for machine in self.machines]
 
     def collect(self) -> list[MachineReply]:
-        """Wait for all machines, and return their replies. Raises SotError if the only one, `on`, has failed."""
+        """Wait for all machines, and return their replies. Raises SotError if only `on` was asked and it failed."""
         for thread in self._threads:
             thread.join()
         if self._on and (error := self._replies[self._on].error):
@@ -70,7 +70,7 @@ class MachineSurvey:
         self.print_unshown_machines()
 
     def print_unshown_machines(self) -> None:
-        """On a terminal, name the machines that exchange mail with this one but have not been added."""
+        """If stderr is a terminal, name the machines that exchange mail with this one but have not been added."""
         for name in self._unshown if os.isatty(2) else ():
             print_stderr(f"note: the agents on {name} are not shown; to add it: sot-tui machine add {name}")
 
