@@ -132,9 +132,10 @@ class Engine:
     ) -> None:
         """Set up the engine without starting its services.
 
-        `hosting` is an existing claim on the daemon lock. While no window is open, the user has no address (operator).
-        `last` is the state of the engine that this one replaces: its agents stay listed until they are read again, so
-        that the user's selection does not move. With `reads_git`, it tracks the agents' git status for open windows.
+        `hosting` is the daemon lock, if the caller already has one. `window` says whether this process shows a
+        dashboard; the user has a mail address only while some dashboard is open. `last` is the state of the engine that
+        this one replaces: its agents stay listed until they are read again, so that the user's selection does not move.
+        With `reads_git`, the engine tracks the agents' git status for open dashboards.
         """
         self._home, self._environ = home, environ
         self._tick_s = tick_s
@@ -334,7 +335,7 @@ class Engine:
             self._services.start("rows elsewhere", self._poll_daemon_terminals)
 
     def _set_window_count(self, count: int) -> None:
-        """Record the number of windows in other processes. The user counts as present while any window is open."""
+        """Record how many dashboards other processes have open. The user is present while any dashboard is open."""
         self.windows = count
         self._stamps.set_window_open(bool(self._window or count))
         self.git.set_watched(watched=bool(self._window or count))
@@ -465,13 +466,19 @@ class Engine:
             )
 
     async def _wait_for_comm_home(self, mark_healthy: Callable[[], None]) -> None:
-        """Wait until another process has created the registry's folder (comm home). A read-only engine never does."""
+        """Wait until another process has created the registry's folder (comm home).
+
+        A read-only engine never creates it.
+        """
         while not await self.core.run_in_thread("watch", lambda: os.path.isdir(self._home.inboxes)):
             mark_healthy()
             await asyncio.sleep(self._tick_s)
 
     async def _supervise_terminals(self, mark_healthy: Callable[[], None]) -> None:
-        """Supervise this machine's agent terminals (rows) and mark them as alive. They outlive this service."""
+        """Supervise this machine's agent terminals (rows), and keep their agents marked as alive in the registry.
+
+        The terminals keep running when this service stops.
+        """
         if not self.fleet.host:
             raise UnreadableError("this machine has no host name, so it cannot run agents; set SOT_SELF_HOST")
         await self._home_ready.wait()
@@ -537,7 +544,7 @@ class Engine:
             self._wakes = None
 
     async def _record_open_dialogs_in_registry(self, mark_healthy: Callable[[], None]) -> None:
-        """Record in the registry when agents' dialogs open and close, where no hook reports it."""
+        """Record in the registry when a dialog opens or closes, for agents whose hooks do not report that."""
         await self._rows_loaded.wait()
         from sot_tui.engine import dialog_facts  # noqa: PLC0415  (as above)
 
@@ -597,7 +604,7 @@ class Engine:
         await self._get_prompt_dispatcher().run(self.rows, mark_healthy)
 
     async def _run_merge_queue(self, mark_healthy: Callable[[], None]) -> None:
-        """Run the queued merges, once it is known which agents are working: a merge must not disturb them."""
+        """Run the queued merges, but only once it is known which agents are working, so as not to disturb them."""
         await self._commands.merges.load()
         await self._rows_begun.wait()
         if count_pending_merges(self.fleet.merges):
@@ -650,7 +657,10 @@ class Engine:
             server.close()
 
     async def _maintain_hub_link(self, mark_healthy: Callable[[], None]) -> None:
-        """Stay connected to the machine that relays messages (the hub), if needed, and deliver the messages from it."""
+        """Stay connected to the machine that relays mail (the hub), and deliver the mail that arrives from it.
+
+        The connection is made only if this machine needs one.
+        """
         await self._home_ready.wait()
         await wait_for_event(self._first_scan_done, self._tick_s)
         from sot_tui.engine.mail.links import HubLink  # noqa: PLC0415  (not needed to draw the first list)

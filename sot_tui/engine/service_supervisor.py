@@ -34,7 +34,10 @@ class ServiceSupervisor:
         self._tasks: list[asyncio.Task[None]] = []
 
     def start(self, name: str, service: Callable[[Callable[[], None]], Awaitable[None]]) -> None:
-        """Run a service until stopped. The service receives a `mark_healthy` callback to call after each good round."""
+        """Run a service until it is stopped, restarting it after each failure.
+
+        The service is passed a `mark_healthy` callback, to call after each iteration that succeeds.
+        """
         self._tasks.append(self._group.create_task(self._run_with_restarts(name, service), name=f"sot-{name}"))
 
     def is_started(self, name: str) -> bool:

@@ -99,7 +99,10 @@ class SessionWatcher:
             self._hint.set()
 
     def list_codex_servers(self) -> list[CodexClient]:
-        """Return the connected Codex servers. Use them only in the sessions thread."""
+        """Return the connected Codex servers.
+
+        Use them only through the thread that scans for sessions, which owns them.
+        """
         return list(self._machine.servers.values())
 
     async def run(self, mark_healthy: Callable[[], None]) -> None:
@@ -197,10 +200,10 @@ class SessionWatcher:
         return sessions, handle_links.read_handle_links(home, environ, fleet.agents), requests
 
     def _is_main_agent_of_terminal(self, session: Session, fleet: Fleet) -> bool:
-        """Return whether a session is its terminal's main agent, rather than one which that agent ran as a tool.
+        """Return whether a session is the agent that its terminal started, and not one that this agent ran as a tool.
 
-        A user-defined agent may start a known agent under another name. That process is recognised by the conversation
-        id that was chosen for the terminal.
+        A user-defined agent may be a wrapper that starts a known agent. The wrapped session is recognised by the
+        conversation id that was chosen for the terminal.
         """
         agent, core = fleet.rows[session.row].agent, self._core
         if (

@@ -46,7 +46,7 @@ LATE_SECS = 5.0
 
 @cache
 def _get_startup_version() -> str:
-    """Return the version that this window started with. Cached, because an upgrade changes the installed version."""
+    """Return the sot-tui version that this dashboard started with. Cached, since an upgrade changes the one on disk."""
     return about.version()
 
 
@@ -59,7 +59,7 @@ class EngineConnectFailure(NamedTuple):
 
 
 class _NoResponse(Exception):
-    """A request got no usable response. With `unsent`, it certainly did not run."""
+    """A request to the engine got no usable response. If `unsent` is set, the engine certainly did not run it."""
 
     def __init__(self, reason: str, *, unsent: bool = False) -> None:
         super().__init__(reason)

@@ -1,4 +1,7 @@
-"""Records on disk which agents are in the middle of a turn, so that a reboot or a kill is not mistaken for its end."""
+"""Records on disk which agents are in the middle of a turn.
+
+This way, a turn that a reboot or a kill interrupted is not mistaken for a finished one.
+"""
 
 from __future__ import annotations
 
@@ -54,7 +57,7 @@ class UnfinishedTurns:
             self.forget_other_terminals(self._turns.keys() - {row.id})
 
     def forget_other_terminals(self, row_ids: Collection[str]) -> None:
-        """Forget the turns of all agent terminals (rows) except these."""
+        """Forget the recorded turns of every agent terminal (row) whose id is not among the given ones."""
         self._set_and_save_turns({row: turn for row, turn in self._turns.items() if row in row_ids})
 
     def get_interrupted_turn_start(self, row: Row) -> float:

@@ -71,7 +71,7 @@ SPANS_KEPT = 200
 
 
 class AnnouncedInboxRange(NamedTuple):
-    """The range of inbox lines (messages) for which an agent was woken once."""
+    """The range of inbox lines (messages) that one wake-up told an agent about."""
 
     first: int
     last: int
@@ -94,8 +94,8 @@ class WakeService:
         """Set up the service without starting it.
 
         `blocking` runs disk work in threads, `log` logs a line, and `on_reasons` receives the reasons why agents are
-        not woken. `get_notifiable` returns the sessions that can also be notified another way, for which a batch of
-        mail must be claimed first.
+        not woken. `get_notifiable` returns the sessions that can also be told of mail without typing. Their mail is
+        marked as announced before anything is typed, so that they are not told twice.
         """
         self._get_notifiable = get_notifiable
         self._home, self._environ, self._rows = home, environ, rows
@@ -142,7 +142,11 @@ class WakeService:
         return {handle: inbox.mailbox_fingerprint(self._home, handle) for handle in handles}
 
     def check_all_terminals_for_mail(self, signatures: Mapping[str, object]) -> None:
-        """Start a mail check for each agent, unless one is running or `signatures` show that no mail has arrived."""
+        """Start a check for unread mail for each agent that has no check running.
+
+        `signatures` identify the current version of each inbox's files. An agent is normally skipped if it had no
+        unread mail and its signature is unchanged.
+        """
         claimed: dict[str, list[Row]] = {}
         for row in self._rows.list_rows():
             handle = self._rows.row_handle(row)
@@ -167,7 +171,7 @@ class WakeService:
                 self._empty.pop(stale_handle, None)
 
     def was_woken_for_message(self, message: InboxMessage) -> YesNoUnknown:
-        """Return whether an agent was woken for this message. Wakes by an earlier daemon are unknown."""
+        """Return whether this daemon woke an agent for this message. It has no record of what earlier daemons did."""
         spans = self._spans.get(message.inbox, [])
         if any(span.first <= message.line <= span.last for span in spans):
             return YesNoUnknown.YES
@@ -237,7 +241,7 @@ class WakeService:
         self._set_reason_for_not_waking(handle, reason if counted.unread else "")
 
     def _find_notifiable_session(self, handle: str, counted: UnreadCount) -> str:
-        """Return an agent's session id if it has new mail that another channel could also announce; otherwise ""."""
+        """Return an agent's session id if it has new mail and can also be told of it without typing; otherwise ""."""
         last_wake = self._last_wakes.get(handle)
         is_new = counted.unread and (
             last_wake is None or (counted.newest > last_wake.newest and not last_wake.enter_pending)
@@ -283,7 +287,10 @@ class WakeService:
     async def _type_wake_line(
         self, row: Row, handle: str, typist: WakeAttempt, snapshot: TerminalSnapshot, counted: UnreadCount
     ) -> AnnouncedInboxRange | None:
-        """Type the line that wakes an agent, if its mail is still unread. Return the inbox lines covered, or None."""
+        """Type the line that wakes an agent, if its mail is still unread.
+
+        Return the range of inbox lines that this announces, or None if the line was not typed.
+        """
         recounted = await self._blocking(partial(inbox.count_unread, self._home, handle))
         facts = await self._blocking(partial(self._read_wake_context, row, handle))
         if not isinstance(recounted, inbox.UnreadCount) or not recounted.unread or isinstance(facts, str):
@@ -393,7 +400,7 @@ class WakeService:
     def _file_enables_vim(self, path: str) -> bool:
         """Return whether a settings file enables vim mode.
 
-        An unreadable file counts as no. The screen is still checked after typing and before Enter is pressed.
+        An unreadable file gives False. That is safe, because the screen is checked after typing and before Enter.
         """
         try:
             return _SETS_VIM.search(self._home.disk.read_up_to(path, SETTINGS_LIMIT)) is not None

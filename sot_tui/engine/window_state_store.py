@@ -131,7 +131,10 @@ class WindowStateStore:
             return self._update_unopened_messages(handle, added, ())
 
     def remove_unopened_messages(self, handle: str, removed: Iterable[UnopenedMessage]) -> str:
-        """Forget unopened messages that have left the inbox, or that the inbox still counts as unread."""
+        """Remove messages from an address's list of listed but unopened mail. Return the error, if any.
+
+        Use it for messages that have left the inbox, or that the inbox still counts as unread.
+        """
         with self._lock:
             return self._update_unopened_messages(handle, (), removed)
 
@@ -254,9 +257,9 @@ class WindowStateStore:
     # -- editor files --------------------------------------------------------------------------------------------------
 
     def create_editor_file(self, data: bytes) -> EditorFile:
-        """Write a private file for an editor.
+        """Write text to a private file, for the user to edit in an external editor.
 
-        It gets its own folder, so that swap and backup files are removed with it.
+        The file gets its own folder, so that the editor's swap and backup files are removed with it.
         """
         editor_folder = f"{self.folder}/sheets"
         try:
@@ -349,7 +352,10 @@ class WindowStateStore:
 
 
 def _hash_home_path(home: CommHome) -> str:
-    """Return a state folder's name: a hash of the message folder's real path, so that symlinks to it share it."""
+    """Return the name of the folder that stores window state for a message folder.
+
+    It is a hash of the real path, so every symlink to the message folder gives the same name.
+    """
     return _short_hash(home.disk.real_path(home.path))
 
 

@@ -1,9 +1,10 @@
 """Derives an agent's state from the current evidence. `derive_agent_state` is the only function that decides it.
 
 The first match wins: the process has ended; a dialog is open; the turn failed; the agent is working; the turn was
-interrupted; the turn has ended (refined by the registry's facts); the registry's facts alone; a shell; no status.
-Status reports that the agent sends to its terminal take precedence over its session files, and those over hints on its
-screen. A failure or dialog caused by a usage limit becomes `limited`. No I/O: the current time is an argument.
+interrupted; the turn has ended (refined by the agent's registry entry); the registry entry alone; a shell; no status.
+Status reports that the agent sends to its terminal take precedence over its session files, which take precedence over
+hints on its screen. A failure or dialog caused by a usage limit becomes `limited`. No I/O: the current time is an
+argument.
 """
 
 from __future__ import annotations
@@ -154,7 +155,10 @@ def _derive_state_ignoring_limits(evidence: StateEvidence, now: float) -> StateV
 
 
 def main_turn_state(report: StatusReport) -> State:
-    """Return the state of the agent's main turn, ignoring background work, which does not delay mail notifications."""
+    """Return the state of the agent's main turn, ignoring its background tasks.
+
+    Mail notifications use this, because they do not wait for background tasks.
+    """
     return _derive_state_ignoring_limits(StateEvidence(report=report._replace(parts=())), report.since).state
 
 
@@ -164,9 +168,9 @@ def active_background_tasks(report: StatusReport, now: float) -> list[Background
 
 
 def _copy_listening_ports(report: StatusReport, session_report: StatusReport) -> StatusReport:
-    """Copy the ports of background commands from the session file's status to the status sent to the terminal.
+    """Return `report` with the ports on which its background commands listen, taken from `session_report`.
 
-    The latter has no pids, so the ports are assigned to its oldest commands.
+    `report` was sent to the terminal and has no pids to match by, so the ports are assigned to its oldest commands.
     """
     ports = [part.port for part in session_report.parts if part.port]
     if not ports:
@@ -204,7 +208,7 @@ def _derive_working_state(evidence: StateEvidence, report: StatusReport, busy: l
 def _derive_state_after_turn(evidence: StateEvidence, report: StatusReport) -> StateVerdict:
     """Derive an agent's state after its turn has ended.
 
-    If its registry entry sets no state, it is DONE if the agent reports that or the user has not seen its answer.
+    A state in its registry entry wins. Otherwise the agent is DONE if it says so or the user has not seen its answer.
     """
     session = evidence.session
     state = State.DONE if (report.state == DONE or session.unseen) and evidence.entry.state is None else State.IDLE
@@ -240,7 +244,11 @@ def _derive_state_from_registry(evidence: StateEvidence, source: str) -> StateVe
 
 
 def _derive_state_after_exit(evidence: StateEvidence) -> StateVerdict:
-    """Derive the state of a registered agent that has exited, in another terminal or in one of ours still open."""
+    """Derive the state of a registered agent whose process has exited.
+
+    A state in its registry entry wins. Otherwise the agent is ENDED, unless it ran in a sot-tui terminal that is still
+    open, in which case the terminal's state is used.
+    """
     ended = StateVerdict(State.ENDED, SESSION_ENDED, PROCESS, parse_timestamp(evidence.entry.last_seen))
     return _derive_state_from_registry(evidence, REGISTRY) or (
         _derive_shell_or_silent_state(evidence) if evidence.in_row else ended

@@ -1,8 +1,8 @@
-"""Finds data stored under a previous host name or path of the shared mail folder (comm home); decision 0042.
+"""Finds data stored under this machine's old host name, or an old path of the mail folder (decision 0042).
 
-Agent terminals (rows) are stored by host name; drafts and marks by the comm home's path. A missing path may be another
-comm home on an unmounted disk, so nothing is guessed. Its data is migrated once a symlink points from it to this comm
-home, and until then the user is shown how to create that link.
+Agent terminals (rows) are stored by host name; drafts and marks by the path of the mail folder (comm home). A path that
+no longer exists may be a different mail folder on an unmounted disk, so nothing is guessed. Its data is migrated only
+once a symlink points from the old path to the current one. Until then the user is shown how to create that link.
 """
 
 from __future__ import annotations
@@ -69,7 +69,10 @@ def find_window_state_folders(home: CommHome, state: str) -> dict[str, str]:
 
 
 def resolves_to_current_home(home: CommHome, state: str, old: str) -> bool:
-    """Return whether an old path leads to this mail folder (comm home), directly or through a "moved" symlink."""
+    """Return whether an old path leads to the current mail folder (comm home).
+
+    It may do so directly, or through the symlink at `moved_home_link_path`.
+    """
     with suppress(OSError, ValueError):
         return old.startswith("/") and home.disk.real_path(
             _old_path_or_moved_link(home, state, old)
@@ -104,7 +107,7 @@ def migrate_snoozes_and_unopened(home: CommHome, environ: Mapping[str, str]) -> 
 def _find_previous_host_names(home: CommHome, environ: Mapping[str, str], host: str) -> Iterator[str]:
     """Yield the other host names that this machine had while it ran agent terminals.
 
-    Machines may share their config folder, but never their state root.
+    Machines may share a config folder, so a name counts only if one of its terminals is in this machine's state root.
     """
     prefix = paths.row_config_folder(environ, "")
     for folder in _list_folder(home, paths.config_folder(environ)):

@@ -198,8 +198,8 @@ def _disambiguate_agent_names(fleet: Fleet, project: str, group: list[Agent]) ->
 def _name_precedence(fleet: Fleet, agent: Agent, name: str) -> int:
     """Rank agents that share a name, to decide which keeps it without a suffix. The lowest rank wins.
 
-    The order is: an agent with a matching address (handle), one of our terminals, a running session, a leftover
-    registry entry.
+    The order is: an agent whose address (handle) matches the name, an agent in a sot-tui terminal, a session running
+    elsewhere, a leftover registry entry.
     """
     claims = (
         agent.handle in {name, fleet.operator},

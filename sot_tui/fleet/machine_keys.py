@@ -4,11 +4,11 @@ from __future__ import annotations
 
 
 def qualify_key(machine: str, key: str) -> str:
-    """Return the key by which the combined list knows one of a machine's own keys. This machine's name is empty."""
+    """Prefix an agent's key with its machine, as in `@atlas/KEY`. An empty `machine` means this one: no prefix."""
     return f"@{machine}/{key}" if machine and key else key
 
 
 def split_key(key: str) -> tuple[str, str]:
-    """Return the machine that a key of the combined list belongs to, and that machine's own key."""
+    """Split `@atlas/KEY` into the machine and the agent's key. The machine is "" for a key without a prefix."""
     machine, slash, own_key = key.partition("/")
     return (machine[1:], own_key) if slash and machine[1:] and machine[0] == "@" else ("", key)

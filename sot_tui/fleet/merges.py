@@ -52,7 +52,7 @@ class MergeProgress(NamedTuple):
 
     @property
     def is_unresolved(self) -> bool:
-        """Whether it is pending, or has failed and the user has not dealt with that."""
+        """Whether the merge is waiting or running, or has failed and the user has not dealt with the failure yet."""
         return self.is_pending or self.state is MergeState.FAILED
 
 

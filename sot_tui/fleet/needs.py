@@ -1,4 +1,7 @@
-"""Builds the output of `sot-tui needs`: all that awaits the user, with ids, full text and possible answers. No I/O."""
+"""Builds the output of `sot-tui needs`: the requests, questions and agents that wait for the user. No I/O.
+
+Each item has an id, its full text and its possible answers.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +48,7 @@ def dialog_contains_text(lines: Sequence[str], subject: str) -> bool:
 
 
 def list_items_needing_user(fleet: Fleet, by_keys: Mapping[str, Request], now: float) -> list[dict[str, Any]]:
-    """Return everything that awaits the user as JSON objects, answerable items first.
+    """Return the requests, questions and agents that wait for the user as JSON objects, answerable ones first.
 
     `by_keys` maps agent keys to the dialogs on their screens.
     """

@@ -1,8 +1,8 @@
 """Chooses how an idle agent session is notified of mail. Shared by the engine and `explain`. No I/O.
 
-In our own terminals (rows), the protocol's wake line is typed at the prompt if the agent supports that. Other sessions
-are notified through their agent's own channel (mail signal file, server or queue). So is such a row once its prompt has
-been busy for a minute.
+In a terminal that sot-tui hosts, the protocol's fixed wake-up line is typed at the prompt if the agent supports that.
+Other sessions are notified through their agent's own channel (mail signal file, server or queue). That channel is also
+the fallback when a hosted terminal's prompt has been busy for a minute.
 """
 
 from __future__ import annotations
@@ -38,8 +38,8 @@ def can_notification_start_turn(session: Session, *, in_turn: bool) -> bool:
     """Return whether a mail notification may start a new turn in an agent session.
 
     The main turn must have ended without interruption, the user must not have left the session, and no dialog may be
-    open. `in_turn` is the flag file next to the mail signal file. It is authoritative because Claude Code's session
-    file also reports `busy` while only sub-agents run.
+    open. `in_turn` says whether the flag file that marks a running turn exists, next to the mail signal file. The flag
+    overrides Claude Code's session file, which also reports `busy` while only sub-agents run.
     """
     report = session.report
     is_over = report.state in {IDLE, ERROR} or catalog.get_agent_definition(session.agent).woken

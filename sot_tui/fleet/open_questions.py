@@ -22,7 +22,10 @@ if TYPE_CHECKING:
 def add_open_questions(
     home: CommHome, operator: str, mail: Mail, unopened_messages: Sequence[UnopenedMessage], listed: Container[str]
 ) -> Mail:
-    """Add the user's open questions to `mail`. A question whose sender is not in `listed` also counts as a message."""
+    """Return `mail` with the unanswered questions that agents have mailed to the user.
+
+    A question counts as a new message too only if its sender is not in `listed`, the addresses in the agent list.
+    """
     try:
         asked, answered = (
             questions.read_questions(home, operator).values(),

@@ -103,7 +103,10 @@ identity = labels.stable_agent_key
 
 
 def build_overview(fleet: Fleet, marks: UserMarks, now: float, machine: str = "") -> Overview:
-    """Build one machine's sorted list, by that machine's own keys. Another machine's agents are named `shop@atlas`."""
+    """Build the sorted agent list of one machine, keyed without a machine prefix.
+
+    If `machine` names another machine, it is appended to each agent's name, as in `shop@atlas`.
+    """
     entries = []
     for agent in rules.list_agents(fleet):
         stable_key = qualify_key(machine, identity(fleet, agent))
@@ -129,10 +132,11 @@ def build_overview(fleet: Fleet, marks: UserMarks, now: float, machine: str = ""
 
 
 def combine_overviews(local: Overview, remote: Iterable[tuple[Fleet, Overview, float]]) -> Overview:
-    """Merge several machines' lists into one order. Each remote one comes with how far its clock is behind ours.
+    """Merge the agent lists of several machines into one sorted list.
 
-    A machine speaks only for its own agents. With a shared address book, its entry replaces ours for the same agent.
-    The user's own entry on another machine is listed only while it has new messages.
+    Each item of `remote` has a machine's snapshot, its list, and the seconds by which its clock is behind this one's.
+    Only the agents that run on that machine are taken from its list. If machines share a registry, an agent's own
+    machine supplies its entry. The user's entry on another machine is listed only while it has new messages.
     """
     entries = {entry.key: entry for entry in local.entries.values()}
     for fleet, listed, clock_offset in remote:
@@ -166,7 +170,7 @@ def format_window_title(fleet: Fleet, overview: Overview, unseen_machines: Seque
     """Return the terminal window's title.
 
     It shows the host and the numbers of agents waiting for the user, of messages, and of working agents.
-    `unseen_machines` describes the machines whose needs are not known.
+    `unseen_machines` describes the machines for which it is unknown whether any agent is waiting.
     """
     name = f"sot {fleet.host}".rstrip()
     if fleet.registry.reading is RegistryReadStatus.NOT_YET:

@@ -31,7 +31,7 @@ def queue_key(fleet: Fleet, agent: Agent) -> str:
 
 
 def agent_kind_in_terminal(row: RowSnapshot | None) -> str:
-    """Return the kind of agent (such as `codex`) that runs in one of our terminals, or "" if there is none."""
+    """Return the kind of agent (such as `codex`) that runs in a sot-tui terminal, or "" if there is none."""
     if row is None:
         return ""
     reporting = catalog.find_agent_by_app_name(row.report.app) if row.running != "" else None
@@ -39,7 +39,7 @@ def agent_kind_in_terminal(row: RowSnapshot | None) -> str:
 
 
 def session_queue_key(session: Session) -> str:
-    """Return the queue key of a session in another terminal, or an empty string if prompts cannot reach it."""
+    """Return the prompt queue key of a session outside sot-tui's terminals, or "" if prompts cannot reach it."""
     route = "" if session.elsewhere else catalog.get_agent_definition(session.agent).prompts_by
     if route == PLUGIN:
         return f"process:{session.agent}:{session.pid}"
@@ -47,7 +47,10 @@ def session_queue_key(session: Session) -> str:
 
 
 def accepts_prompts(fleet: Fleet, agent: Agent) -> bool:
-    """Return whether prompts can be sent to this entry. False for shells, the user, and peers with only an inbox."""
+    """Return whether prompts can be sent to this entry of the agent list.
+
+    False for shells, the user, and agents that can only be reached by mail.
+    """
     return bool(queue_key(fleet, agent))
 
 

@@ -81,7 +81,8 @@ def to_lock_state(home: CommHome, inspection: lock_inspection.LockSnapshot) -> L
 def count_unread_mail(home: CommHome, handle: str, *, locked: bool = True) -> Mail:
     """Count the unread mail of an address (handle). A failure is reported in `Mail.trust`, never as a count of 0.
 
-    Locking creates the lock file if it is missing. Without it, a line that a writer later rolls back may be counted.
+    With `locked`, the inbox is locked, which creates its lock file if needed. Otherwise the count may include a message
+    that its writer later rolls back.
     """
     result = inbox.count_unread(home, handle, None if locked else "", COUNT_WAIT_SECS)
     if isinstance(result, inbox.UnreadCount):

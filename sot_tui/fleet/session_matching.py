@@ -1,9 +1,10 @@
 """Matches each discovered agent session to an entry of the agent list. No I/O.
 
-The entry is that of its terminal (row), that of its address (handle), or a new one. A handle's link identifies its
-session. Without a matching link (no hooks, and a new session id since the join), a session that is alone in its project
-belongs to that project's only live handle, since it would act as that handle. A session in a container cannot be traced
-to its row by pid, so it is matched by conversation id, or else by folder and time.
+A session gets the entry of its terminal (row), the entry of its mail address (handle), or a new one. Each address
+normally has a stored link to its session's id. The link may be out of date if the agent has no hooks and changed its
+session id after registering. A session that is alone in its project is then matched to that project's only live
+address, which its commands would use anyway. A session in a container cannot be traced to its terminal by pid, so it is
+matched by conversation id, or else by folder and time.
 """
 
 from __future__ import annotations
@@ -96,8 +97,8 @@ def _match_container_sessions(
 def _could_run_in_terminal(fleet: Fleet, row: RowSnapshot, session: Session, conversation: str, now: float) -> bool:
     """Return whether a session in a container could be the one running in the terminal `row`.
 
-    A wrong match would hide a session, so a session that waits for an answer while the terminal does not is never
-    matched by folder.
+    A wrong match would hide a session. So if the session waits for an answer but the terminal shows no dialog, having
+    the same folder is not enough.
     """
     report = session.report
     if rules.describe_how_program_ended(row):

@@ -159,12 +159,12 @@ def terminal_list_key(row: str) -> str:
 
 
 def session_key(session: Session) -> str:
-    """Return the key in the agent list for a session that is neither registered nor in one of our terminals."""
+    """Return the key in the agent list for an unregistered session that runs outside sot-tui's terminals."""
     return f"{_SESSION_KEY}{session.agent}:{session.id}"
 
 
 def is_standalone_session(agent: Agent) -> bool:
-    """Return whether an entry of the agent list is a session that is neither registered nor in one of our terminals."""
+    """Return whether an entry of the agent list is an unregistered session that runs outside sot-tui's terminals."""
     return bool(agent.label) and agent.handle.startswith(_SESSION_KEY)
 
 
@@ -194,13 +194,13 @@ def find_pull_request_status(fleet: Fleet, agent: Agent) -> PullRequestStatus:
 
 
 def _pull_request_with_feedback(fleet: Fleet, agent: Agent, state: State) -> PullRequest | None:
-    """Return an agent's pull request if it has feedback for the user now. During a turn, feedback waits."""
+    """Return an agent's pull request if it has new feedback for the user. Returns None while the agent is in a turn."""
     pull = find_pull_request_status(fleet, agent).pull
     return pull if pull and state in _BETWEEN_TURNS and pull.new_feedback else None
 
 
 def describe_pull_request_news(fleet: Fleet, agent: Agent, state: State) -> str:
-    """Describe the new feedback on an agent's pull request, or that it is ready to merge or merged. Usually empty."""
+    """Describe the news on an agent's pull request: new feedback, ready to merge, or merged. Empty if there is none."""
     status = find_pull_request_status(fleet, agent)
     if status.pull is None or state not in _BETWEEN_TURNS:
         return ""
@@ -214,7 +214,7 @@ def describe_pull_request_news(fleet: Fleet, agent: Agent, state: State) -> str:
 def pending_requests(fleet: Fleet, agent: Agent) -> list[Request]:
     """Return an agent's unanswered requests, oldest first.
 
-    Permission requests that are answered by sending keystrokes to one of our terminals are left out.
+    This omits the permission requests that sot-tui answers by pressing keys in the agent's terminal.
     """
     requests = all_pending_requests(fleet, agent)
     if requests and find_terminal(fleet, agent):
@@ -237,7 +237,7 @@ def all_pending_requests(fleet: Fleet, agent: Agent) -> list[Request]:
 def mailed_questions(fleet: Fleet, agent: Agent) -> list[Request]:
     """Return the questions that an agent has mailed to the user.
 
-    Questions from senders that are not in the list belong to the user's own entry.
+    For the user's own entry in the agent list, return the questions whose senders are not listed.
     """
     questions = fleet.get_mail(fleet.operator).questions
     return [
@@ -327,12 +327,12 @@ def is_local(fleet: Fleet, agent: Agent) -> bool:
 
 
 def is_terminal_on_other_machine(fleet: Fleet, agent: Agent) -> bool:
-    """Return whether the agent runs in one of our terminals on another machine, so that its screen can be requested."""
+    """Return whether the agent runs in a sot-tui terminal on another machine, so that its screen can be requested."""
     return bool(agent.workspace_id) and not is_local(fleet, agent)
 
 
 def is_done_on_other_machine(fleet: Fleet, handle: str) -> bool:
-    """Return whether an agent has a `done` flag that only another machine can clear."""
+    """Return whether an agent is marked `done` and runs on another machine. Only that machine can clear the mark."""
     agent = fleet.agents.get(handle)
     return agent is not None and agent.done and not is_local(fleet, agent)
 
@@ -371,7 +371,7 @@ def collect_state_evidence(fleet: Fleet, agent: Agent) -> StateEvidence:
 def _reports_finished_turns(row: RowSnapshot, session: Session) -> bool:
     """Return whether the agent in a terminal reports when it finishes a turn.
 
-    Agents whose state is otherwise read from the screen only do so in newer versions.
+    Some agents do so only in newer versions. For those, this is true only if the terminal has received a report.
     """
     table = catalog.get_agent_definition(session.agent)
     return table.reports_done and (row.report.source == REPORT or not table.screen)
@@ -465,9 +465,9 @@ def is_working_state_uncertain(fleet: Fleet, derived: StateVerdict, now: float) 
 
 
 def has_unseen_result(fleet: Fleet, agent: Agent, now: float) -> bool:
-    """Return whether the agent has a result that viewing it would mark as seen.
+    """Return whether the agent has finished work that the user has not viewed yet.
 
-    That is the `done` flag in its registry entry or, if that sets no state, a finished turn.
+    It has if its registry entry has the `done` flag, or if the entry sets no state and its derived state is DONE.
     """
     return agent.done or (agent.state is None and get_state_with_source(fleet, agent, now).state is State.DONE)
 
@@ -617,7 +617,7 @@ def _is_first_to_hit_limit(fleet: Fleet, agent: Agent, now: float) -> bool:
 
 
 def collect_attention_needs(fleet: Fleet, now: float) -> tuple[Need, ...]:
-    """Return everything that needs the user's attention: a stuck registry lock first, then the rest, oldest first."""
+    """Return the agents and other items that need the user, oldest first, except that a stuck registry lock leads."""
     needs = [agent_need for agent in list_agents(fleet) if (agent_need := get_attention_need(fleet, agent, now))]
     needs.sort(key=_oldest_first_sort_key)
     if fleet.lock.is_stuck:

@@ -49,7 +49,7 @@ def find_unreported_usage_limits(
 ) -> Iterator[UsageLimitNotice]:
     """Yield the usage limits that agents have hit and that have not been reported yet.
 
-    An agent that stops before a reported limit resets is part of that limit.
+    Once a plan's limit has been reported, further agents that it stops are not reported until it resets.
     """
     for plan, stopped in rules.group_limited_agents_by_plan(fleet, now).items():
         agent, verdict = stopped[0]
@@ -147,9 +147,9 @@ class StateChangeTracker:
         return changes
 
     def _detect_ended_sessions(self, fleet: Fleet, last: Mapping[str, StateVerdict]) -> Iterator[StateChange]:
-        """Yield a change for each session outside our terminals that has ended.
+        """Yield a change for each session that ran outside sot-tui's terminals and has ended.
 
-        A session does not count if its process has only switched to another session.
+        A session does not count as ended if its process has only switched to another session.
         """
         if fleet.sessions is self._fleet.sessions or any(error.duty == SESSION_FILES_SERVICE for error in fleet.faults):
             return

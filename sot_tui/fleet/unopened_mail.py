@@ -1,8 +1,8 @@
 """Tracks messages to the user that `sot-tui poll` has listed but the user has not opened yet.
 
 The protocol's read position (cursor) advances past a whole batch once it is listed, so it cannot track single messages.
-This file does, as one JSON object: the message folder's real path, then handle, then inbox lines. It is stored under
-the state root, outside the message folder. If it is unreadable, mail is still accessible.
+They are tracked in a JSON file instead, which maps the message folder's real path, then the address (handle), to inbox
+lines. The file is under the state root, outside the message folder. If it is unreadable, mail is still accessible.
 """
 
 from __future__ import annotations

@@ -232,12 +232,12 @@ class Mail(NamedTuple):
 
     @property
     def unseen_count(self) -> int:
-        """The number of messages that the recipient has not seen. A listed message counts until it is opened."""
+        """The number of messages that the recipient has not seen, including those listed by `poll` but not opened."""
         return max(0, self.unread + self.waiting - self.not_news)
 
     @property
     def oldest_unseen_at(self) -> str:
-        """The timestamp of the oldest unseen message. Listed messages are always older than unread ones."""
+        """The timestamp of the oldest unseen message. One that `poll` has listed is older than any unread one."""
         return self.waiting_since or self.oldest
 
 
@@ -303,7 +303,7 @@ class LockState(NamedTuple):
 
     @property
     def status_word(self) -> str:
-        """Either "held" or "unreadable". An unreadable lock is not known to be held."""
+        """The lock's status for display: "held", or "unreadable" if its file could not be read to tell."""
         return "unreadable" if self.phase is LockPhase.UNREADABLE else "held"
 
     @property

@@ -1,6 +1,6 @@
-"""The file in which all processes share fetched pull requests, and the time of each repository's last request.
+"""The cache file of fetched pull requests, shared by all processes. It also stores when each repository was queried.
 
-Earlier versions kept `pulls.json`. It is read until the new file has been written, and never changed.
+Earlier versions used `pulls.json`. That file is read until the new one has been written, and is never changed.
 """
 
 from __future__ import annotations
@@ -126,7 +126,7 @@ def _encode_record(record: PullRequest | FolderLink) -> dict[str, object]:
 
 
 def _parse_record(empty: _Record, fields: dict[str, Any]) -> _Record:
-    """Build a record of the same class as `empty`, converting each field to the type that it has there."""
+    """Build a record of the same class as `empty` from `fields`. `empty` supplies each field's type and default."""
     values = (
         tuple(map(str, fields.get(key, ()))) if isinstance(default, tuple) else type(default)(fields.get(key, default))
         for key, default in zip(empty._fields, empty, strict=True)  # type: ignore[attr-defined]

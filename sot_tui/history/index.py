@@ -44,7 +44,10 @@ create virtual table if not exists said using fts5(words, tokenize = 'trigram ca
 
 
 def index_path(environ: Mapping[str, str]) -> str:
-    """Return the path of the index file. Increase its number whenever the transcript parsers start to extract more."""
+    """Return the path of the search index file.
+
+    Increase the number in its name whenever the transcript parsers start to extract more, to force a rebuild.
+    """
     return f"{paths.tui_state_folder(environ)}/conversations-1.sqlite"
 
 
@@ -88,7 +91,7 @@ class SearchIndexReader:
 
 
 def update_index_in_background(archive: TranscriptArchive, unindexed_bytes: int) -> None:
-    """Update the search index in a background process, if a search had to read enough unindexed data."""
+    """Update the search index in a background process, if the last search had to read a lot of unindexed data."""
     if unindexed_bytes > UPDATE_THRESHOLD_BYTES:
         import subprocess  # noqa: PLC0415  (most users never need an index)
 

@@ -134,7 +134,10 @@ def _run_git(folder: str, *args: str) -> str:
 
 
 def _find_merge_ranges(top: str, name: str, base: str, since: str) -> list[tuple[str, str]]:
-    """Return the commit range of each merge of the branch into `base`. Fast-forwards appear only in the reflog."""
+    """Return the commit range of each merge of the branch into `base`.
+
+    The reflog is read too, because a fast-forward leaves no merge commit.
+    """
     output = _run_git(top, "log", "-g", "-n5000", "--format=%H %gs", base, "--")
     fast_forwards = re.findall(rf"(?m)^(\w+) merge {re.escape(name)}(?::.*)?\n(?=(\w+))", output)
     output = _run_git(top, "log", "--merges", since, "--format=%P %s", base, "--")
@@ -145,7 +148,7 @@ def _find_merge_ranges(top: str, name: str, base: str, since: str) -> list[tuple
 def _list_commits(top: str, *args: str) -> list[_LoggedCommit]:
     """Return the commits that `git log` selects with `args`, newest first.
 
-    Each record starts with a slash, which no path does.
+    In git's output, a leading slash tells each commit's line from the relative file paths that follow it.
     """
     output = _run_git(
         top, "log", "-z", "--name-only", "--no-renames", "--no-merges", "--format=/%H %ct %at%f", *args, "--"

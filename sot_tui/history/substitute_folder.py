@@ -1,6 +1,6 @@
-"""A substitute working folder for resuming a conversation that began where sot-tui may not start agents.
+"""Provides a substitute working folder for resuming a conversation whose own folder cannot be used.
 
-That is any folder that contains the state root, as `~` does.
+sot-tui may not start agents in a folder that contains its state root, as `~` does.
 """
 
 from __future__ import annotations
@@ -22,13 +22,13 @@ def _parent_folder(environ: Mapping[str, str]) -> str:
 
 
 def path_for_conversation(environ: Mapping[str, str], conversation: PastConversation) -> str:
-    """Return the substitute folder for a conversation: always the same one, but a new one for each fork."""
+    """Return a conversation's substitute working folder. The path is the same on each resume, but new for each fork."""
     name = conversation.id[-8:] + f"-fork-{os.urandom(2).hex()}" * conversation.fork  # Codex ids begin with a timestamp
     return f"{_parent_folder(environ)}/{name}"
 
 
 def create_folder(environ: Mapping[str, str], folder: str) -> None:
-    """Create a folder that `path_for_conversation` returned. Raises RefusedError for any other, and on failure."""
+    """Create a folder that `path_for_conversation` returned. Raises RefusedError for any other path, or on failure."""
     parent, _, name = folder.rpartition("/")
     if parent != _parent_folder(environ) or not name.strip(".") or not name.isprintable():
         raise RefusedError(f"{folder} is not a folder for a conversation")

@@ -1,12 +1,12 @@
-"""Pure functions that add our hook entries to an agent's settings, and remove them.
+"""Pure functions that add sot-tui's hook entries to an agent's settings, and remove them.
 
-Each agent's table lists its hook for each event (WRK-10, WRK-14). An entry is ours if its command is `sot-tui` with
-exactly the arguments of a hook. Everything else in the settings keeps its value, position and order. Malformed settings
-are refused, never repaired. Installing also removes our entries that the table no longer lists.
+Each agent's definition lists its hook for each event (WRK-10, WRK-14). An entry is sot-tui's if its command is
+`sot-tui` with exactly the arguments of a hook. Everything else in the settings keeps its value, position and order.
+Malformed settings are refused, never repaired. Installing also removes the entries that the definition no longer lists.
 
-Notification entries are added only if the user wants pushes, and are left out where another program already pushes the
-same event to the same daemon: one push per need. At the end of a turn a single entry does both jobs, because a turn
-that is held for new mail has not ended.
+Entries for push notifications are added only if the user wants them. They are left out where another program already
+pushes the same event to the same daemon, so that the user is notified only once. At the end of a turn, one entry both
+checks for mail and pushes, because a turn that new mail keeps going must not be reported as ended.
 """
 
 from __future__ import annotations
@@ -39,9 +39,10 @@ _NOTIFY_COMMAND = re.compile(r"""(?:^|[\s/;&|])(?:steward|sot-tui)['"]?\s+notify
 
 
 def desired_hook_entries(settings: Settings, agent: str, *, notify: bool) -> tuple[HookSpec, ...]:
-    """Return the hook entries to install, including those for push notifications if `notify` is set or one exists.
+    """Return the hook entries to install. Raises RefusedError for malformed settings.
 
-    Ours is omitted for an event at which another entry already pushes. Raises RefusedError for malformed settings.
+    Entries for push notifications are included if `notify` is set or sot-tui has already installed one. They are
+    omitted for the events at which another program already sends the push.
     """
     push_owners = _push_senders_by_event(settings)
     if not (notify or NAME in push_owners.values()):
@@ -90,10 +91,10 @@ def _with_hook_entries(settings: Settings, entries: Iterable[HookSpec], agent: s
 
 
 def with_hooks_removed(settings: Settings, *, only_notify: bool = False) -> Settings:
-    """Return a copy of `settings` without our entries, and without any group, event or table that they leave empty.
+    """Return a copy of `settings` without sot-tui's hook entries, and without any group, event or table left empty.
 
-    With `only_notify`, only the notification entries are removed, and combined entries lose their `--notify`. Raises
-    RefusedError for malformed settings.
+    With `only_notify`, only the entries for push notifications are removed, and other entries lose their `--notify`
+    option. Raises RefusedError for malformed settings.
     """
 
     def keep(_: str, __: str, handler: Settings) -> Settings | None:
@@ -181,7 +182,7 @@ def _append_handlers(events: dict[str, list[Any]], handlers: dict[HookSpec, Sett
 
 
 def has_push_hook(settings: Settings, event: str) -> bool:
-    """Return whether any hook, ours or not, sends a push notification at `event`.
+    """Return whether any hook, from sot-tui or another program, sends a push notification at `event`.
 
     Raises RefusedError for malformed settings.
     """
@@ -189,7 +190,10 @@ def has_push_hook(settings: Settings, event: str) -> bool:
 
 
 def _push_senders_by_event(settings: Settings) -> dict[str, str]:
-    """Map each hook event that sends a push notification to its sender. Other programs take precedence over us."""
+    """Map each hook event that sends a push notification to its sender: sot-tui, or another program.
+
+    If both send one, the other program is returned.
+    """
     owners: dict[str, str] = {}
 
     def visit(event: str, _: str, handler: Any) -> Any:
@@ -258,7 +262,10 @@ def _transform_group_handlers(event: str, group: Any, keep: Any, is_ours: Any) -
 
 
 def _parse_handler_subcommand(handler: Any) -> str:
-    """Return `hook` or `notify` if the handler is one of ours, whatever the executable's path; otherwise empty."""
+    """Return the sot-tui subcommand that a handler runs, `hook` or `notify`, or "" if sot-tui did not install it.
+
+    The path of the executable does not matter.
+    """
     command = handler.get("command") if isinstance(handler, dict) and handler.get("type") == "command" else None
     if not isinstance(command, str):
         return ""
@@ -286,6 +293,9 @@ def _are_hook_arguments(arguments: str) -> bool:
 
 
 def _are_notify_arguments(arguments: str) -> bool:
-    """Return whether the arguments after `notify` are just `--harness NAME`. A dry run is the user's own entry."""
+    """Return whether the arguments after `notify` are just `--harness NAME`, as sot-tui installs them.
+
+    An entry that does a dry run does not match, because only the user writes those.
+    """
     option, _, harness = arguments.partition(" ")
     return option == "--harness" and harness.isascii() and harness.replace("-", "").isalpha()

@@ -55,9 +55,9 @@ def prompt_origin(prompt: str) -> str:
 
 
 def begin_turn(home: CommHome, context: SessionIdentity, prompt: str, session: str) -> str:
-    """Record the start of a turn. Feedback from our Stop hook continues the current turn instead.
+    """Record the start of a turn, unless the prompt is only feedback from sot-tui's Stop hook.
 
-    The turn is also recorded for a session that has not joined, because it may join before the turn ends.
+    The turn is also recorded for a session that is not in the registry, because it may join before the turn ends.
     """
     entry = entry_updates.get_own_entry(context)
     if (
@@ -179,7 +179,10 @@ def record_heartbeat(home: CommHome, context: SessionIdentity, session: str, *, 
 
 
 def _is_status_stale(entry: dict[str, Any], now: float) -> bool:
-    """Return whether a turn is running and its timestamp is missing or a minute old. A future one is not stale."""
+    """Return whether a turn is running and its timestamp is missing or at least a minute old.
+
+    A timestamp in the future is not stale.
+    """
     status_at = entry.get("status_at")
     return entry.get("floor") is not None and (
         not has_timestamp_format(status_at) or str(status_at) <= format_timestamp(now - STATUS_REFRESH_SECS)

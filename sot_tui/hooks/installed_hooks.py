@@ -53,9 +53,10 @@ def only_plugin_hooks_allowed(home: CommHome, table: AgentDefinition, environ: M
 
 
 def is_hook_superseded(home: CommHome, table: AgentDefinition, environ: Mapping[str, str], hook_args: str) -> bool:
-    """Return whether this hook run is a duplicate: since the agent started, it was installed under another command.
+    """Return whether this hook should do nothing, because a copy in the user's settings also runs for the event.
 
-    Claude Code loads new hooks at once. It merges identical commands, but not with those of a plugin.
+    That happens if hooks are installed after the agent started. Claude Code loads them at once, and skips a duplicate
+    only if the commands are identical and neither comes from a plugin.
     """
     path = f"{table.config_folder(environ)}/{table.hooks_file}"
     from_plugin = os.path.basename(environ.get("CLAUDE_PLUGIN_ROOT", "")) == plugin_name(table)
@@ -83,7 +84,7 @@ def _loads_user_hooks(home: CommHome, table: AgentDefinition, environ: Mapping[s
 
 
 def _is_runnable_program(executable: str, environ: Mapping[str, str]) -> bool:
-    """Return whether a shell word names an executable. A word with `$` or `~` is assumed to."""
+    """Return whether a shell word names an executable. A word with `$` or `~` counts as one without being checked."""
     import shlex  # noqa: PLC0415  (only needed if hooks are installed)
 
     try:

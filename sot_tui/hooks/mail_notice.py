@@ -21,7 +21,8 @@ if TYPE_CHECKING:
 def watch_mail_signal(home: CommHome, state: Mapping[str, str], event: HookInput) -> dict[str, object]:
     """Create the file that signals new mail to a session, and return the hook output that makes the agent watch it.
 
-    The mark of a turn interrupted with Esc, and the record of announced mail, both survive a `/clear`.
+    After `/clear`, the new session inherits the old one's record of announced mail, and its flag for a turn that was
+    interrupted with Esc.
     """
     signal_file = mail_signals.get_mail_signal_file(home, state, event.session)
     previous_session = signal_file.create(handle_links.find_ancestor_agent(home.procs.pid())[0])
@@ -34,7 +35,10 @@ def watch_mail_signal(home: CommHome, state: Mapping[str, str], event: HookInput
 
 
 def claim_notice_if_due(home: CommHome, handle: str, event: HookInput) -> bool:
-    """Mark any new mail as announced, and return whether to notify the agent. Subagents and nested agents never are."""
+    """Return whether to notify the agent of new mail now, and if so mark that mail as announced.
+
+    Subagents, and agents started by another agent, are never notified.
+    """
     if not event.session or event.get_str("agent_id") or event.get_str("agentId") or event.is_true("is_interrupt"):
         return False
     count = announced_mail.count_if_unannounced(home, handle, event.session)

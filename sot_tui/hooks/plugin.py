@@ -1,4 +1,7 @@
-"""The `sot-tui` plugin for Claude Code, which delivers prompts and runs tool hooks, and checks that it can load."""
+"""Checks whether the `sot-tui` plugin for Claude Code is installed and can load.
+
+The plugin delivers prompts to the agent, and runs the hooks around its tool calls.
+"""
 
 from __future__ import annotations
 
@@ -42,7 +45,7 @@ def is_installed(agent_folder: str) -> bool:
 
 
 def is_plugin_name_taken(agent_folder: str) -> bool:
-    """Return whether the user has their own skill or plugin where ours would be installed."""
+    """Return whether the user has their own skill or plugin at the path where the sot-tui plugin would be installed."""
     folder = f"{agent_folder}/{INSTALL_FOLDER}"
     return not is_installed(agent_folder) and any(os.path.lexists(f"{folder}/{name}") for name in (*FILES, "SKILL.md"))
 
@@ -74,7 +77,7 @@ def agent_version(home: CommHome, table: AgentDefinition, environ: Mapping[str, 
 
 
 def managed_setting(home: CommHome, table: AgentDefinition, environ: Mapping[str, str], key: str) -> tuple[str, object]:
-    """Return the path of the administrator's file that enables `key`, and the value. The path is empty if none does."""
+    """Return the path of the administrator's file that enables `key`, and the value; ("", None) if none does."""
     from glob import glob  # noqa: PLC0415  (no hook needs it)
 
     cached = start_options.get_start_options(table).cached_policy

@@ -3,9 +3,9 @@
 In the public functions `environ` is the agent's environment. `table.start` should include the user's extra arguments,
 because some of them (`--settings`, `--deny-tool`) change what we may pass.
 
-Hooks go into `--settings` where there is such an option: they then run even if plugins fail, and Claude Code runs a
-command only once when an installed hook has the same one. The module, the skills and the fallback for the hooks are
-separate plugins, so that each can be left out when it is installed already.
+Hooks go into `--settings` if the agent has that option: they then run even if plugins fail, and Claude Code runs a
+command only once when an installed hook has the same one. Otherwise they go into a plugin. That plugin, the skills and
+the main `sot-tui` plugin are passed separately, so that each can be left out when it is installed already.
 """
 
 from __future__ import annotations
@@ -175,9 +175,10 @@ def _has_command_line_option(table: AgentDefinition, *options: str) -> bool:
 
 
 def _tool_policy_paths(home: CommHome, table: AgentDefinition, environ: Mapping[str, str], folder: str) -> list[str]:
-    """Return the tool policy paths to pass to an agent: our files, plus the user's folder, which they would replace.
+    """Return the tool policy paths to pass to an agent: sot-tui's policy files and the user's policy folder.
 
-    Returns nothing if the user has configured other policies.
+    The folder is included because passing any path replaces the default one. The list is empty if the user has
+    configured other policies.
     """
     options, agent_folder = start_options.get_start_options(table), table.config_folder(environ)
     settings_files = [f"{agent_folder}/{name}" for name in table.settings] + [

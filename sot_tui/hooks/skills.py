@@ -1,8 +1,8 @@
-"""Installs and removes the skill files that teach agents to use sot-comm.
+"""Installs and removes the skill files that teach agents to exchange mail (sot-comm).
 
-A file that we write ends with a seal, a hash of its contents, which identifies it as ours. A file that the user wrote
-or edited has no matching seal, and is never overwritten or removed. Claude Code's plugin, Copilot's extension and
-Codex's rules are managed in the same way.
+Each file that sot-tui writes ends with a hash of its contents (the seal). A file that the user wrote or edited has no
+matching seal, and is never overwritten or removed. Claude Code's plugin, Copilot's extension and Codex's rules are
+managed in the same way.
 """
 
 from __future__ import annotations
@@ -47,10 +47,10 @@ def install_path(environ: Mapping[str, str], agent: str, name: str) -> str:
 
 
 def render_skill_file(name: str) -> bytes:
-    """Return the contents to install for a skill or a file from `agents/files`, including the seal.
+    """Return the contents to install for a skill or a file from `agents/files`, including its content hash (seal).
 
-    In `agents/files`, `PATHS` is replaced by a list of this program's paths. JSON has no comments, so there the seal
-    replaces `SEAL` inside a string, and this program's path replaces `PROGRAM`.
+    In `agents/files`, `PATHS` is replaced by a list of this program's paths. A JSON file cannot hold the hash in a
+    comment, so the hash replaces `SEAL` inside a string, and this program's path replaces `PROGRAM`.
     """
     from sot_tui.hooks.package_files import CONTENTS  # noqa: PLC0415  (most hooks do not need these files)
 
@@ -98,7 +98,7 @@ def check_skill_file_state(home: CommHome, path: str, name: str) -> SkillFileSta
 
 
 def install(home: CommHome, path: str, name: str) -> SkillFileState:
-    """Install or update a skill unless the user has their own there. Returns the earlier state.
+    """Install or update a skill, unless the user's own file is at its path. Return the file's state before the call.
 
     Raises UnreadableError.
     """
@@ -119,7 +119,7 @@ def install(home: CommHome, path: str, name: str) -> SkillFileState:
 
 
 def uninstall(home: CommHome, path: str, name: str) -> SkillFileState:
-    """Remove a skill that we wrote, and any folders that this leaves empty. Returns the earlier state."""
+    """Remove a skill that sot-tui wrote, and any folders that this leaves empty. Return the file's previous state."""
     state = check_skill_file_state(home, path, name)
     if state in {SkillFileState.OURS, SkillFileState.OTHER}:
         try:

@@ -42,12 +42,15 @@ _END_WITHOUT_USER_COMMAND, _PIPE_TO_USER_COMMAND = ":; }", 'printf %s "$j" 2>/de
 
 
 def is_installed(current: Mapping[str, Any]) -> bool:
-    """Return whether the status line in these settings is ours."""
+    """Return whether the status line command in these settings is the one that sot-tui installs."""
     return isinstance(current.get(KEY), dict) and str(current[KEY].get("command")).startswith(_COMMAND_PREFIX)
 
 
 def with_status_line(current: dict[str, Any], environ: Mapping[str, str], session: str = "") -> dict[str, Any]:
-    """Return settings in which our status line wraps the user's. Raises RefusedError if theirs is not a command."""
+    """Return settings in which sot-tui's status line command wraps the user's own.
+
+    Raises RefusedError if the user's status line is not a command.
+    """
     current = without_status_line(current)
     script = _SAVE_INPUT_SCRIPT if KEY in current else _FAST_SAVE_SCRIPT % session + _SAVE_INPUT_SCRIPT
     command = _COMMAND_PREFIX + script.replace("FOLDER", shlex.quote(usage_folder(environ)))
@@ -69,7 +72,10 @@ def with_status_line(current: dict[str, Any], environ: Mapping[str, str], sessio
 
 
 def without_status_line(current: dict[str, Any]) -> dict[str, Any]:
-    """Return settings with the user's original status line restored. One that they extended by hand is kept."""
+    """Return settings with the user's original status line restored.
+
+    If the user has added to sot-tui's command by hand, the settings are returned unchanged.
+    """
     if not is_installed(current):
         return current
     ours, separator, user_command = current[KEY]["command"].partition(_PIPE_TO_USER_COMMAND)

@@ -1,14 +1,13 @@
-"""The Stop hook: holds the turn open if there is new mail, otherwise records its end using its report marker.
+"""The Stop hook: keeps the agent's turn going if there is new mail, and otherwise records that the turn has ended.
 
-The hook first sets `stop_at` (WAK-12), then checks the inbox. A busy inbox is reported but does not hold the turn
-(RDR-05). Any other lock error, or a failed count, appears in every block and holds one turn end by itself (RDR-07,
-RDR-09). A batch of mail holds one turn end per session. Once the turn may end, its latest marker decides the status
-(WAK-15) and `stop_at` is cleared. An open question also holds one turn end; after that its asker is told that there is
-no answer (decision 0050).
+The hook first sets `stop_at` (WAK-12), then checks the inbox. A busy inbox is reported but does not extend the turn
+(RDR-05). Any other lock error, or a failed count, is added to every notice and extends the turn once by itself (RDR-07,
+RDR-09). A batch of mail extends it once per session. So does an unanswered question; after that its asker is told that
+there is no answer (decision 0050). Once the turn may end, the agent's last `SITREP` line decides its status (WAK-15)
+and `stop_at` is cleared.
 
-Nothing here prints. A hold is saved only after it was printed (`commit_turn_extension`), so it is repeated if the hook
-dies in
-between.
+Nothing here prints. An extension is saved only after its notice was printed (`commit_turn_extension`), so it is
+repeated if the hook dies in between.
 """
 
 from __future__ import annotations
@@ -91,7 +90,10 @@ class _TurnExtensionNotice(NamedTuple):
 
 
 def read_turn_extension_limit(environ: Mapping[str, str]) -> int:
-    """Return how many times in a row the Stop hook may keep a turn going. Parses the variable as Claude Code does."""
+    """Return how many times in a row the Stop hook may keep a turn going.
+
+    The limit comes from an environment variable of Claude Code's, and is parsed as Claude Code parses it.
+    """
     try:
         return int(environ.get(HOLD_LIMIT_VARIABLE, ""))
     except ValueError:
@@ -151,7 +153,10 @@ def _unanswered_questions(home: CommHome, handle: str) -> list[questions.MailQue
 def _build_question_reminder(
     home: CommHome, handle: str, open_questions: list[questions.MailQuestion]
 ) -> _TurnExtensionNotice:
-    """Build a one-time reminder for each question. It omits the text, because agents trust hooks more than mail."""
+    """Build a one-time reminder for each unanswered question.
+
+    The question's text is left out: it is untrusted, and agents trust a hook's output more than mail.
+    """
     ticks = {f"reminded-{handle}.{question.id}.tick": question for question in open_questions}
     new = {tick: question for tick, question in ticks.items() if not scratch.exists(home, tick)}
     lines = (
@@ -242,9 +247,9 @@ def _check_for_unannounced_mail(home: CommHome, handle: str, session: str) -> _T
 
 
 def _prepare_to_extend_turn(home: CommHome, end: TurnEndEvent, notice: _TurnExtensionNotice) -> TurnExtended | None:
-    """Prepare to keep the turn going.
+    """Prepare the notice and the state files that keep the turn going.
 
-    Returns None if that was already done once and cannot be recorded, to avoid an endless loop.
+    Returns None if the turn was extended before and the files cannot be written, since it could then never end.
     """
     attempts = [scratch.stage_file(home, name, text) for name, text in notice.state_files] if end.session else []
     staged_files = tuple(staged for staged in attempts if staged is not None)

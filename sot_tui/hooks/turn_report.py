@@ -100,9 +100,9 @@ def find_turn_report_marker(
 
 
 def _may_start_a_turn(line: bytes) -> bool:
-    """Check cheaply, without parsing, whether a line could be a prompt. Most long lines are tool results.
+    """Check cheaply, without parsing, whether a transcript line could be a prompt rather than a tool result.
 
-    The quotes match only keys and whole values, because quotes inside strings are escaped with a backslash.
+    The search terms include their JSON quotes, so they cannot match inside a string, where quotes are escaped.
     """
     return b'"user"' in line and b'"tool_result"' not in line
 

@@ -26,7 +26,7 @@ def get_default_keys(action: UserAction) -> tuple[str, ...]:
 
 @cache
 def list_active_actions(context: KeyContext) -> tuple[UserAction, ...]:
-    """Return all actions whose keys work in a context. Of two with the same key, the earlier one gets it."""
+    """Return all actions whose keys work in a context. If two have the same key, it triggers the earlier one."""
     own = table.actions_for_context(context)
     lists = table.actions_for_context(KeyContext.LISTS)
     if context in table.DIALOGS | table.TYPING:
@@ -48,7 +48,10 @@ class Keymap:
         return self.changes.get((action.where, action.name), get_default_keys(action))
 
     def translate(self, key: str, context: KeyContext, *, in_text_field: bool = False) -> str | None:
-        """Return the key that the screen should get for a pressed key, or None if its action has moved to another."""
+        """Translate a pressed key into the default key of the action that it is bound to, which screens handle.
+
+        Returns None if the user has moved this key's action to another key. Unrelated keys are returned unchanged.
+        """
         if in_text_field and names.edits_text(key):
             return key
         taken: set[str] = set()

@@ -1,9 +1,9 @@
-"""The terminal host process's main loop, which serves one run of an agent until its exit is recorded on disk.
+"""The main loop of the process that hosts an agent's terminal (the capsule).
 
-Reading the agent's output has priority. Each iteration reads output, serves clients and feeds a limited amount of
-output to the terminal emulator; none of these blocks the others. The run is over when the agent has exited *and*
-`run.json` records that. On a full disk the capsule keeps serving and retries the write. Stopping an agent takes at most
-ten seconds.
+It serves one run of the agent, from its start until it has exited *and* `run.json` records that. On a full disk the
+capsule keeps serving and retries the write. Reading the agent's output has priority. Each iteration reads output,
+serves clients and feeds a limited amount of output to the terminal emulator; none of these blocks the others. Stopping
+an agent takes at most ten seconds.
 """
 
 from __future__ import annotations
@@ -115,7 +115,7 @@ class AgentRun:
         return self.emulation.has_queue_space and not self._hung_up and not self._is_drained
 
     def screen(self) -> ScreenSnapshot:
-        """Return the last complete screen."""
+        """Return the terminal's last complete screen, never one that is half drawn."""
         return self.emulation.screen(self.clock.monotonic())
 
     def is_mid_frame(self) -> bool:
@@ -166,9 +166,9 @@ class AgentRun:
     # -- loop steps ----------------------------------------------------------------------------------------------------
 
     def read_output(self, *, unseen: bool = False) -> bool:
-        """Read the agent's output, and return whether passing it to the terminal emulator was postponed.
+        """Read the agent's output. Return True if it was held back instead of passed to the terminal emulator.
 
-        It may be postponed only with `unseen`, which means that nobody is viewing the terminal.
+        Output is held back only if `unseen` is set, which means that nobody is viewing the terminal.
         """
         data = self.child.read(once=unseen)
         now = self.clock.monotonic()
@@ -304,7 +304,10 @@ class CapsuleLoop:
             self._server.broadcast_screen_change(run.screen().revision)
 
     def _wait_for_events(self) -> list[tuple[selectors.SelectorKey, int]]:
-        """Wait for events. Output that nobody is watching is batched instead, which is cheaper (decision 0054)."""
+        """Wait for the terminal, a client or a signal.
+
+        While nobody views the terminal, its output is read in batches, which is cheaper (decision 0054).
+        """
         run, timeout = self._run, self._seconds_until_next_deadline()
         if not timeout or self._server.has_waiting_viewers:
             return self._selector.select(timeout)

@@ -83,7 +83,7 @@ class CapsuleManager:
         log: Callable[[str, bool], None],
         crash_pauses: tuple[float, ...],
     ) -> None:
-        """`blocking` runs disk work in a thread, and `starting` runs capsule starts in a thread."""
+        """`blocking` runs a disk operation in a thread. `starting` runs the start of a terminal host process in one."""
         self._crash_pauses = crash_pauses
         self.end_secs = STOP_TIMEOUT_SECS
         """Timeout for stopping a run."""
@@ -266,9 +266,9 @@ class CapsuleManager:
         return True
 
     async def _refresh_status(self, managed: ManagedTerminal) -> bool:
-        """Fetch the terminal host process's status and update the terminal's phase.
+        """Fetch the terminal host process's status, and update the terminal's lifecycle state from it.
 
-        Return whether the capsule responded.
+        Return whether the process responded.
         """
         if not await self._ensure_connected(managed) or managed.client is None:
             return False
@@ -284,9 +284,9 @@ class CapsuleManager:
         return True
 
     async def _apply_run_record(self, managed: ManagedTerminal) -> bool:
-        """Update an agent terminal's state from its `run.json`, and return whether it must not be restarted.
+        """Update an agent terminal's state from its `run.json`. Return True if the agent must not be restarted.
 
-        That is so if the agent run has ended, another implementation started it, or the file is unreadable.
+        It must not be if it has ended, another implementation started it, or the file is unreadable.
         """
         row = managed.row
         folder = paths.row_folder(self._environ, row.id)
@@ -374,7 +374,10 @@ class CapsuleManager:
         return ""
 
     async def _has_capsule_exited(self, managed: ManagedTerminal) -> bool:
-        """Return whether the capsule has exited, judged by the row's lock file, which it holds while it lives."""
+        """Return whether a terminal's host process has exited.
+
+        It holds the terminal's lock file for as long as it lives.
+        """
         folder = self._terminal_folder(managed)
         if await self._blocking(lambda: capsule_start.is_row_locked(self._home.disk, folder)):
             return False

@@ -178,9 +178,9 @@ def encode_line_wraps(rows: Iterable[tuple[int, int]]) -> dict[str, object]:
 
 
 def decode_line_wraps(message: Mapping[str, Any], numbers: Iterable[int], columns: int) -> tuple[int, ...]:
-    """Return the cell count at which each given row wraps, or 0 if it does not. Raises MalformedCapsuleMessage.
+    """Return the cell count at which each given screen row wraps, or 0 if it does not wrap.
 
-    Older terminal host processes never send this field.
+    Older terminal host processes send no wrap information. Raises MalformedCapsuleMessage.
     """
     wrapped = message.get("wrapped", {})
     if not isinstance(wrapped, dict):

@@ -168,7 +168,10 @@ class CapsuleServer:
                 self._handle_requests(viewer)
 
     def broadcast_screen_change(self, revision: int) -> None:
-        """Send a `changed` event to waiting clients. Each gets only one until it requests a snapshot."""
+        """Send a `changed` event to the clients that wait for a screen change.
+
+        A client gets no further event until it has requested a snapshot of the screen.
+        """
         event = capsule_protocol.encode_line({"event": "changed", "revision": revision})
         for viewer in list(self._viewers.values()):
             if viewer.waits and viewer.seen != revision:
@@ -186,7 +189,10 @@ class CapsuleServer:
                 self._send(viewer, [capsule_protocol.encode_line({"event": "signs", "signs": signs})])
 
     def broadcast_clipboard(self, payload: str) -> None:
-        """Forward a clipboard copy to subscribed clients that keep up with reading. It is not stored for later ones."""
+        """Forward text that the agent copied to the clipboard to the subscribed clients.
+
+        Clients that are behind with reading are skipped, and the text is not stored for clients that connect later.
+        """
         for viewer in list(self._viewers.values()):
             if viewer.wants_copies and len(viewer.outgoing) < capsule_protocol.LINE_LIMIT:
                 self._send(viewer, [capsule_protocol.encode_line({"event": "copied", "data_b64": payload})])

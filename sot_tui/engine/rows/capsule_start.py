@@ -1,9 +1,9 @@
-"""The engine's side of spawning a terminal host process and checking whether one is running.
+"""Starts the process that hosts an agent's terminal (the capsule), and checks whether one is running.
 
 A capsule is always a newly executed program, never a plain fork, because the dashboard and the daemon have threads. It
 validates its arguments, detaches and reports success or failure in one line. Its argv[0] is `sot-capsule` in the
-interpreter's folder and the terminal's folder is a separate argument, which lets any session inside it find its
-terminal (ROW-04). Some Pythons overwrite argv[0], so we also recognize a capsule by its module name.
+interpreter's folder, and the terminal's folder is a separate argument. A session can therefore find its terminal from
+the capsule's command line (ROW-04). Some Pythons overwrite argv[0], so we also recognize a capsule by its module name.
 """
 
 from __future__ import annotations

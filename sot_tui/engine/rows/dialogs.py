@@ -109,7 +109,7 @@ class TerminalDialogs:
             return offer
 
     async def _select_option(self, client: CapsuleClient, offer: ParsedDialog, choice: int | None) -> None:
-        """Navigate to an option and select it, or press Esc for None.
+        """Move to a dialog's option and select it. If the option is None, press Esc instead.
 
         Raises RefusedError if the keys have no effect.
         """
@@ -175,7 +175,7 @@ def _get_capsule_client(rows: RowManager, key: str) -> CapsuleClient | str:
 
 
 async def _read_stable_dialog(client: CapsuleClient) -> ParsedDialog | str:
-    """Return the dialog once two consecutive reads match, or an error message."""
+    """Read the screen until two consecutive reads show the same dialog. Return that dialog, or an error message."""
     current = await _read_dialog(client)
     for _ in range(3):
         if current == NO_DIALOG:

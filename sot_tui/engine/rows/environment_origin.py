@@ -66,9 +66,10 @@ def _override_with_engine_variables(
 
 
 def _read_caller_environment(engine_env: Mapping[str, str], caller_pid: int) -> dict[str, str]:
-    """Return the requesting process's environment.
+    """Return the environment of the process that requested a new agent.
 
-    If an agent ran that process, return the agent's own, which lacks the variables that it sets for its tools.
+    If that process is a tool call of another agent, return the other agent's environment instead. This leaves out the
+    variables that an agent sets only for its tools.
     """
     resolved = processes.read_environment(caller_pid) or {}
     if not _has_same_home_folder(resolved, engine_env):
@@ -132,7 +133,10 @@ def _run_login_shell(home: CommHome, environ: Mapping[str, str], deadline: float
 
 
 def _read_tmux_ssh_socket(environ: Mapping[str, str]) -> dict[str, str]:
-    """Return the latest login's SSH_AUTH_SOCK from tmux. A dashboard in tmux outlives the login that started it."""
+    """Return the SSH_AUTH_SOCK that tmux has recorded for the latest login.
+
+    A dashboard in tmux outlives the login that started it, so its own value may be out of date.
+    """
     line = runner.capture_output(["tmux", "show-environment", "SSH_AUTH_SOCK"], COMMAND_TIMEOUT_SECS, env=environ)
     return {name: path for name, path in _parse_environment(os.fsencode(line)).items() if os.path.exists(path)}
 

@@ -1,8 +1,8 @@
-"""Serializes a terminal screen, for the capsule protocol and for the file that stores an agent run's last screen.
+"""Serializes a terminal screen, to send it over a socket or to save it when the agent exits.
 
-Before it exits, the terminal host process writes `screen.json` to the run's folder in the protocol's format, so that an
-ended row can still be viewed. An oversized screen is not saved, and a killed capsule saves none. The file is validated
-like any message from a capsule.
+Before it exits, the terminal host process writes `screen.json` to the folder of the agent's run, so that an ended agent
+can still be viewed. An oversized screen is not saved, and a killed host process saves none. The file has the format of
+`capsule_protocol`, and is validated like any message in that protocol.
 """
 
 from __future__ import annotations

@@ -204,9 +204,9 @@ def _conversation_arguments(table: AgentDefinition, extra: Argv, *, is_old: bool
 
 
 def _must_run_without_server(table: AgentDefinition, argv: Argv) -> bool:
-    """Return whether the agent must run without its server, because it rejects these arguments in client mode.
+    """Return whether the agent must run standalone instead of as a client of its own background server.
 
-    In client mode it also cannot resume a conversation in a different permission mode.
+    As a client it rejects some arguments, and it cannot resume a conversation in a different permission mode.
     """
     options = table.options
     changes_mode = arguments.has_option_or_subcommand(

@@ -41,9 +41,9 @@ TASK_CHARS = 200
 
 
 def detect_agent_command(home: CommHome, environ: Mapping[str, str], request: CreateRow) -> tuple[CreateRow, str]:
-    """Convert a command that starts an agent, such as `claude --model opus`, into a request for that agent.
+    """Convert a request to run a command such as `claude --model opus` into a request to start that agent.
 
-    Also returns the program as typed, or "" if the command is not an agent.
+    Returns the new request and the program as typed. For any other command, returns the original request and "".
     """
     is_command = request.agent == catalog.SHELL.key and request.command
     table = is_command and arguments.detect_interactive_agent(
@@ -154,7 +154,7 @@ def list_folder_completions(environ: Mapping[str, str], fleet: Fleet, prefix: st
 def add_project_info(
     home: CommHome, environ: Mapping[str, str], result: FolderSuggestions, prefix: str
 ) -> FolderSuggestions:
-    """Add the project of the typed folder to the completions. This runs on each key press, so it never runs git."""
+    """Add the typed folder's project to the folder completions. Runs on each key press, so it never calls git."""
     folder = expand_home(prefix.strip(), environ)
     if start_checks.check_folder(folder):
         return result

@@ -1,8 +1,8 @@
-"""Opens a row's terminal for viewing: live through its terminal host process, or as the saved screen of its last run.
+"""Opens an agent's terminal for viewing: live, or as the screen that was saved when the agent ended.
 
-Both engine clients use this directly. They run as the same user on the same machine as the capsule, so screens never
-pass through the engine. A failed connection is never taken to mean that the agent run has ended; only the row's folder
-decides that.
+A dashboard connects straight to the terminal host process, whether or not it runs the engine itself. Both run as the
+same user on the same machine, so screens never pass through the engine. A failed connection is never taken to mean that
+the agent has ended; only the files in the terminal's folder decide that.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Starts an agent that resumes a past conversation, or a fork of it (decision 0052).
 
-A folder has at most one agent terminal (row), so an existing one is kept and switches its conversation. All possible
-checks run before a running agent is stopped or a worktree is created.
+A folder has at most one agent terminal (row). If it already has one, that terminal is switched to the requested
+conversation. All possible checks run before a running agent is stopped or a worktree is created.
 """
 
 from __future__ import annotations
@@ -74,7 +74,7 @@ def complete_resume_request(
 
 
 async def switch_conversation(rows: RowManager, request: CreateRow) -> StartRowResult:
-    """Stop the agent in the terminal `instead_of`, and restart it in the requested conversation."""
+    """Stop the agent in the terminal that `request.instead_of` names, and restart it in the requested conversation."""
     row = await rows.end(request.instead_of, "another conversation was taken up")
     if not isinstance(row, TerminalRequestRefused):
         folder = "" if request.root == row.root else request.root

@@ -1,6 +1,7 @@
-"""Value types for a row, which is one agent running in one project folder (docs/reference/socket.md).
+"""Value types for an agent terminal (row): one agent running in one project folder (docs/reference/socket.md).
 
-A row's configuration is stored in its file, while its phase is the last observed state. This module does no I/O.
+A terminal's configuration is saved in a file. Its lifecycle state (phase) is only observed, and not saved. This module
+does no I/O.
 """
 
 from __future__ import annotations
@@ -45,7 +46,7 @@ STARTUP_CONCURRENCY = 4
 
 @frozen
 class Row:
-    """One agent or shell in one project folder: its saved configuration and the last known state of its run."""
+    """An agent terminal: one agent or shell in one project folder, with its saved settings and last known state."""
 
     id: str
     slug: str
@@ -90,18 +91,24 @@ class Row:
         return self.folder or self.root
 
     def is_obsolete_side_shell(self, ids: Container[str]) -> bool:
-        """Return whether this is a shell opened next to an agent, and it has stopped or that agent is not in `ids`."""
+        """Return whether this is a shell that was opened next to an agent and is no longer needed.
+
+        That is the case if the shell has stopped, or the agent's terminal id is not in `ids`.
+        """
         is_orphan = not self.beside.startswith("/") and self.beside not in ids
         return bool(self.beside) and (is_orphan or self.phase in FINAL_PHASES or self.phase is TerminalPhase.STOPPED)
 
     @property
     def session_name(self) -> str:
-        """The name that older clients show (docs/reference/socket.md)."""
+        """The name that older clients of the daemon's socket show for this terminal (docs/reference/socket.md)."""
         return f"sot-be-{self.slug}"
 
 
 def new_run_id(now: float, random: bytes) -> str:
-    """Return a new run id: a version 7 UUID, which sorts by time (RFC 9562). `random` must be ten bytes."""
+    """Return a new id for one start of an agent: a version 7 UUID, which sorts by time (RFC 9562).
+
+    `random` must be ten bytes.
+    """
     number = int.from_bytes(int(now * 1000).to_bytes(6, "big") + random[:10], "big")
     number = (number & ~(0xF << 76)) | (0x7 << 76)
     number = (number & ~(0x3 << 62)) | (0x2 << 62)

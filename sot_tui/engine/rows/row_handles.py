@@ -35,7 +35,10 @@ def read_identity_file_addresses(home: CommHome, engine_info: launch.EnginePaths
 
 
 def read_registered_terminal_ids(home: CommHome, host: str, rows: Iterable[Row]) -> dict[str, str]:
-    """Map each mail address (handle) that these terminals claim on this host to its terminal id in the registry."""
+    """Map each of these terminals' mail addresses (handles) to the terminal id that the registry records for it.
+
+    Registry entries of other hosts are left out.
+    """
     current = registry.read(home)
     if not isinstance(current, Registry):
         return {}

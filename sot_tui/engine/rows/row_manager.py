@@ -65,7 +65,7 @@ class TerminalRemoved:
 
 
 class RowManager(CapsuleManager):
-    """Manages all agent terminals (rows) on this machine. Usable between `begin` and `close`."""
+    """Manages this machine's agent terminals (rows). Call `load` and `start_monitoring` first, and `close` last."""
 
     def __init__(
         self,
@@ -93,7 +93,7 @@ class RowManager(CapsuleManager):
     async def load(self) -> None:
         """Load the saved agent terminals.
 
-        Their mail addresses count as taken at once, before their processes are checked.
+        Their mail addresses are reserved immediately, before it is known which of the agents are still running.
         """
         rows, errors = await self._blocking(self._store.load)
         for error in errors:
@@ -130,7 +130,7 @@ class RowManager(CapsuleManager):
     def listen(self, callback: Callable[[str, Row], None]) -> Callable[[], None]:
         """Register a callback for changes to agent terminals, and return an unsubscribe function.
 
-        The callback gets the action and the terminal. See docs/reference/socket.md.
+        The callback gets the name of the change, as listed in docs/reference/socket.md, and the terminal.
         """
         self._listeners.append(callback)
         return lambda: self._listeners.remove(callback)
@@ -158,7 +158,8 @@ class RowManager(CapsuleManager):
     def row_handle(self, row: Row) -> str:
         """Return an agent's mail address (handle).
 
-        This is the one that it declared, else the one in its identity file, else the one assigned at creation.
+        In order of preference: the address that the agent declared, the one in its identity file, or the one assigned
+        when its terminal was created.
         """
         if row.agent_handle:
             return row.agent_handle
@@ -220,7 +221,7 @@ class RowManager(CapsuleManager):
     async def _remove_ended_terminal(self, old: Row) -> TerminalRequestRefused | None:
         """Remove the terminal of an agent that has ended.
 
-        A shell opened next to it may hold unsaved work, so that is kept and attached to the folder.
+        A shell that was opened next to the agent may hold unsaved work. It is kept, and linked to the agent's folder.
         """
         for shell in self.list_rows():
             if shell.beside == old.id and (refused := await self.reconfigure(shell.id, beside=old.cwd)):
@@ -358,7 +359,7 @@ class RowManager(CapsuleManager):
     # -- requests from sessions and screens ----------------------------------------------------------------------------
 
     async def declare_handle(self, row_id: str, handle: str) -> TerminalRequestRefused | None:
-        """Assign a mail address (handle) to an agent terminal, and remove it from any other.
+        """Assign a mail address (handle) to an agent terminal, and take it away from any other terminal that has it.
 
         See docs/reference/socket.md.
         """

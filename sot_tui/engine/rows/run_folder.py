@@ -1,10 +1,11 @@
-"""The files of one run of a row: its record, its terminal recording and its last screen.
+"""The files of one run of an agent, from start to exit: its record, terminal recording and last screen.
 
-`drawer.voyage` holds the id of the row's current run, and each run is stored in `voyages/<uuid>/`
-(docs/reference/socket.md). `run.json` is written durably, because a terminal host process exits only once its end is
-recorded there. The recording is best effort and never blocks the agent. It contains output and resizes, never input.
+`drawer.voyage` holds the id of the terminal's current run, and each run is stored in `voyages/<uuid>/`
+(docs/reference/socket.md). `run.json` is written durably, because a terminal host process exits only once the agent's
+exit is recorded in that file. The recording is best effort and never blocks the agent. It contains output and resizes,
+never input.
 
-An agent run keeps at most the newest 16 MiB of its recording, and a row keeps five runs. Pruning removes only the files
+A run keeps at most the newest 16 MiB of its recording, and a terminal keeps five runs. Pruning removes only the files
 that this module creates.
 """
 
@@ -143,10 +144,10 @@ def _parse_run_record(fields: dict[str, Any]) -> RunRecord:
 
 
 def mark_run_end_reported(disk: Disk, row: str, ended: RunRecord) -> bool:
-    """Record that an agent's exit has been reported, and return whether this is the first time.
+    """Record that an agent's exit has been reported. Return True unless that was already recorded.
 
-    Every engine rediscovers ended runs at startup. If this cannot be written, the exit is reported again rather than
-    lost.
+    Each engine finds the ended agents again at startup, and uses this to avoid repeating the report. If the record
+    cannot be written, the exit is reported again rather than lost.
     """
     path, content = f"{run_path(row, ended.run)}/{_REPORTED}", f"{ended.ended}\n"
     with suppress(OSError):
@@ -174,11 +175,11 @@ def _is_valid_record_field(name: str, value: object) -> bool:
 
 
 class TerminalAlreadyRunning(NamedTuple):
-    """Another process holds this run's writer lock."""
+    """Another process holds the lock on the folder of this agent run."""
 
 
 class RunFolderWriter:
-    """Writes the files in one run's folder, while holding that folder's lock."""
+    """Writes the record, recording and last screen of one run of an agent, while holding the lock on their folder."""
 
     def __init__(self, disk: Disk, row: str, run: str, *, recorded: bool | None = None) -> None:
         self.disk = disk
@@ -201,7 +202,7 @@ class RunFolderWriter:
         return None
 
     def close(self) -> None:
-        """Release the lock. A terminal host process holds it until it exits."""
+        """Release the lock on the run's folder. A terminal host process keeps that lock until it exits."""
         if self._lock >= 0:
             self.disk.close(self._lock)
             self._lock = -1
@@ -296,9 +297,9 @@ class AsciicastRecorder:
         """Characters that could not be recorded since the last successful write."""
 
     def record_output(self, data: bytes, *, later: bool = False) -> None:
-        """Record output now, or with `later` at the next `flush`.
+        """Write the agent's output to the recording. With `later`, buffer it until the next `flush`.
 
-        An incomplete UTF-8 character is held until it is whole.
+        An incomplete UTF-8 character is held until its remaining bytes arrive.
         """
         if text := self._decode(data):
             self._buffer.append((self._clock.monotonic(), "o", text))

@@ -86,7 +86,10 @@ def find_ended_terminal(existing: Iterable[Row], root: str) -> Row | None:
 def _build_side_shell(
     home: CommHome, environ: Mapping[str, str], existing: Sequence[Row], spec: NewTerminalSpec
 ) -> Row:
-    """Describe a shell to open next to an agent. It claims no folder, label or mail address, so it is never refused."""
+    """Build the terminal record for a shell that opens next to an agent.
+
+    Such a shell reserves no folder, label or mail address, so it cannot conflict with another terminal.
+    """
     row_id = _new_terminal_id(home, environ, names.slugify(spec.label), {row.id for row in existing}, SIDE_SHELL_SUFFIX)
     row = Row(row_id, row_id, f"{spec.label} shell", spec.root, int(home.clock.now()))
     return replace(row, folder=spec.folder, beside=spec.beside, phase=TerminalPhase.STARTING)
@@ -106,9 +109,10 @@ def _choose_slug(spec: NewTerminalSpec, existing: Sequence[Row]) -> str:
 def _resolve_address_conflict(
     row: Row, others: Sequence[Row], engine_info: launch.EnginePaths, raw_host: str
 ) -> Row | TerminalRequestRefused:
-    """Keep a new agent from taking the mail address (handle) that was derived for another agent.
+    """Keep a new agent from taking another agent's generated mail address (handle).
 
-    This is checked here because concurrent starts are serialized nowhere else.
+    Returns the terminal, with a different address if needed, or a refusal. The check belongs here because this is the
+    only step that concurrent starts go through one at a time.
     """
     tiers = [names.derive_handle(os.path.realpath(row.root), raw_host, tier) for tier in names.TIERS]
     if row.agent_name in tiers and any(row.agent_name in {other.agent_name, other.agent_handle} for other in others):

@@ -142,7 +142,7 @@ def parse_terminal_record(text: str, slug: str) -> Row:
 
 
 def format_terminal_record(row: Row, other_tables: str = "") -> str:
-    """Format an agent terminal as TOML: our keys as in docs/reference/socket.md, then other programs' tables."""
+    """Format an agent terminal as TOML: sot-tui's keys (docs/reference/socket.md), then other programs' tables."""
     keys: list[tuple[str, str | bool | int]] = [
         ("workspace_id", row.id),
         ("slug", row.slug),
@@ -168,7 +168,7 @@ def format_terminal_record(row: Row, other_tables: str = "") -> str:
 
 
 def extract_other_toml_tables(text: str) -> str:
-    """Return the TOML tables that other programs wrote, verbatim. A table named like one of our keys is dropped."""
+    """Return the TOML tables that other programs wrote, verbatim. One named like a key of sot-tui's is dropped."""
     ours = config.parse_toml(format_terminal_record(Row("", "", "", "", 0)))
     lines: list[str] = []
     is_other_table, depth = False, 0

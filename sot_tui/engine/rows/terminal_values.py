@@ -1,8 +1,8 @@
-"""Value types for a row's terminal: input events, input modes, screen snapshots and scrollback.
+"""Value types for an agent's terminal: input events, input modes, screen snapshots and scrollback.
 
-Keys, mouse events and pastes are encoded in the terminal host process, because only it knows the terminal's modes. The
-capsule imports this module, so it avoids third-party packages and dataclasses. The screens import it too, so it does
-not import the terminal emulator.
+Keys, mouse events and pastes are encoded in the terminal host process, because only it knows the terminal's modes. That
+process imports this module, which therefore avoids third-party packages and dataclasses. The dashboard's screens import
+it too, so it must not import the terminal emulator.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
-"""A window's only way to an engine, and the boundary between the UI thread and the engine thread.
+"""Connects a dashboard window to an engine, across the boundary between the UI thread and the engine thread.
 
 The engine thread has its own event loop. It runs either the engine itself or the client of another process's engine
-(`host_or_client.py`), and it never waits for the UI thread. Only immutable values cross: commands, results and fleets.
-Use a `Connection` from the UI loop only.
+(`host_or_client.py`), and it never waits for the UI thread. Only immutable values pass between the threads: commands,
+results and snapshots of all agents (fleets). Use an `EngineConnection` from the UI loop only.
 """
 
 from __future__ import annotations
@@ -87,7 +87,10 @@ class EngineConnection:
     # -- the UI thread -----------------------------------------------------------------------------------------------
 
     async def load_registry_preview(self) -> bool:
-        """Show the registry's agents before `start`, since the engine is slow to import. Return whether it did."""
+        """Load the agents from the registry, to show before `start` has imported the engine, which is slow.
+
+        Return whether they were loaded.
+        """
         if not self._readonly:
             home, environ = self._home, self._environ
             self._preview = await self._pool.run(
@@ -111,9 +114,9 @@ class EngineConnection:
         await self._submit_to_engine_thread(self._settled.wait())
 
     async def close(self) -> None:
-        """Disconnect, or stop this process's engine and let another take over.
+        """Disconnect from the engine. If it runs in this process, stop it and let another process take over.
 
-        Raises the error that crashed it, if any.
+        If the engine crashed, raises the error that caused it.
         """
         if self._closed:
             return

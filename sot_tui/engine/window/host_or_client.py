@@ -104,7 +104,10 @@ class EngineProvider:
 
     @asynccontextmanager
     async def _run_local_engine(self) -> AsyncIterator[Engine]:
-        """Run an engine in this process. On exit, start a daemon if it holds the lock and no window can take over."""
+        """Run an engine in this process.
+
+        On exit, hand over to a new daemon if this engine holds the daemon lock and no other dashboard can take over.
+        """
         engine = Engine(
             self._home,
             self._environ,
@@ -137,7 +140,7 @@ class EngineProvider:
             self._last_fleet = client.fleet
 
     async def _run_read_only(self, reason: str) -> EngineSocketClient | None:
-        """Run a read-only engine until the main engine accepts this window. Take over if its lock is released."""
+        """Run a read-only engine until the main engine accepts this window, or releases the daemon lock."""
         self._hosting.rejection_reason = reason
         async with self._run_local_engine() as engine:
             while not await wait_for_event(self._closed, RECONNECT_SECS) and _is_read_only_engine(engine):
@@ -157,6 +160,6 @@ def _is_read_only_engine(engine: Engine) -> bool:
 
 
 def _has_running_window(engine: Engine) -> bool:
-    """Return whether another window can take over the engine; a stopped or remote one cannot."""
+    """Return whether another dashboard can take over the engine. One that is suspended or on another machine cannot."""
     peers = engine.server.list_clients() if engine.server else ()
     return any(peer.window and not peer.hello.remote and not processes.is_stopped(peer.pid) for peer in peers)

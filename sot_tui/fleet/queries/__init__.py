@@ -1,1 +1,1 @@
-"""Questions about one agent that subcommands answer here, and that the daemon answers for other machines."""
+"""Queries about one agent. Subcommands run them locally, and the daemon runs them on behalf of other machines."""

@@ -1,4 +1,4 @@
-"""Decides whether `sot-tui wait` is over for an agent, by the dashboard's own rules. No I/O."""
+"""Decides whether `sot-tui wait` can stop waiting for an agent, using the same states as the dashboard. No I/O."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ _STOPPED = {State.BLOCKED: "blocked", State.ERROR: "failed", State.INTERRUPTED: 
 
 
 class TurnProgress(NamedTuple):
-    """An agent's status in words and, if there is nothing more to wait for, the outcome."""
+    """A description of an agent's status, and the outcome of waiting for it (None while the wait continues)."""
 
     status: str
     outcome: str | None = None
@@ -29,7 +29,10 @@ def is_woken_by_mail(fleet: Fleet, agent: Agent) -> bool:
 
 
 def check_turn(fleet: Fleet, agent: Agent, now: float, *, turn_is_due: bool, awaits_reply: bool) -> TurnProgress:
-    """Return an agent's progress. It is not done while a turn is due for unread mail, or prompts are queued."""
+    """Return an agent's status and, if `sot-tui wait` can stop, the outcome.
+
+    The agent is not done while unread mail is about to start a turn, or while prompts are queued for it.
+    """
     status, evidence = rules.display_status(fleet, agent, now), rules.collect_state_evidence(fleet, agent)
     words = ": ".join(filter(None, (status.word, "it has unread messages" if turn_is_due else status.summary)))
     if status.state is State.YOU:

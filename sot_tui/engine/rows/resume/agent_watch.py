@@ -1,4 +1,7 @@
-"""Resumes an agent that Ctrl+Z has suspended, and records its permission mode. Both run in its terminal host."""
+"""Resumes an agent that Ctrl+Z has suspended, and records the permission mode that the agent shows.
+
+This code runs in the process that hosts the agent's terminal.
+"""
 
 from __future__ import annotations
 

@@ -45,7 +45,10 @@ def find_terminal_conversation(
 def last_permission_mode(
     home: CommHome, table: AgentDefinition, agent_env: Mapping[str, str], conversation: str, row_folder: str
 ) -> str | None:
-    """Return a conversation's last permission mode. `row_folder` is empty if it ran in another terminal."""
+    """Return the permission mode that a conversation last used, or None if it is unknown.
+
+    Pass an empty `row_folder` for a conversation that ran outside sot-tui's terminals.
+    """
     if not table.modes:
         return None
     transcripts = conversations.find_transcript_files(table, table.config_folder(agent_env), conversation)
