@@ -17,7 +17,7 @@ _MAX_ENTRIES = 4096
 
 
 class CachedUnreadCount(NamedTuple):
-    """An inbox's unread count up to byte `end`. The later fields are as in `inbox.UnreadCount`."""
+    """An inbox's unread count up to byte `end`. The fields after `end` mean the same as in `inbox.UnreadCount`."""
 
     fingerprint: tuple[object, ...] = ()
     end: int = 0
@@ -33,7 +33,7 @@ _cache: dict[str, CachedUnreadCount] = {}
 def compute_fingerprint(home: CommHome, descriptor: int, cursor: bytes, end: int) -> tuple[object, ...]:
     """Return a fingerprint of an inbox up to byte `end`, used to check that its cached unread count is still valid.
 
-    It is empty for a small inbox.
+    The fingerprint is empty for a small inbox, whose count is not cached.
     """
     if end < TAIL_BYTES:
         return ()

@@ -102,7 +102,7 @@ class TerminalViewer(Protocol):
 
 @frozen
 class TerminalUnavailable:
-    """Returned instead of a viewer when an agent has no live terminal on this machine."""
+    """Returned instead of a `TerminalViewer` when an agent has no live terminal on this machine."""
 
     sentence: str
     """Why there is no terminal, or how the row's last run ended."""
@@ -113,7 +113,7 @@ class TerminalUnavailable:
 
 
 class EngineClient(Protocol):
-    """The interface through which a screen uses an engine."""
+    """The interface through which the dashboard reads the agents' state and sends commands to an engine."""
 
     @property
     def fleet(self) -> Fleet: ...
@@ -136,7 +136,7 @@ class EngineClient(Protocol):
 
 
 class LocalEngine(EngineClient, Protocol):
-    """The interface of an engine in the same process, whose caller can say who sent each command."""
+    """The interface of an engine in the caller's own process. The caller can state who sent each command."""
 
     async def run_command(self, command: Command[_T], origin: CommandOrigin = IN_PROCESS) -> _T:
         """Run a command. The caller's permission to send it must already have been checked."""

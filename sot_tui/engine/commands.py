@@ -93,7 +93,7 @@ class RunningServices(NamedTuple):
 
 
 class CommandContext:
-    """The context passed to a command handler: the parts of the engine, and the origin of the command."""
+    """The context passed to a command handler: the engine's components, and who sent the command."""
 
     def __init__(
         self,
@@ -137,7 +137,10 @@ class CommandContext:
         return rows
 
     async def run_command(self, command: Command[T]) -> T:
-        """Run a command and log its result. A command that a handler sends from here keeps the caller's origin."""
+        """Run a command and log its result.
+
+        A command that a handler runs this way counts as sent by the original caller.
+        """
         handler = HANDLERS[type(command)]
         try:
             if command.needs_write_access() and self.core.fleet.stance is not EngineRole.HOST:

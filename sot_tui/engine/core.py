@@ -51,7 +51,7 @@ class EngineCore:
         self._executors = {name: SingleThreadExecutor(name) for name in _EXECUTORS}
 
     async def close(self) -> None:
-        """Wait for writes in progress."""
+        """Wait for the disk writes that are still running in worker threads."""
         await asyncio.gather(*(executor.close(SHUTDOWN_SECS) for executor in self._executors.values()))
 
     # -- fleet changes -------------------------------------------------------------------------------------------------
@@ -66,7 +66,7 @@ class EngineCore:
         self.apply_event(FleetFieldsUpdated(fields))
 
     def apply_event(self, event: FleetEvent) -> None:
-        """Apply an event to the fleet, log it if needed, and call the listeners after a visible change."""
+        """Apply an event to the agents' state, log it if needed, and call the listeners if the change is visible."""
         if (
             isinstance(event, ServiceRecovered) and not self.fleet.faults
         ):  # every service reports this after every round
@@ -110,7 +110,10 @@ class EngineCore:
             self._log_reclaimed_locks(cleared, description)
 
     def log_locks_reclaimed_elsewhere(self) -> None:
-        """Log the dead processes' locks that other writes cleared, unless a running `write_registry` will log them."""
+        """Log the stale locks that were cleared outside `write_registry`.
+
+        If a `write_registry` call is running, it logs them instead.
+        """
         if not self._writing:
             self._log_reclaimed_locks(registry_lock.pop_evicted_lock_holders(), "a write of our own")
 

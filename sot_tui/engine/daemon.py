@@ -67,7 +67,10 @@ def main(home: CommHome, socket: str = "", *, while_rows: bool = False, replace:
 
 
 def _replace_older_daemon(home: CommHome, hosting: HostLock) -> None:
-    """Stop an older daemon and take its lock, polling quickly so that an older dashboard does not take it first."""
+    """Stop an older daemon and take over the daemon lock.
+
+    The lock is polled rapidly, so that an open dashboard of the older version does not take it first.
+    """
     old = daemon_lock.find_current_lock_holder(home, os.environ)
     for signum in (signal.SIGTERM, signal.SIGKILL):
         if (

@@ -1,9 +1,10 @@
 """Records in the registry when an agent's dialog opens or closes, if the agent's hooks do not.
 
-These are the `dialog` and `resumed` facts. The local list does not need them, but other machines and clients have no
-other source. A dialog in a working Claude Code terminal is recorded, as the contract requires. The end of a dialog is
-recorded for every session where it is detected, because no hook runs after "No" or Esc. Each change must persist
-briefly first, because a hook fires before its dialog is drawn.
+The protocol calls these status updates the `dialog` and `resumed` facts. The local dashboard does not need them, but
+other machines and clients have no other source. An opening dialog is recorded for a Claude Code terminal in the middle
+of a turn, as the protocol requires. A closing dialog is recorded for every session where it is detected, because no
+hook runs after "No" or Esc. A change is recorded only once it has lasted briefly, because a hook fires before its
+dialog is drawn.
 """
 
 from __future__ import annotations
@@ -40,9 +41,9 @@ RETRY_SECS = 5.0
 
 
 def find_unrecorded_dialog_changes(fleet: Fleet, waited: set[str]) -> dict[Agent, StatusUpdate]:
-    """Return the status updates (dialog opened, agent resumed) that the registry has not recorded yet.
+    """Return, by agent, the status updates (dialog opened, agent resumed) that the registry does not have yet.
 
-    `waited` is updated in place: it holds the addresses of agents that were seen waiting at the recorded dialog.
+    `waited` is updated in place. It holds the addresses of agents that were seen to be blocked by a dialog.
     """
     missing: dict[Agent, StatusUpdate] = {}
     waited &= {handle for handle in waited if handle in fleet.agents and fleet.agents[handle].fact == "dialog"}

@@ -63,7 +63,10 @@ class MailCounted:
 
 @frozen
 class LockInspected:
-    """The registry lock was inspected. `reduce_fleet` fills in `seen.looks` and `seen.first_mono`."""
+    """The registry lock was inspected.
+
+    `reduce_fleet` adds how often the same lock has been seen (`seen.looks`) and since when (`seen.first_mono`).
+    """
 
     seen: LockState
     mono: float
@@ -95,7 +98,7 @@ class LogEvent:
 
 @frozen
 class EngineRoleDecided:
-    """Event: this engine now runs the services that write, or is read-only for a reason. A change is logged."""
+    """This engine has become the one that may write, or is read-only for a given reason. A change of role is logged."""
 
     role: EngineRole
     reason: str = ""
@@ -150,7 +153,7 @@ def reduce_fleet(fleet: Fleet, event: FleetEvent) -> Fleet:
 
 
 def _strip_volatile_fields(fleet: Fleet) -> tuple[Fleet, bool]:
-    """Blank out the fields that change with every poll. Any other difference repaints the screens."""
+    """Blank out the fields that change with every poll, so that they alone do not cause a repaint."""
     lock = _FREE if fleet.lock.looks == 1 else fleet.lock  # a lock seen only once is probably a write in progress
     untimed_lock = lock._replace(age_s=0.0, looks=0, first_mono=0.0, looked_at=0.0)
     return fleet._replace(registry=fleet.registry._replace(read_at=None), lock=untimed_lock), lock.is_stuck

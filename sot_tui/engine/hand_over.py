@@ -45,7 +45,7 @@ def count_running_terminals(fleet: Fleet) -> int:
 
 
 def count_agents_sending_through_daemon(fleet: Fleet, now: float) -> int:
-    """Return how many live agents in the user's own terminals need a daemon to send mail. On Linux, none does."""
+    """Return how many live agents started outside sot-tui need a daemon to send mail. On Linux this is always 0."""
     joined = (
         agent
         for agent in fleet.agents.values()
@@ -61,7 +61,10 @@ def count_dependent_agents(fleet: Fleet, now: float) -> int:
 
 
 def needs_daemon(fleet: Fleet, now: float) -> bool:
-    """Return whether a daemon must run after the window closes: for agents, merges or pushes in away mode."""
+    """Return whether a daemon must run after the dashboard closes.
+
+    It must if agents depend on it, if merges are queued, or if away mode needs it to send push notifications.
+    """
     return fleet.away or count_dependent_agents(fleet, now) > 0 or count_pending_merges(fleet.merges) > 0
 
 
@@ -86,9 +89,9 @@ class DaemonHandover:
         """The message to print once the terminal is restored; empty if there is none."""
 
     async def start_daemon_if_needed(self, fleet: Fleet, on_leave: str) -> None:
-        """Start a daemon if the `on_leave` setting says so.
+        """Start a background daemon if the `on_leave` setting calls for one.
 
-        Its value `rows` means: if an agent depends on it, a merge is queued or the user is away.
+        With the value `rows`, one is started only if an agent depends on it, a merge is queued or the user is away.
         """
         now = self._home.clock.now()
         running = count_dependent_agents(fleet, now)

@@ -87,7 +87,10 @@ async def watch_comm_home(
     mark_healthy: Callable[[], None],
     mailboxes: MailboxChangeTracker | None = None,
 ) -> None:
-    """Call `changed` after each file change. Returns if a folder is replaced or the watcher ends; call it again."""
+    """Call `changed` after each file change in the mail folder (comm home).
+
+    Returns if a watched folder is replaced or the watcher ends. The caller should then start watching again.
+    """
     folders, mailboxes, started = (home.path, home.inboxes, home.cursors), mailboxes or MailboxChangeTracker(), False
     folder_ids, local = await disk.run(
         lambda: (_get_folder_ids(folders), all(_is_on_local_disk(home, folder) for folder in folders))

@@ -77,7 +77,7 @@ class HostLock:
 
     @property
     def is_other_daemon_listening(self) -> bool:
-        """Return whether a daemon that does not hold our lock was found listening at the socket."""
+        """Return whether another daemon was found listening on the control socket without holding the daemon lock."""
         return bool(self._other_daemon)
 
     def try_to_become_host(self) -> EngineRoleDecided:
@@ -108,9 +108,9 @@ class HostLock:
         return EngineRoleDecided(EngineRole.HOST)
 
     def _check_for_other_daemon(self) -> str:
-        """Describe a daemon that serves the control socket without holding the lock; empty if there is none.
+        """Describe a daemon that serves the control socket without holding the daemon lock; empty if there is none.
 
-        That is another program's daemon, or one with another state directory. It was there first and has its own agent
+        Such a daemon belongs to another program or uses another state directory. It started first and has its own agent
         terminals, so this engine stays read-only.
         """
         try:
@@ -124,7 +124,7 @@ class HostLock:
         return f"{self._other_daemon}{self._advice}"
 
     def is_still_held(self) -> bool:
-        """Return whether the lock is held and still excludes others, which it does not once its file is deleted."""
+        """Return whether this process still holds the daemon lock. A lock whose file was deleted does not count."""
         return self._held is not None and daemon_lock.is_still_valid(self._home, self._environ, self._held)
 
     def release(self) -> None:
@@ -144,12 +144,15 @@ class HostLock:
 
 
 def get_daemon_label(environ: Mapping[str, str]) -> str:
-    """Return the daemon label that this environment selects (docs/reference/socket.md)."""
+    """Return the label that tells daemons apart: `SOT_BACKEND_LABEL`, or the default (docs/reference/socket.md)."""
     return environ.get("SOT_BACKEND_LABEL") or endpoints.DEFAULT_LABEL
 
 
 def _describe_other_daemon(home: CommHome, environ: Mapping[str, str], path: str) -> str:
-    """Ask the daemon at a socket who it is and describe it, with advice if it uses another mail folder (comm home)."""
+    """Query the daemon at a socket and return a description of it for the user.
+
+    Advice is added if that daemon uses a different mail folder (comm home).
+    """
     try:
         caller = wire.ClientIdentity(names.declared_host(environ, home.procs), "", "cli")
     except SotError:

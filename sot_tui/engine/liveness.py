@@ -57,7 +57,7 @@ class HeartbeatSchedule:
 
 
 def find_sessions_awaiting_answer(fleet: Fleet) -> list[str]:
-    """Return the addresses of running agents outside our terminals that wait for the user to answer a question."""
+    """Return the addresses of running agents that were started outside sot-tui and wait for the user's answer."""
     return sorted({question.session for question in fleet.get_mail(fleet.operator).questions} & fleet.sessions.keys())
 
 

@@ -91,7 +91,10 @@ class PushService:
         tick_s: float = TICK_SECS,
         wedged_s: float = engine_pushes.WEDGED_SECS,
     ) -> None:
-        """`what` is `dashboard` or `daemon`. `log_push` logs a line about a push, and `log_status` about the engine."""
+        """`what` names this process: `dashboard` or `daemon`.
+
+        `log_push` logs a line about one push notification, and `log_status` logs a line about the engine's state.
+        """
         self._home, self._environ, self._what = home, environ, what
         self._fleet, self._log_push, self._log_status = fleet, log_push, log_status
         self._tick_s, self._wedged_s = tick_s, wedged_s
@@ -331,9 +334,10 @@ class PushService:
     def _find_new_inbox_lines(
         self, record: PushQueueState, handle: str, total: int
     ) -> tuple[list[ScannedInboxLine], list[engine_pushes.InboxLineFingerprint]]:
-        """Return the inbox lines not yet checked for pushes, and marks to recognise them later.
+        """Return the inbox lines not yet checked for push notifications, and a marker for each line that was read.
 
-        `total` counts the inbox's complete lines.
+        The next call uses the markers to tell which lines are new. `total` is the number of complete lines in the
+        inbox.
         """
         seen = record.mail.get(handle, ())
         first = seen[0].line if seen else 0
@@ -359,7 +363,7 @@ class PushService:
         ]
 
     def _send_next_push(self) -> str | None:
-        """Send the next due push. Return None if none is due, else a warning to log, which is "" if all went well."""
+        """Send the next due push notification. Return None if none is due, "" on success, or else a warning to log."""
         record = self._require_push_record()
         push = engine_pushes.next_due_push(record, self._home.clock.now())
         if push is None or self._stopped:

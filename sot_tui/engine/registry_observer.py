@@ -92,7 +92,7 @@ class RegistryObserver:
         return LockCleared(record, by, self._home.clock.now())
 
     def recover_lock(self, record: str) -> LockRecoveryResult:
-        """Clear the lock if it still holds `record` and this machine can still prove that the holder is dead."""
+        """Clear the registry lock if its content still equals `record` and its holder is still provably dead."""
         inspection = lock_inspection.inspect_lock(self._home)
         if inspection.state is LockFileState.FREE:
             return LockRecoveryResult(LockRecoveryStatus.ANOTHER, f"{ANOTHER_WRITER}: the registry lock is free")

@@ -1,1 +1,1 @@
-"""The engine's side of the answer channels: agents' requests, the user's answers, and new-mail notices."""
+"""Engine code that lists agents' questions, passes the user's answers back, and tells agents about new mail."""

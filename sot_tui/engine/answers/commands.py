@@ -62,7 +62,7 @@ async def _set_away(context: CommandContext, command: needs.SetAway) -> CommandO
 
 @handles(needs.MarkTurnSeen, log=EventTopic.DONE)
 async def _mark_seen(context: CommandContext, command: needs.MarkTurnSeen) -> CommandOutcome:
-    """Mark a finished turn as seen wherever it is recorded: on another machine, locally, or in the registry."""
+    """Mark a finished turn as seen, wherever that is stored: on another machine, locally or in the registry."""
     core, key = context.core, command.handle
     fleet, rows = core.fleet, context.running.rows()
     if rules.is_done_on_other_machine(fleet, key):
@@ -118,7 +118,7 @@ async def _snooze_waiting_agent(context: CommandContext, command: needs.SnoozeNe
 
 
 def _may_be_snoozed(fleet: Fleet, handle: str) -> bool:
-    """Return whether an agent's snooze may still apply. That is unknown until its mail has been counted."""
+    """Return whether an agent's snooze may still apply. Until its unread mail is counted, assume that it does."""
     agent = rules.find_agent(fleet, handle)
     if agent is None:
         return False

@@ -1,4 +1,4 @@
-"""Reads the numbered options of a Claude Code dialog from our terminal or from tmux, without typing."""
+"""Reads the numbered options of a Claude Code dialog from a sot-tui terminal or a tmux pane, without typing."""
 
 from __future__ import annotations
 

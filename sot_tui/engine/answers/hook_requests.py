@@ -76,7 +76,7 @@ class HookRequestHandler:
     async def serve(
         self, message: HookInput, pid: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
     ) -> None:
-        """Keep the request from the hook process `pid` listed until it is resolved."""
+        """List the request that the hook process `pid` has sent, until it is answered or its dialog closes."""
         agent, event = catalog.get_agent_definition(message.get_str("agent")).key, message.get_object("event")
         form = hook_forms.form_from_hook_request(agent, event.fields)
         is_claude, is_hidden = agent == claude.TABLE.key, message.is_true("hidden")
@@ -112,7 +112,10 @@ class HookRequestHandler:
         return claude_choices.DialogContext(labels, folder, bool(managed_in))
 
     async def _find_ancestor_session(self, pid: int, agent: str, session_id: str) -> Session | None:
-        """Return the session if its agent is an ancestor of process `pid`. Rescans once, as it may be new."""
+        """Return the session with this id if its agent is an ancestor of process `pid`, else None.
+
+        If there is no match, sessions are scanned once more, because the session may have just started.
+        """
         ancestors = await self._pool.run(lambda: set(processes.iter_ancestors(pid)))
 
         def find() -> Session | None:
@@ -168,9 +171,10 @@ class _HookRequest:
         core, waiting = self._core, self._pending
 
         def should_release() -> bool:
-            """Return whether to let the hook exit.
+            """Return whether to let the hook exit without an answer.
 
-            One that hides the dialog waits only while the user is away and can answer.
+            Some hooks keep the agent's own dialog hidden while they run. Those may wait only while the user is away and
+            the request can be answered remotely.
             """
             return self._message.is_true("hidden") and not (core.fleet.away and self.has_answers)
 
@@ -245,7 +249,7 @@ class _HookRequest:
         return "" if self._confirmed else TOO_LATE
 
     async def _refresh_diff(self, *, is_answering: bool = False) -> None:
-        """Show a new diff under a new id if the edited file has changed."""
+        """If the file that the agent wants to edit has changed, show the updated diff under a new request id."""
         if not self._path or (file := await self._in_thread(self._read_file)) == self._file:
             return
         request_id, form = await self._in_thread(partial(self._build_request_form, file))

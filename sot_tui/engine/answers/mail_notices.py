@@ -1,8 +1,8 @@
-"""Notifies idle sessions of new mail, following `fleet.notice_policy`.
+"""Notifies idle agent sessions of new mail, following `fleet.notice_policy`.
 
-For a session with a mail signal file, the engine only signals. The session's hook claims the batch of mail, and until
-it does the signal is repeated with backoff. For Codex the engine claims the batch itself, and releases the claim if the
-notice was not accepted.
+Whoever announces a batch of mail claims it first, so that it is announced only once. If a session's hook watches a
+signal file, the engine only signals through that file, and repeats this with backoff until the hook has claimed the
+batch. For Codex the engine claims the batch itself, and releases the claim if Codex did not accept the notice.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ QUEUE_SECS = 20.0
 
 @dataclass(slots=True)
 class _UnannouncedMail:
-    """One session's unread mail, and the attempts to notify it."""
+    """One agent session's unread mail, and the attempts made to tell the session about it."""
 
     session: str
     total: int = -1

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 
 async def answer_mail_question(core: EngineCore, mailroom: MailService, command: AnswerNeed) -> CommandOutcome | None:
-    """Send the answer to a mailed question. Return None if no question has the command's id."""
+    """Send the user's answer to a question that an agent asked by mail. Return None if the question id is unknown."""
     home, operator = core.home, core.fleet.operator
 
     def send() -> CommandOutcome | None:

@@ -141,7 +141,10 @@ class PhoneButtonService:
         return waiting
 
     async def _read_screens(self) -> None:
-        """Read the dialogs that only keystrokes can answer, once and after a delay: reading may resize the terminal."""
+        """Read from agents' screens the dialogs that only keystrokes can answer.
+
+        Reading may resize the terminal, so each dialog is read only once, after it has been open for a while.
+        """
         fleet, now = self._core.fleet, self._home.clock.monotonic()
         shown: dict[tuple[object, ...], AgentRequest] = {}
         for row in fleet.rows.values():
@@ -349,7 +352,10 @@ class PhoneButtonService:
         self._changed.set()
 
     async def _is_button_still_valid(self, need: AgentRequest, offer: PushedButtons, number: int) -> bool:
-        """Return whether a tapped button would still be offered now: a symlink or the allow-list may have changed."""
+        """Return whether a tapped button would still be offered now.
+
+        A symlink or the allow-list may have changed since the notification was sent.
+        """
         compose = partial(
             self._compose_push, need, self._make_push_envelope(offer.title, offer.tag), confirming=offer.confirms
         )

@@ -1,7 +1,7 @@
-"""Lists Codex's "Implement this plan?" prompt as a request, together with the plan.
+"""Lists Codex's "Implement this plan?" prompt as a request for the user, together with the plan.
 
-In one of our terminals, the options are read from the on-screen menu and the answer is typed. In any other terminal the
-user has to answer there.
+If Codex runs in a terminal that sot-tui started, the options are read from the on-screen menu and the answer is typed
+for the user. Otherwise the user has to answer in Codex's own terminal.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ class CodexPlanRequests:
         self._pending: dict[ProposedPlan, PendingRequest] = {}
 
     async def update(self, plans: Sequence[ProposedPlan], fleet: Fleet) -> None:
-        """Add and remove requests, so that they match the plans whose menu is open."""
+        """Add and remove pending requests, so that there is one for each plan whose approval menu is open."""
         with_menu = {row.id for row in fleet.rows.values() if row.screen.kind == DialogKind.PLAN.value}
         waiting = [plan for plan in plans if not plan.row or plan.row in with_menu]
         for settled in self._pending.keys() - waiting:
@@ -70,7 +70,10 @@ class CodexPlanRequests:
         )
 
     async def _type_answer(self, row: str, shown: ParsedDialog | None, reply: FormReply) -> str:
-        """Type the answer. The menu is read again, because its selection may have moved since it was shown."""
+        """Choose the user's answer in Codex's plan menu by sending keys.
+
+        The menu is read again first, because the highlighted option may have moved since the user saw it.
+        """
         rows, menu = self._rows(), await self._read_plan_menu(row)
         if (
             rows is None

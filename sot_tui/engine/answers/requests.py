@@ -1,4 +1,4 @@
-"""Agents' requests that await the user's answer. Each accepts one answer, sent back the way it came."""
+"""Agents' requests that await the user's answer. Each accepts one answer, sent over the channel it arrived on."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ class PendingRequest:
 
     @property
     def shown_form(self) -> RequestForm:
-        """The form to display. It has no answer options if it cannot be shown in full."""
+        """The question and options to display. The options are left out if the request cannot be shown in full."""
         return self.form if self.form.fits_size_limits else self.form.without_answers()
 
     @property

@@ -53,7 +53,7 @@ async def read_screen_requests(
 async def answer_with_keys(
     dialogs: TerminalDialogs, rows: RowManager, fleet: Fleet, now: float, command: AnswerNeed
 ) -> CommandOutcome:
-    """Answer the on-screen dialog with the command's id, or explain why it cannot be answered.
+    """Type the answer to the on-screen dialog whose id is in `command`, or explain why it cannot be answered.
 
     Raises RefusedError if the answer is invalid for the dialog.
     """

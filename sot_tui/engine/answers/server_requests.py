@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 class CodexServerRequests:
     """Lists and answers the requests of Codex's servers.
 
-    The connections belong to the thread that scans sessions, and `in_scan_thread` runs a function there.
+    Only the thread that scans sessions may use the server connections. `in_scan_thread` runs a function in that thread.
     """
 
     def __init__(

@@ -1,7 +1,7 @@
 """Closes a Codex sub-agent's dialog after its request was answered through the Codex server.
 
-Codex leaves the dialog open, so the agent would again be listed as waiting for the user. It is closed by choosing No,
-which the server ignores. This works only in our own terminals.
+Codex leaves the dialog open, so the agent would again be listed as waiting for the user. The dialog is closed by
+choosing No, which the server ignores. This works only in terminals that sot-tui started.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ class SubagentDialogCloser:
         self._core, self._dialogs, self._rows = core, dialogs, rows
 
     async def find(self, session: str, subagent: str) -> AnswerDialog | None:
-        """Return the keypress that closes the dialog, if the screen shows the only request of this sub-agent."""
+        """Return the keypress that closes this sub-agent's dialog, if it has just one request and that is on screen."""
         fleet, rows = self._core.fleet, self._rows()
         row = next((line.row for line in fleet.sessions.values() if line.id == session and line.row), None)
         count = sum((request.session, request.asker) == (session, subagent) for request in fleet.requests.values())
@@ -42,6 +42,6 @@ class SubagentDialogCloser:
         return AnswerDialog(row, offer.keys[-1], offer.lines) if is_its_dialog else None
 
     async def close(self, keypress: AnswerDialog) -> None:
-        """Press the key if the same dialog is still open."""
+        """Send the keypress that `find` returned, if the same dialog is still open."""
         if rows := self._rows():
             await self._dialogs.answer(rows, keypress)

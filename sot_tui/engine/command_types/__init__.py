@@ -1,1 +1,1 @@
-"""The commands that a window can send and their results, by subject. `engine.client` exports them all."""
+"""The commands that a dashboard can send to the engine, and their results. `engine.client` exports them all."""

@@ -68,7 +68,7 @@ class Command(Generic[T]):
         return self.spec.access not in (READS, WRITES)
 
     def failed(self, reason: str) -> T:
-        """Return a failure result. Unlike `refused`, it does not claim that nothing was done."""
+        """Return this command's result for a failure. Unlike with `refused`, the command may have been partly run."""
         result: T = self.spec.result.failure(reason)
         return result
 

@@ -15,7 +15,7 @@ CONVERSATIONS_LIMIT, FINISHED_TASKS_LIMIT = 1000, 10_000
 
 @frozen
 class ConversationPage(ResultWithError):
-    """Consecutive entries of a conversation log, oldest first, and the positions between which they were read."""
+    """Consecutive entries of a conversation log, oldest first, with their start and end positions in the log."""
 
     entries: tuple[TranscriptEntry, ...] = ()
     start: int = 0
@@ -31,7 +31,7 @@ class ConversationPage(ResultWithError):
 
 @frozen
 class ReadConversationPage(Command[ConversationPage], name="read_conversation", access=READS):
-    """Return a part of the log of a listed agent, or of a conversation that a search has found."""
+    """Return a part of a conversation log. It must belong to an agent in the list, or have been found by a search."""
 
     agent: str
     path: str
@@ -48,7 +48,7 @@ class ReadConversationPage(Command[ConversationPage], name="read_conversation", 
 
 
 class FoundConversation(NamedTuple):
-    """A past conversation, and the message in it that a search or a listing found."""
+    """A past conversation, with the message that matched a search or that represents it in a listing."""
 
     agent: str
     id: str
@@ -80,7 +80,7 @@ class ConversationSearchResults(ResultWithError):
 class SearchConversations(
     UsesCallerEnvironment, Command[ConversationSearchResults], name="search_conversations", access=READS
 ):
-    """Search past conversations, or fetch more results. A search stops when nobody fetches them."""
+    """Start a search of past conversations, or fetch more of its results. It stops if its results are not fetched."""
 
     search_id: str
     """Chosen by the caller. The first command with an id starts the search."""
@@ -142,7 +142,7 @@ class ListFinishedWork(UsesCallerEnvironment, Command[FinishedWork], name="list_
 
 @frozen
 class ResumeFolders(ResultWithError):
-    """Where a past conversation can continue if its own folder will not do."""
+    """Other folders in which to resume a past conversation, if its original folder is gone or not allowed."""
 
     repository: str = ""
     """If its folder was in a worktree that has been removed, that worktree's repository."""
@@ -153,7 +153,7 @@ class ResumeFolders(ResultWithError):
 
 @frozen
 class FindResumeFolders(Command[ResumeFolders], name="find_resume_folders", access=READS):
-    """Return the other folders in which a past conversation could continue."""
+    """Return the folders in which a past conversation could be resumed instead of its original one."""
 
     folder: str
     past: PastConversation
@@ -161,6 +161,6 @@ class FindResumeFolders(Command[ResumeFolders], name="find_resume_folders", acce
 
 @frozen
 class CreateSubstituteFolder(Command[CommandOutcome], name="create_substitute_folder", access=WRITES):
-    """Create the substitute folder that `find_resume_folders` proposed."""
+    """Create the folder that `FindResumeFolders` proposed for resuming a conversation outside its original folder."""
 
     folder: str

@@ -15,7 +15,7 @@ class ContinueStoppedAgents(
     access=USER_ONLY,
     if_refused="nothing was changed",
 ):
-    """Prompt every interrupted or rate-limited agent on this machine to continue, unless its limit still applies."""
+    """Tell this machine's interrupted or rate-limited agents to continue, except those still at their usage limit."""
 
     early: bool = False
     """Also prompt agents whose limit still applies."""

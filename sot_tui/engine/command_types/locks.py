@@ -42,8 +42,8 @@ class InspectAllLocks(Command[AllLockStates], name="look_at_locks", access=READS
 class PauseRegistryWrites(Command[CommandOutcome], name="rest_writes", access=WRITES):
     """Pause the engine's own registry writes while a lock recovery dialog is open, or resume them.
 
-    Every writer reclaims a dead holder's lock. That includes the engine's `last_seen` update, which must not race the
-    user.
+    Any write to the registry clears a lock whose holder has died. Without the pause, the engine's periodic `last_seen`
+    update could clear the lock while the user is still deciding.
     """
 
     rest: bool

@@ -9,7 +9,7 @@ from sot_tui.engine.command_types.rows import UsesCallerEnvironment
 
 @frozen
 class HookSetupPreview(ResultWithError):
-    """What `sot-tui setup` would change."""
+    """A summary of the changes that `sot-tui setup` would make, for the user to confirm."""
 
     summary: tuple[tuple[str, str], ...] = ()
     """Labelled lines for the user to confirm; empty if there is nothing to do."""
@@ -26,14 +26,14 @@ class PreviewHookSetup(UsesCallerEnvironment, Command[HookSetupPreview], name="p
 
 @frozen
 class ApplyHookSetup(UsesCallerEnvironment, Command[CommandOutcome], name="apply_hook_setup", access=USER_ONLY):
-    """Do what `sot-tui setup` does, unless that differs from the summary that the user confirmed."""
+    """Install hooks as `sot-tui setup` does. Refused if the changes differ from the summary that the user confirmed."""
 
     confirmed: tuple[tuple[str, str], ...]
 
 
 @frozen
 class PushSetupPreview(ResultWithError):
-    """The current push settings, and what saving an address would change."""
+    """The current push notification settings, and the changes that saving a push address would make."""
 
     saved_address: str = ""
     address_file: str = ""
@@ -46,12 +46,12 @@ class PushSetupPreview(ResultWithError):
 
 @frozen
 class PreviewPushSetup(UsesCallerEnvironment, Command[PushSetupPreview], name="preview_push_setup", access=READS):
-    """Return the saved push address, and what saving one would change."""
+    """Return the saved address for push notifications, and the changes that saving an address would make."""
 
 
 @frozen
 class ApplyPushSetup(UsesCallerEnvironment, Command[CommandOutcome], name="apply_push_setup", access=USER_ONLY):
-    """Save a push address, add the hooks that pushes need, and send a test."""
+    """Save the address for push notifications, install the agent hooks that they need, and send a test notification."""
 
     address: str
     confirmed_agents: str

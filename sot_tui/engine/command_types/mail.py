@@ -13,7 +13,7 @@ from sot_tui.engine.command_types.frozen_dataclass import frozen
 
 @frozen
 class SendMessage(Command[CommandOutcome], name="send", access=WRITES, if_refused="nothing was sent"):
-    """Send a message from the user's own address. The outcome's text is the protocol's result line."""
+    """Send a message from the user's address. The result's text is the mail protocol's status line."""
 
     to: str
     text: str
@@ -28,7 +28,7 @@ class SendMessage(Command[CommandOutcome], name="send", access=WRITES, if_refuse
 
 
 class MessageKind(Enum):
-    """How a line in an inbox relates to the inbox's owner (FRM-11, FRM-12)."""
+    """Whether an inbox line is addressed to the inbox's owner, is a broadcast, or is neither (FRM-11, FRM-12)."""
 
     DIRECTED = "to you"
     BROADCAST = "to all"
@@ -39,7 +39,7 @@ class MessageKind(Enum):
 
 
 class YesNoUnknown(Enum):
-    """A fact about a message that may be unknown. Unknown is never shown as "no"."""
+    """A yes-or-no property of a message that may also be unknown. Unknown is never shown as "no"."""
 
     YES = "yes"
     NO = "no"
@@ -109,7 +109,8 @@ class MessagePage(CommandResult):
 class ReadInbox(Command[MessagePage], name="open_mail", access=READS):
     """Read an inbox, without marking anything as read.
 
-    A poll, allowed only on the user's own inbox, also identifies the batch of messages for `AdvanceCursor`.
+    With `poll`, which is allowed only on the user's own inbox, the result also identifies the batch of new messages, so
+    that `AdvanceCursor` can mark them as read later.
     """
 
     handle: str
@@ -154,7 +155,7 @@ class MarkMessageOpened(Command[CommandOutcome], name="mark_opened", access=WRIT
 
 @frozen
 class MailSearchPosition:
-    """The position of a search: the remaining inboxes, and an offset in the first of them."""
+    """Where a mail search continues: the inboxes still to search, and an offset in the first of them."""
 
     left: tuple[str, ...]
     end: int | None = None

@@ -9,7 +9,7 @@ from sot_tui.engine.command_types.rows import UsesCallerEnvironment
 
 @frozen
 class ShownMerge:
-    """The facts of a plan that the user confirms. A merge is refused if one of them has changed by its turn."""
+    """The details of a merge plan as the user confirmed them. The merge is refused if they change before it runs."""
 
     agent: str
     name: str
@@ -44,7 +44,7 @@ class MergeChoices:
 
 @frozen
 class MergeDescription:
-    """What a merge would do under one combination of choices."""
+    """What a merge would do with one combination of options: method, clean-up, and committing uncommitted work."""
 
     method: str
     clean: bool
@@ -63,7 +63,7 @@ class MergeDescription:
 
 @frozen
 class MergePreview:
-    """The plan for one agent's branch under every combination of choices, or the reason why there is none."""
+    """The merge plan for one agent's branch, for each combination of options, or the reason why it has no plan."""
 
     agent: str
     name: str
@@ -110,7 +110,7 @@ class MergeRequest:
 
 @frozen
 class QueueMerges(UsesCallerEnvironment, Command[CommandOutcome], name="queue_merges", if_refused="nothing was merged"):
-    """Add confirmed merges to the queue. It returns once they are stored; the fleet's `merges` shows their progress."""
+    """Add confirmed merges to the queue, and return once they are stored. `Fleet.merges` shows their progress."""
 
     batch: str
     """Chosen by the sender, so that repeating a command whose reply was lost queues nothing twice."""
@@ -119,7 +119,7 @@ class QueueMerges(UsesCallerEnvironment, Command[CommandOutcome], name="queue_me
 
 @frozen
 class CancelMerges(Command[CommandOutcome], name="cancel_merges", access=USER_ONLY, if_refused="nothing was cancelled"):
-    """Cancel waiting merges and stop running ones. A merge whose target is already moving is completed."""
+    """Cancel waiting merges and stop running ones. A merge that is already updating its target branch is completed."""
 
     ids: tuple[str, ...]
 
@@ -135,7 +135,7 @@ class DismissMerge(Command[CommandOutcome], name="dismiss_merge", access=USER_ON
 
 @frozen
 class MergeOutput(ResultWithError):
-    """The end of what a merge's hooks, set-up and check have printed."""
+    """The last part of the output of a merge's git hooks, set-up command and check command."""
 
     lines: tuple[str, ...] = ()
     fix_prompt: str = ""
@@ -171,7 +171,7 @@ class PlanMergeUndo(UsesCallerEnvironment, Command[MergeUndoPreview], name="plan
 
 @frozen
 class UndoMerge(UsesCallerEnvironment, Command[CommandOutcome], name="undo_merge", if_refused="nothing was undone"):
-    """Take back the last merge in a repository, if it landed this commit, is not pushed and has nothing built on it."""
+    """Undo a repository's last merge if it produced this commit, is not pushed and has no commits on top."""
 
     repository: str
     commit: str

@@ -1,4 +1,4 @@
-"""Commands that answer, clear or snooze needs: the things that agents are waiting on the user for."""
+"""Commands that answer, clear or snooze an agent's request for the user's attention (a need)."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ class RowDialog(ResultWithError):
 
 @frozen
 class ReadWholeDialog(Command[RowDialog], name="read_whole_dialog", access=READS):
-    """Return the full text of a truncated dialog, by briefly making the agent's terminal taller."""
+    """Return the full text of a dialog that is cut off on screen, by briefly making the agent's terminal taller."""
 
     row: str
 
@@ -93,7 +93,7 @@ class AnswerNeed(Command[CommandOutcome], name="answer_need", access=USER_ONLY, 
 
 @frozen
 class KeyOnlyDialogs(CommandResult):
-    """The dialogs that can only be answered by typing keys, each with the key of its list entry."""
+    """The dialogs that only keystrokes can answer, each paired with its agent's id in the dashboard's list."""
 
     requests: tuple[tuple[str, Request], ...] = ()
 

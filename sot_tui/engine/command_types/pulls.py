@@ -1,7 +1,7 @@
 """Commands that plan and take a pull request's next step, and read its feedback.
 
-They wait for the network and for the project's check, so each starts a job and returns at once. The caller then repeats
-`WaitForPullRequestJob` until the job is done.
+These commands can be slow, as they wait for the network and for the project's check command. So each starts a
+background job and returns at once. The caller then repeats `WaitForPullRequestJob` until the job is done.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ MAX_PLAN_LINES = 1000
 
 @frozen
 class PullRequestPreview:
-    """A pull request's next step, as the dialog shows it. All of its text is untrusted."""
+    """The next step for a pull request (open, update, merge or clean up), for display. All of its text is untrusted."""
 
     fingerprint: str
     """Identifies this plan in `RunPullRequestStep`."""
@@ -51,7 +51,7 @@ class FeedbackPreview:
 
 @frozen
 class PullRequestJob(CommandResult):
-    """The progress of a job, and its result once it is done."""
+    """The progress of a background pull request command, and its result once it is done."""
 
     id: str = ""
     done: bool = False
@@ -71,7 +71,7 @@ class PullRequestJob(CommandResult):
 
 @frozen
 class PlanPullRequest(UsesCallerEnvironment, Command[PullRequestJob], name="plan_pull_request", access=USER_ONLY):
-    """Ask GitHub about an agent's branch, and work out whether to open, update, merge or clean up."""
+    """Ask GitHub about an agent's branch, and plan the next step: open, update or merge a pull request, or clean up."""
 
     agent: str
     into: str = ""
@@ -112,14 +112,14 @@ class WaitForPullRequestJob(Command[PullRequestJob], name="wait_for_pull_request
 
 @frozen
 class CancelPullRequestJob(Command[CommandOutcome], name="cancel_pull_request_job", access=WRITES):
-    """Stop a job's check. A push or merge that has begun is completed."""
+    """Stop a pull request job during the project's check command. A push or merge that has begun is completed."""
 
     id: str
 
 
 @frozen
 class MarkFeedbackHandled(Command[CommandOutcome], name="mark_feedback_handled", access=WRITES):
-    """Record that these items of a pull request's feedback no longer need the user."""
+    """Mark these items of a pull request's feedback as handled, so that they no longer ask for the user's attention."""
 
     agent: str
     feedback_ids: tuple[str, ...]

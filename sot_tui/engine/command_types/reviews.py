@@ -17,7 +17,7 @@ class RefreshGitStatus(Command[CommandOutcome], name="refresh_git_status", acces
 
 @frozen
 class StoredReview(ResultWithError):
-    """What the user has written and marked in the review of one folder."""
+    """The user's comments and "viewed" marks in the code review of one folder."""
 
     comments: tuple[ReviewComment, ...] = ()
     seen: ReviewedVersion = ReviewedVersion()
@@ -29,7 +29,7 @@ class StoredReview(ResultWithError):
 
 @frozen
 class LoadReview(Command[StoredReview], name="load_review", access=READS):
-    """Return the comments and marks of a folder's review."""
+    """Return the user's comments and "viewed" marks in a folder's code review."""
 
     folder: str
 
@@ -99,7 +99,7 @@ class MarkChangesSeen(Command[CommandOutcome], name="mark_changes_seen", access=
 
 @frozen
 class MarkFileViewed(Command[CommandOutcome], name="mark_file_viewed", access=WRITES):
-    """Set or clear the viewed mark of one change of one file."""
+    """Mark a changed file as viewed in a code review, or clear the mark. `fingerprint` identifies the file's change."""
 
     folder: str
     fingerprint: str

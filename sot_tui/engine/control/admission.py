@@ -105,7 +105,10 @@ class HandshakeValidator:
         )
 
     def _check_comm_home(self, hello: ClientHello) -> HandshakeRejection | None:
-        """Reject a client on this machine that uses another mail folder (comm home). Other machines have their own."""
+        """Reject a client on this machine whose mail folder (comm home) differs from the daemon's.
+
+        Clients on other machines are not checked, because each machine has its own folder.
+        """
         if not hello.comm_home or hello.comm_home == self._comm_home or hello.host.lower() != self._host.lower():
             return None
         return HandshakeRejection(
@@ -118,7 +121,7 @@ class HandshakeValidator:
 
 
 def _check_dashboard_version(hello: ClientHello) -> HandshakeRejection | None:
-    """Reject an old sot-tui dashboard that would fail on the first unknown field. It shows this message instead."""
+    """Reject a dashboard so old that it would fail on fields it does not know. It displays the rejection instead."""
     if hello.lenient or hello.client_id != "sot-tui" or not hello.name.startswith("dashboard-"):
         return None
     return HandshakeRejection("outdated_window", f"sot-tui was upgraded: {versions.REOPEN}")

@@ -89,7 +89,7 @@ class PeerConnection:
     async def read_frame(self, *, skip_banner: bool = False) -> DaemonFrame | None:
         """Return the next frame, or None at EOF. Raises ConnectionDropped for a line that is not a frame.
 
-        With `skip_banner`, such lines are skipped instead, since a login may print text before the first frame.
+        With `skip_banner`, lines that are not frames are skipped, since a login may print text before the first frame.
         """
         while True:
             line = await self._read_line()
@@ -128,7 +128,10 @@ class PeerConnection:
     # -- writing -------------------------------------------------------------------------------------------------------
 
     def send(self, data: bytes) -> asyncio.Future[bool]:
-        """Queue a frame. Once it is written or the peer is gone, the future resolves to whether any of it was sent."""
+        """Queue a frame, and return a future for whether any of its bytes were sent.
+
+        The future resolves once the frame is written or the peer has disconnected.
+        """
         sent: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
         if self._closed:
             sent.set_result(False)
@@ -183,7 +186,7 @@ class PeerConnection:
         await self.send(b"")
 
     def drop(self, reason: str) -> None:
-        """Abort the connection at once, and release everything that waits for a frame to be written."""
+        """Abort the connection at once, and wake all callers that are waiting for a frame to be written."""
         if self._closed:
             return
         self.drop_reason = reason

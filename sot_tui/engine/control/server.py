@@ -274,7 +274,10 @@ class ControlServer:
         accepted.close()
 
     def _evict_connection(self, pid: int) -> bool:
-        """Close one connection of a process, other than `pid`, that has too many open. Return whether it did."""
+        """Make room for a connection from `pid` by closing one of another process that has too many open.
+
+        Return whether a connection was closed.
+        """
         index = processes.choose_connection_to_evict([holder for holder, _ in self._connection_tasks.values()], pid)
         if index is None:
             return False
@@ -508,7 +511,7 @@ class ControlServer:
             self.publish("workspace.changed", row_ops.build_row_changed_event(action, row))
 
     async def get_link_status(self) -> LinkStatus:
-        """Return the status of the link to the machine that relays messages (the hub), and of links to this machine."""
+        """Return the status of this machine's connection to the mail relay (hub), and of those from other machines."""
         linked = self._hub.linked_hosts()
         shown = tuple(sanitize(host, links.MAX_REASON_CHARS) for host in linked)
         return self._link()._replace(linked=shown, missing=await self._hub.missing_hosts(linked))
@@ -518,7 +521,10 @@ class ControlServer:
         self._on_window_count(sum(connection.window for connection in self._admitted))
 
     def notify_fleet_changed(self) -> None:
-        """Tell subscribed clients that the agents' state has changed. Each is told once, until it fetches again."""
+        """Tell subscribed clients that the agents' state has changed.
+
+        A client gets no further notification until it has fetched the new state.
+        """
         for connection in tuple(self._admitted):
             if connection.wants_changes:
                 connection.wants_changes = False

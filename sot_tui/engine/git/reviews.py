@@ -1,6 +1,6 @@
 """Serves code reviews to dashboards, and ends the review of a worktree that has been removed (decision 0073).
 
-Comments that were never sent then become a draft, so that the user decides what happens to them.
+When a review ends this way, its unsent comments are saved as a message draft, so that the user can still send them.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ _SLOW_STATUS_SECS = 0.08
 
 
 class ReviewService:
-    """Reads diffs and stores comments and marks for the changes screens of all dashboards."""
+    """Reads diffs, and stores review comments and "viewed" marks, on behalf of all connected dashboards."""
 
     def __init__(self, core: EngineCore, git: GitStatusService, drafts: WindowStateStore) -> None:
         self._core, self._git, self._drafts = core, git, drafts
@@ -102,7 +102,7 @@ class ReviewService:
     # -- comments and marks --------------------------------------------------------------------------------------------
 
     async def load_review(self, folder: str) -> StoredReview:
-        """Return a folder's comments and marks. Those of an earlier worktree at the same path are left out."""
+        """Return a folder's review comments and "viewed" marks, but not an earlier worktree's at the same path."""
         store = ReviewStore(self._core.environ, folder)
         if await self._run_in_store_thread(store.is_worktree_removed):
             if self._may_write:
@@ -167,7 +167,7 @@ class ReviewService:
 
 
 def _refuse_on_error(function: Callable[[], T]) -> T:
-    """Call a function, and turn a failure of git or the disk into the error that fails a command."""
+    """Call a function, and raise a git or disk error as RefusedError, which becomes the command's failed result."""
     try:
         return function()
     except (UnreadableError, OSError) as error:

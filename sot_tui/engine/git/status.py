@@ -1,7 +1,7 @@
 """Keeps the git status and the predicted conflicts of the agents' folders up to date (decisions 0049 and 0073).
 
-Git runs for a folder when it first appears, when an agent's turn ends there, when its `.git` changes and when it is
-selected. The selected folder never waits for the others. While no dashboard is open, git does not run at all.
+Git runs for a folder when it first appears, when an agent in it ends a turn, when its `.git` changes and when the user
+selects it. The selected folder never waits for the others. While no dashboard is open, git does not run at all.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ _MID_TURN = (State.WORKING, State.BLOCKED)
 
 
 class _AgentTurn(NamedTuple):
-    """Where an agent works and what it is doing."""
+    """An agent's working folder and current activity, used to notice when its turn ends."""
 
     folder: str
     state: State
@@ -112,7 +112,7 @@ class GitStatusService:
     # -- deciding what to read -----------------------------------------------------------------------------------------
 
     async def _follow_agents(self, mark_healthy: Callable[[], None]) -> None:
-        """Queue new folders, and those where a turn has ended. Returns when the last dashboard has closed."""
+        """Queue a git refresh for new agent folders and after each finished turn, until the last dashboard closes."""
         changed = asyncio.Event()
         stop_listening = self._core.listen(changed.set)
         changed.set()
@@ -179,7 +179,7 @@ class GitStatusService:
             self.store_snapshot(folder, await self.pool.run(partial(changes.read_changes, folder)))
 
     def store_snapshot(self, folder: str, snapshot: GitSnapshot) -> None:
-        """Publish a folder's git state, unless a newer one is already known or no agent works there."""
+        """Publish a folder's git state, unless a newer state is already known or no agent works in the folder."""
         previous = self.snapshots.get(folder)
         if folder not in self._folders or (previous and snapshot.at < previous.at <= self._core.home.clock.now()):
             return

@@ -38,7 +38,7 @@ _THREADS = 4
 
 
 class _RunningSearch:
-    """A search whose thread appends to `found`."""
+    """A conversation search in progress. Its background thread appends the hits to `found`."""
 
     def __init__(self, archive: TranscriptArchive, request: SearchConversations, pool: GrowingThreadPool) -> None:
         self.archive = archive
@@ -74,7 +74,10 @@ class HistoryService:
         self._page_pool.close()
 
     async def read_page(self, fleet: Fleet, request: ReadConversationPage) -> ConversationPage:
-        """Read a part of a conversation log. Raises RefusedError for any other file."""
+        """Read a part of a conversation log.
+
+        Raises RefusedError unless the log belongs to a listed agent or was reported by a search.
+        """
         wanted = (request.agent, request.path)
         is_listed = any((session.agent, session.transcript) == wanted for session in fleet.sessions.values())
         if not (is_listed or wanted in self._reported_logs) or not logs.has_transcript_reader(request.agent):
@@ -93,7 +96,10 @@ class HistoryService:
         self._searches[request.search_id] = _RunningSearch(archive, request, self._search_pool)
 
     async def fetch_results(self, search_id: str, offset: int) -> ConversationSearchResults:
-        """Return a search's results from `offset` on, waiting briefly for some. Raises RefusedError if it is gone."""
+        """Return a search's results from `offset` on, waiting briefly if there are none yet.
+
+        Raises RefusedError if the search no longer exists.
+        """
         loop, running = asyncio.get_running_loop(), self._searches.get(search_id)
         if running is not None:
             if running.abandon_timer:

@@ -1,4 +1,4 @@
-"""Copies an agent's conversation to another account. A differing copy that is already there is backed up first."""
+"""Copies an agent's conversation to another account. If that account has a different copy, it is backed up first."""
 
 from __future__ import annotations
 

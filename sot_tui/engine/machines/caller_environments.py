@@ -21,7 +21,8 @@ KEPT_SECS = 60.0
 class CallerEnvironments:
     """Finds the environment that an agent started by a caller would get.
 
-    For a caller on another machine that takes a login shell, which is too slow for each key, so it is kept briefly.
+    For a caller on another machine, this means running a login shell. That is too slow to repeat on every keystroke, so
+    the result is cached briefly.
     """
 
     def __init__(self, home: CommHome, engine_environ: Mapping[str, str], in_thread: ThreadRunner) -> None:

@@ -1,8 +1,8 @@
 """The `EngineClient` for one other machine. It connects in the background, and reconnects until it is closed.
 
-The last known state stays available while the machine is lost, but commands are refused and never queued. A command
-that was cut off is never sent again: once the machine is back, its daemon is asked whether it ran. Use a client from
-one event loop only; it blocks that loop for nothing.
+While disconnected, the last known state stays available, but commands are refused and never queued. A command whose
+reply was lost is never sent again: after reconnecting, the client asks the daemon whether it ran. Use a client from one
+event loop only. It never blocks that loop.
 """
 
 from __future__ import annotations
@@ -61,7 +61,7 @@ _INLINE_CHARS = 2000
 
 
 class MachineNotice(NamedTuple):
-    """Tells the user what became of a command that a lost connection had cut off."""
+    """A notice that tells the user the outcome of a command whose reply was lost with the connection."""
 
     text: str
     good: bool
@@ -143,7 +143,10 @@ class RemoteEngineClient:
         await self.close()
 
     def now(self) -> float:
-        """Return the time on the other machine's clock, against which all times in `fleet` are to be measured."""
+        """Return the time on the other machine's clock.
+
+        Compare the timestamps in `fleet` with this, not with local time.
+        """
         return self._home.clock.now() + self._clock_offset
 
     def listen(self, changed: Callable[[], None]) -> Callable[[], None]:
@@ -152,7 +155,7 @@ class RemoteEngineClient:
         return lambda: self._listeners.remove(changed)
 
     def listen_for_notices(self, show: Callable[[MachineNotice], None]) -> Callable[[], None]:
-        """Call `show` when the fate of a command that was cut off is known. Return a function that unsubscribes."""
+        """Call `show` once the outcome of a command whose reply was lost is known. Return an unsubscribe function."""
         self._notice_listeners.append(show)
         return lambda: self._notice_listeners.remove(show)
 
@@ -172,7 +175,10 @@ class RemoteEngineClient:
             await wait_for_event(self._retry_now, SLOW_RECONNECT_SECS if is_hopeless and failures > 1 else pause)
 
     async def _run_one_connection(self) -> tuple[MachineUnreachable, float]:
-        """Connect and follow the machine until the connection ends. Return why, and when it was last heard from."""
+        """Connect and receive the machine's state until the connection ends.
+
+        Return the error that ended it, and the time at which the machine was last heard from.
+        """
         self._received, self._delta_parts = Fleet(), []
         self._has_fleet.clear()
         try:
@@ -251,7 +257,7 @@ class RemoteEngineClient:
             self._publish_fleet(notify=self._received.revision != before.revision)
 
     def _publish_fleet(self, *, notify: bool) -> None:
-        """Update `fleet`. Its revision is counted here, so that it also rises across restarts of the daemon."""
+        """Update the agents' state (`fleet`). Revisions are numbered locally, to keep rising if the daemon restarts."""
         fleet = self._received
         if not self.status.is_connected:
             fleet = self.fleet._replace(stance=EngineRole.VIEWER, stance_why=self._describe_status())
@@ -290,7 +296,10 @@ class RemoteEngineClient:
             return cast("T", await self._wait_briefly_for_fate(sent))
 
     def _find_write_refusal(self, *, user_only: bool = False) -> str | None:
-        """Return why this process may not change anything on another machine, whose daemon cannot see who we are."""
+        """Return why this process may not change anything on another machine, if there is a reason.
+
+        The check runs locally, because the remote daemon cannot tell whether the user or an agent started this process.
+        """
         pid = self._home.procs.pid()
         if self._why_not_user is not None:
             reason = self._why_not_user(self._home, pid)
@@ -322,7 +331,10 @@ class RemoteEngineClient:
             return command.failed(f"the reply of {source} is not understood: {sanitize(str(error), 200)}")
 
     async def _wait_briefly_for_fate(self, sent: _CutOffCommand) -> object:
-        """Return the real result of a command that was cut off if the machine is back soon; else report it later."""
+        """After a command's reply was lost, wait briefly for a reconnect and return the command's real result.
+
+        If reconnecting takes longer, the outcome is reported later in a notice.
+        """
         asking = self._start_task(self._ask_for_fate(sent))
         try:
             await asyncio.wait([asking], timeout=FATE_WAIT_SECS)
@@ -334,7 +346,7 @@ class RemoteEngineClient:
         return sent.command.failed(f"the connection to {self.machine.name} was lost before it replied; {FATE_FOLLOWS}")
 
     async def _ask_for_fate(self, sent: _CutOffCommand) -> tuple[bool | None, object]:
-        """Wait for the machine, and return whether a command ran there (None if unknown) and its result."""
+        """Wait for a reconnect, then return whether a command ran remotely (None if unknown) and its result."""
         name, command = self.machine.name, sent.command
         reply = await self._request_receipt(sent)
         fate = reply.response.payload.get("fate") if self._daemon.session == sent.session else None

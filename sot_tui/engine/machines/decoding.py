@@ -1,4 +1,4 @@
-"""Turns what the daemon on another machine sends into values that are safe to hand to the screens."""
+"""Validates data from another machine's daemon, and removes the parts that are unsafe for this dashboard to use."""
 
 from __future__ import annotations
 
@@ -23,7 +23,10 @@ ENTRIES_LIMIT = 5000
 
 
 def apply_untrusted_delta(before: Fleet, text: str) -> Fleet:
-    """Apply a change that another machine sent, dropping whatever this machine would act on. Raises ValueError."""
+    """Apply a state change that another machine sent, and return the new state. Raises ValueError.
+
+    Sessions' tmux panes and attach commands are dropped, because they would be opened or run on this machine.
+    """
     try:
         fleet = fleet_deltas.apply_delta(before, untrusted.parse_untrusted_json(text))
     except json_values.JsonDecodingError as error:
@@ -38,7 +41,10 @@ def apply_untrusted_delta(before: Fleet, text: str) -> Fleet:
 
 
 def decode_stopped_terminal(reply: RemoteReply) -> TerminalUnavailable:
-    """Read why a terminal could not be opened, and its last screen. A malformed screen is left out."""
+    """Decode a remote daemon's reply about a terminal that could not be opened: the reason and its last screen.
+
+    A malformed screen is left out.
+    """
     payload = reply.response.payload
     reason = sanitize(reply.response.error or str(payload.get("reason")), 300)
     try:

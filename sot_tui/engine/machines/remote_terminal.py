@@ -63,7 +63,7 @@ class _ChannelWriter:
 
 
 class RemoteTerminal(CapsuleClient):
-    """Implements `engine.client.TerminalViewer`. With `input_refusal`, it only shows the terminal."""
+    """Implements `engine.client.TerminalViewer` for a remote terminal. It is read-only if `input_refusal` is set."""
 
     def __init__(self, connection: SshDaemonConnection, channel: int, input_refusal: str | None) -> None:
         self._channel_writer = _ChannelWriter(connection, channel)
@@ -79,7 +79,7 @@ class RemoteTerminal(CapsuleClient):
         self.on_closed(self._has_screen.set)
 
     def receive(self, event: dict[str, Any]) -> None:
-        """Take one of the daemon's events for this channel."""
+        """Handle an event that the remote daemon sent for this terminal."""
         if self.closed.is_set() or self._reader.at_eof():
             return
         if isinstance(data := event.get("data"), str):
@@ -102,7 +102,7 @@ class RemoteTerminal(CapsuleClient):
         return self._newest
 
     async def keys(self, pressed: Iterable[KeyPress]) -> str:
-        """Send keys without waiting. Return the error of earlier input, if one has come back since."""
+        """Send keys without waiting for a response. Return the error of earlier input, if one has arrived meanwhile."""
         return self._send_input("keys", keys=[capsule_protocol.encode_key(key) for key in pressed])
 
     async def mouse(self, mouse: MouseInput) -> str:

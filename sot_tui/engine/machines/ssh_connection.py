@@ -216,7 +216,10 @@ class SshDaemonConnection:
             await self._on_event(frame.op, frame.payload)
 
     async def _watch_for_silence(self) -> None:
-        """Count checks rather than seconds, so that a pause of this process is not mistaken for a dead connection."""
+        """End the connection if the daemon stays silent for too long.
+
+        Silence is counted in checks rather than seconds, so that a pause of this process is not mistaken for it.
+        """
         pause, checks = SILENCE_SECS / _SILENCE_CHECKS, 0
         while not await wait_for_event(self.lost, pause):
             self._silent_checks, checks = self._silent_checks + 1, checks + 1

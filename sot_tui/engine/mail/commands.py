@@ -47,7 +47,7 @@ async def _read_inbox(context: CommandContext, command: mail.ReadInbox) -> mail.
 
 
 async def _mark_announced_messages(context: CommandContext, page: mail.MessagePage) -> mail.MessagePage:
-    """Flag the messages that a hook or an answer channel has announced to the agent without waking it."""
+    """Flag the unread messages that the agent has already been notified of, for example by a hook."""
     agent = context.core.fleet.agents.get(page.handle)
     if agent is None or (session := rules.find_session(context.core.fleet, agent)) is None:
         return page

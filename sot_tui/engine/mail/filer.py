@@ -1,16 +1,14 @@
-"""Implements `comm.file`, which appends a client's message to an inbox.
+"""Implements the `comm.file` request, which appends a client's message to an inbox.
 
-Checks follow the order in docs/reference/socket.md.
-
-The lock record is reread for each delivery, and we append only if its first line names our lock manager, which bare
-`none` never does (RT1-22). Otherwise a hub refuses and explains how to recover, while a guest forwards the message to
-the hub once and relays the reply (RT1-23). A message that the hub offered over the link is filed only for an address
-(handle) on this machine, and is never forwarded.
+Checks follow the order in docs/reference/socket.md. The record of how inboxes are locked is reread for each delivery.
+This daemon appends only if the record's first line names its own lock manager, which bare `none` never does (RT1-22).
+Otherwise the machine that relays mail (the hub) refuses and explains how to recover, while any other machine forwards
+the message to the hub once and relays the reply (RT1-23). A message that came from the hub is delivered only to an
+address (handle) on this machine, and is never forwarded.
 
 `ok` means that the line has been flushed to disk. Each blocking step runs in its own thread, so one held inbox lock
 delays no other request. Messages that arrive for an inbox during a write are batched into one lock, write and flush,
-and are answered afterwards (decision 0035). A message is not appended if its sender would time out before getting the
-response.
+and are answered afterwards (decision 0035). A message is not appended if its sender would time out before the reply.
 """
 
 from __future__ import annotations
@@ -76,7 +74,7 @@ class InboxDeliveryFailure:
 
 
 async def refuse_remote_delivery(request: DeliveryRequest) -> InboxDeliverySuccess | InboxDeliveryFailure:
-    """Refuse to offer a message to other machines. The default for a daemon without links."""
+    """Refuse to pass a message on to other machines. This is the default for a daemon that is connected to none."""
     return _build_unknown_address_failure(request.to)
 
 
@@ -152,9 +150,9 @@ class InboxDeliverer:
         return outcome
 
     async def _submit_to_batch(self, request: DeliveryRequest, started_at: float) -> _Outcome:
-        """Add a message to the next batch for its destination and await the result.
+        """Add a message to the next batch for its destination, and await the result.
 
-        If none is in progress, it starts now.
+        The batch starts at once unless another one for that destination is still being written.
         """
         route = request._replace(sender="", text="", broadcast=False)
         pending = _PendingInboxDelivery(request, started_at, asyncio.get_running_loop().create_future())

@@ -36,7 +36,7 @@ _MAX_REQUEST_ID = (1 << 53) - 1
 
 @dataclass(eq=False, slots=True)
 class _LinkedMachine:
-    """A machine that is linked to this hub."""
+    """Another machine that is connected to this one, which relays its mail (the hub)."""
 
     connection: PeerConnection
     offer_slots: asyncio.Semaphore = field(default_factory=lambda: asyncio.Semaphore(OFFERS_LIMIT))
@@ -104,7 +104,7 @@ class MailHub:
         return tuple(link.host for link in self._links.values())
 
     async def missing_hosts(self, linked: Sequence[str]) -> tuple[str, ...]:
-        """Return the machines that are configured to link to this hub but are not in `linked`."""
+        """Return the machines that are configured to connect to this mail relay (hub) but are missing from `linked`."""
         hosts_config = await self._in_thread(lambda: topology.read(self._environ, self._home.disk))
         return links.find_unlinked_machines(hosts_config, self._host, linked)
 

@@ -49,7 +49,7 @@ _HELLO_ID = 1
 
 
 class HubLink:
-    """Maintains this daemon's ssh link to its hub. It stays idle if this machine needs no link."""
+    """Maintains this daemon's ssh connection to the machine that relays mail (the hub). Idle if none is needed."""
 
     def __init__(
         self,
@@ -207,7 +207,7 @@ class HubLink:
         return ""
 
     async def _start_request_task(self, connection: PeerConnection, frame: DaemonFrame) -> None:
-        """Start a task that handles a request. This blocks further reads while too many are in progress."""
+        """Start a task that handles a request. If too many are running, wait first, which pauses reading from ssh."""
         await self._request_slots.acquire()
         task = asyncio.create_task(self._respond_to_request(connection, frame), name="sot-link-offer")
         self._filing.add(task)

@@ -142,7 +142,10 @@ class MailService:
         return f"FAILED -> {target}: {error}" if error else sender
 
     def open_inbox(self, command: ReadInbox) -> MessagePage:
-        """Return a page of an inbox, either as its owner (a poll) or without affecting its read position (a peek)."""
+        """Return a page of an inbox.
+
+        A poll reads the user's own inbox, whose new messages can then be marked as read. A peek only looks at an inbox.
+        """
         return self._read_own_inbox(command) if command.poll else self._peek_inbox(command)
 
     def _peek_inbox(self, command: ReadInbox) -> MessagePage:
@@ -208,7 +211,8 @@ class MailService:
     def advance_cursor(self, batch: int) -> CommandOutcome:
         """Move the inbox's read position past a batch of messages that is now on screen, once per batch.
 
-        Messages addressed to the user are first stored as unopened, so they are not lost when the position passes them.
+        Messages addressed to the user are first recorded as unopened, so that they stay flagged until the user opens
+        them.
         """
         handle, read = self._batches.pop(batch, ("", inbox.UnreadMessageBatch([])))
         before = self._store.get_unopened_messages(handle)

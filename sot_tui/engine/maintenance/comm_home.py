@@ -27,7 +27,10 @@ class CommHomeInitializer:
         self._store, self._initialized, self._tick_s = store, initialized, tick_s
 
     def recover_after_folder_move(self) -> list[FleetFieldsUpdated | ServiceFailed]:
-        """Migrate the drafts and marks saved under the mail folder's old path, and warn about other leftover data."""
+        """Move drafts, snoozes and unopened-message flags that were saved under the mail folder's old path.
+
+        Return the events to apply, including a warning for any other data left at the old path.
+        """
         home, environ, now = self._home, self._environ, self._home.clock.now()
         events: list[FleetFieldsUpdated | ServiceFailed] = []
         try:
@@ -47,10 +50,10 @@ class CommHomeInitializer:
         return events
 
     async def keep_initialized(self, mark_healthy: Callable[[], None]) -> None:
-        """Set up the mail folder (comm home) and record how its inboxes are locked. Repeat that if it is replaced.
+        """Set up the mail folder (comm home) and record how its inboxes are locked, again whenever it is replaced.
 
-        A deleted comm home is not recreated here. When a session recreates it, it lacks the lock record that delivering
-        mail requires, so it is set up again.
+        This service does not recreate a deleted folder. If an agent session recreates it, the folder lacks the lock
+        record that mail delivery requires, so it is set up again.
         """
         while True:
             try:

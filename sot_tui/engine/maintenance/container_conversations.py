@@ -1,4 +1,7 @@
-"""Records the conversation of each agent in a container, where our hooks do not run, so that it can be resumed."""
+"""Records which conversation each agent in a container is in, so that the conversation can be resumed.
+
+sot-tui's hooks do not run inside containers, so they cannot record it.
+"""
 
 from __future__ import annotations
 

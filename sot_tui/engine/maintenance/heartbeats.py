@@ -59,13 +59,13 @@ class RegistryHeartbeats:
         (self._reachable.set if self._window or enabled else self._reachable.clear)()
 
     def publish_absent_user_handle(self) -> None:
-        """Put the absent user's configured mail address in the engine's state, without registering it."""
+        """While the user is absent, publish their configured mail address to dashboards without registering it."""
         self._core.update(
             operator=from_registry.operator_handle(self._core.fleet.host, self._config) if self._core.fleet.host else ""
         )
 
     def on_registry_scanned(self) -> None:
-        """Record whether the registry was readable, and register the user again if their entry is gone."""
+        """Record whether the registry was readable, and register the user's address again if its entry is gone."""
         if self._core.fleet.registry.reading is not RegistryReadStatus.PRESENT:
             self._readable.clear()
             return

@@ -80,7 +80,7 @@ def _preview_hook_setup(home: CommHome, environ: Mapping[str, str]) -> HookSetup
 
 
 def _summarize_setup_plan(plan: SetupPlan, environ: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
-    """Summarize a setup plan for the confirmation dialog. With four agents, it fits in 50 by 20 cells."""
+    """Summarize a setup plan for the confirmation dialog. A plan for four agents fits in 50 columns by 20 lines."""
     parts = {part for change in plan.changes for part in change.parts}
     added = [part.label for part in SetupComponent if part in parts] + ["script names"] * bool(plan.scripts)
     folders = [change.target.folder for change in plan.changes] + [plan.scripts] * bool(plan.scripts)

@@ -1,7 +1,8 @@
 """`sotd moved`: updates the stored paths after a folder has moved (decision 0046).
 
-Rows, registry entries, identity files and handle ownership files all store a project's absolute path. Only this
-machine's are changed. Each file is replaced atomically, so an interrupted run can simply be repeated.
+A project's absolute path is stored in the records of agent terminals (rows), in registry entries, in identity files and
+in the files that say who owns an address (handle). Only this machine's records are changed. Each file is replaced
+atomically, so an interrupted run can simply be repeated.
 """
 
 from __future__ import annotations
@@ -110,7 +111,7 @@ class _FolderMove:
                 store.save(replace(row, root=root))
 
     def link_old_drafts(self) -> None:
-        """If the mail folder moved too, create a symlink that lets the next engine find its drafts and marks."""
+        """If the mail folder moved too, create a symlink so that the next engine finds the user's drafts and marks."""
         comm = self._home.disk.real_path(self._home.path)
         if f"{comm}/".startswith(f"{self._new}/"):
             link = former_names.moved_home_link_path(

@@ -61,7 +61,7 @@ def start(
 
 
 def start_if_absent(home: CommHome, environ: Mapping[str, str]) -> None:
-    """Start a daemon for a caller on another machine, unless an engine listens. Raises SotError and OSError."""
+    """Start a daemon on behalf of a caller on another machine, unless one is listening. Raises SotError and OSError."""
     if _socket_listener_pid(home, environ) is not None:
         return
     if reason := user_check.user_refusal_reason(home, environ, os.getpid()):
@@ -98,7 +98,10 @@ def stop(home: CommHome, environ: Mapping[str, str]) -> str:
 
 
 def restart(home: CommHome, environ: Mapping[str, str]) -> str:
-    """Replace any running daemon with one in this environment, and return a message. Raises SotError and OSError."""
+    """Start a daemon with this process's environment, replacing any running one, and return a message for the user.
+
+    Raises SotError and OSError.
+    """
     command, old = _find_daemon_command(), daemon_lock.find_current_lock_holder(home, environ)
     if old.pid and os.path.isdir(old.home) and os.path.realpath(old.home) != os.path.realpath(home.path):
         raise RefusedError(f"the daemon serves {old.home}: set SOT_COMM_HOME to that, or run `sotd stop` first")
@@ -115,7 +118,10 @@ def restart(home: CommHome, environ: Mapping[str, str]) -> str:
 
 
 def upgrade(home: CommHome, environ: Mapping[str, str]) -> str | None:
-    """Replace an older daemon, if the user started this process. Return a line for the user, or None."""
+    """Replace a daemon of an older version, unless an agent rather than the user started this process.
+
+    Return a message for the user, or None if no upgrade was attempted.
+    """
     if not versions.is_upgrade_due(home, environ) or user_check.user_refusal_reason(home, environ, os.getpid()):
         return None
     try:
@@ -186,7 +192,7 @@ def _wait_for_new_engine(
 ) -> DaemonLockHolder:
     """Wait until an engine other than `old` listens on the socket, and return it.
 
-    That may be an open dashboard, if it takes over before the new `daemon` does.
+    The new engine may be in an open dashboard, if that takes over before the newly started `daemon` does.
     """
 
     def has_changed() -> bool:

@@ -48,7 +48,7 @@ async def _plan_merges(context: CommandContext, command: PlanMerges) -> MergePre
 
 
 def _locate_agent(fleet: Fleet, key: str) -> tuple[str, str, str]:
-    """Return an agent's stable key, its name, and its folder on this machine or an empty string."""
+    """Return an agent's stable key, its name and its folder. The folder is "" if it has none on this machine."""
     agent = rules.find_agent(fleet, key)
     if agent is None:
         return key, key, ""

@@ -1,7 +1,8 @@
 """Runs one confirmed merge or undo in the worker process.
 
-A merge is planned again at its turn, and runs only if the new plan still has the facts that the user was shown. Running
-it a second time is safe: it picks up after its own commit of the leftovers, and never lands twice.
+When a queued merge starts, it is planned again, and runs only if the new plan matches what the user confirmed. Running
+it a second time is safe: if the first attempt committed the agent's uncommitted files (the leftovers), it continues
+from that commit, and it never merges twice.
 """
 
 from __future__ import annotations
@@ -31,7 +32,11 @@ _PAST_TENSE = {plans.SQUASH: "Squashed", plans.REBASE: "Rebased"}
 
 
 class ConfirmedMerge:
-    """One run of a queued merge. `store_leftovers_tree` must have stored its argument durably when it returns."""
+    """One attempt at a queued merge.
+
+    `store_leftovers_tree` gets the id of the git tree that includes the agent's uncommitted files, and must save it to
+    disk before returning, so that a later attempt can recognise their commit.
+    """
 
     def __init__(self, context: MergeContext, job: MergeJob, store_leftovers_tree: Callable[[str], None]) -> None:
         self._context, self._job, self._store_leftovers_tree = context, job, store_leftovers_tree
@@ -39,7 +44,7 @@ class ConfirmedMerge:
         self._leftovers_tree = job.leftovers_tree
 
     def run(self) -> MergeResult:
-        """Merge and clean up. Raises SotError if the plan no longer holds."""
+        """Merge the branch and clean up. Raises SotError if the plan differs from the one that the user confirmed."""
         if self._job.has_started and (earlier_result := self._finish_earlier_run()):
             return earlier_result
         for _ in range(MAX_ATTEMPTS - 1):
@@ -49,7 +54,10 @@ class ConfirmedMerge:
         return steps.execute_plan(self._context, *self._plan_again())
 
     def _plan_within_consent(self) -> MergePlan:
-        """Plan on the current target, ending and removing nothing that the user was not shown."""
+        """Plan the merge against the target branch as it is now.
+
+        The plan stops an agent or removes the worktree only if the confirmed plan said so too.
+        """
         context, shown = self._context, self._shown
         removes = self._choices.clean and self._choices.removal_shown
         plan = plans.plan_merge(
@@ -89,7 +97,7 @@ class ConfirmedMerge:
             self._leftovers_tree = tree
 
     def _find_own_commit(self) -> str:
-        """Return the branch's head if it is the commit of the leftovers that an earlier attempt made, else ""."""
+        """Return the branch's head if an earlier attempt created it by committing the uncommitted files, else ""."""
         if not self._leftovers_tree:
             return ""
         folder = self._shown.folder
@@ -101,7 +109,7 @@ class ConfirmedMerge:
         return head
 
     def _finish_earlier_run(self) -> MergeResult | None:
-        """If a worker of an earlier engine landed this merge, do what is left and return the result."""
+        """If this merge was made before an engine restart, finish its clean-up and return the result, else None."""
         context, shown = self._context, self._shown
         common = git.common_git_folder(shown.repository)
         with suppress(MergeStoppedError), locking.lock_repository(context, common):

@@ -65,7 +65,7 @@ def preview_merges(
 
 
 def _order_stacked_branches(planned: dict[AgentFolder, MergePlan]) -> dict[AgentFolder, MergePlan]:
-    """Put each branch whose base is also being merged after that base, and give it the base's target."""
+    """Order the plans so that a branch stacked on another one in the list comes after it and has the same target."""
     owners = {(plan.common, plan.source.branch): agent for agent, plan in planned.items()}
     ordered: dict[AgentFolder, MergePlan] = {}
 
@@ -86,7 +86,7 @@ def _order_stacked_branches(planned: dict[AgentFolder, MergePlan]) -> dict[Agent
 
 
 def _predict_conflicts_in_queue(planned: dict[AgentFolder, MergePlan]) -> dict[str, str]:
-    """Merge each branch on top of the ones before it, without moving any ref. Return a warning for each conflict."""
+    """Simulate merging the branches in order, without changing any ref. Return a warning for each conflict."""
     tips: dict[tuple[str, str], str] = {}
     changed_by: dict[tuple[str, str], str] = {}
     warnings: dict[str, str] = {}
@@ -109,7 +109,7 @@ def _predict_conflicts_in_queue(planned: dict[AgentFolder, MergePlan]) -> dict[s
 
 
 def summarize_plan(plan: MergePlan, agent: str, name: str) -> ShownMerge:
-    """Return the facts of a plan that must still hold when it is executed."""
+    """Return the details of a merge plan that the user confirms, and that must be unchanged when the merge runs."""
     source, settings = plan.source, plan.settings
     return ShownMerge(
         agent, name, source.path, plan.repo.main.path, source.branch, source.head, plan.target,
@@ -143,7 +143,7 @@ def _build_preview(agent: AgentFolder, plan: MergePlan) -> MergePreview:
 
 
 def _preview_without_plan(agent: AgentFolder, error: str) -> MergePreview:
-    """Return the reason why there is no plan, with the branches: choosing another target may help."""
+    """Build a preview that says why a merge cannot be planned. It lists the branches, as another target may work."""
     command = ("for-each-ref", "--sort=-committerdate", "--count=200", "--format=%(refname:lstrip=2)", "refs/heads")
     branches = git.output_or_empty(agent.folder, *command).split() if agent.folder else []
     return MergePreview(*agent, error=error, branches=tuple(branches) if branches[1:] else ())

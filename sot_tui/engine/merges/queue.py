@@ -1,8 +1,8 @@
 """The merge queue: runs confirmed merges one at a time in each repository, and publishes their progress.
 
-A merge is stored before its command returns. After a restart every unfinished merge runs again, and its id in the
-repository's list of merges tells whether it has already landed. A failure never stops the merges behind it, and nothing
-is sent to an agent from here.
+A merge is stored before the command that queues it returns. After a restart every unfinished merge runs again, and
+looks up its id in the repository's list of merges to see whether it was already made. A failed merge never stops later
+ones. This module sends nothing to agents.
 """
 
 from __future__ import annotations
@@ -80,7 +80,10 @@ class MergeQueue:
         self._has_work.set()
 
     async def cancel(self, ids: Iterable[str]) -> list[MergeProgress]:
-        """Cancel those of the merges that are unfinished, and return them. A running one stops within moments."""
+        """Cancel these merges, skipping finished ones, and return those cancelled.
+
+        A running merge stops within moments.
+        """
         await self._load_once()
         jobs = [self._jobs[key] for key in ids if key in self._jobs and self._jobs[key].progress.is_pending]
         for job in jobs:
@@ -119,14 +122,14 @@ class MergeQueue:
         return self._next_job(repository) is not None
 
     async def resolve_environment(self, caller_pid: int) -> Mapping[str, str]:
-        """Return the environment for git and the project's commands: that of the dashboard that asks."""
+        """Return the environment for git and the project's commands, taken from the requesting dashboard."""
         core = self._core
         return await self._in_thread(
             partial(environment_origin.resolve_environment, core.home, core.environ, caller_pid)
         )
 
     async def list_occupants(self, _: object = None) -> list[FolderOccupant]:
-        """Return who works in which folder. Raises RefusedError if that is not known."""
+        """Return the agents and the folders they work in. Raises RefusedError if the registry is unreadable."""
         fleet = self._core.fleet
         if fleet.registry.reading is not RegistryReadStatus.PRESENT:
             raise RefusedError("The address book could not be read, so it is not known who is working")
@@ -135,7 +138,7 @@ class MergeQueue:
     # -- the service ---------------------------------------------------------------------------------------------------
 
     async def load(self) -> None:
-        """Publish the stored queue, in which nothing is running now. Raises RefusedError."""
+        """Load and publish the stored queue, resetting running merges to waiting. Raises RefusedError."""
         await self._load_once()
         for job in list(self._jobs.values()):
             if job.progress.state is MergeState.RUNNING:
@@ -224,7 +227,7 @@ class MergeQueue:
             await self._mark_turn_seen(job)
 
     async def _mark_turn_seen(self, job: MergeJob) -> None:
-        """Mark the merged work as seen, unless the agent has finished another turn since the user confirmed."""
+        """Mark the merged agent's turn as seen, unless it has finished another since the user confirmed the merge."""
         fleet, now = self._core.fleet, self._core.home.clock.now()
         agent = rules.find_agent(fleet, job.progress.agent)
         if agent is None or not rules.has_unseen_result(fleet, agent, now):

@@ -43,7 +43,7 @@ class MergeJob(NamedTuple):
 
 
 class MergeJobFile:
-    """Reads and writes the stored merge queue. Both raise RefusedError; a damaged file is never overwritten."""
+    """Loads and saves the merge queue. Failures raise RefusedError, and a damaged file is never overwritten."""
 
     def __init__(self, disk: Disk, environ: Mapping[str, str]) -> None:
         self._file = JsonFile(disk, f"{paths.tui_state_folder(environ)}/merges.json", _MAX_FILE_BYTES)
@@ -60,7 +60,7 @@ class MergeJobFile:
 
 @contextmanager
 def _as_refusal() -> Iterator[None]:
-    """Raise disk errors as RefusedError, which becomes the failed result of the command that met them."""
+    """Convert disk errors to RefusedError, so that the current command returns a failed result."""
     try:
         yield
     except UnreadableError as error:

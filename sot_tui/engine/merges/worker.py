@@ -1,7 +1,8 @@
 """The merge worker: a process that runs one plan, merge or undo for the engine, and exits.
 
-Its standard input is a socket to the engine (`worker_process.py`). If the engine goes away, a merge that has not begun
-to move its target stops, check included, and one that has is completed. The next engine runs it again either way.
+Its standard input is a socket to the engine (`worker_process.py`). If the engine goes away, a merge that is already
+updating its target branch is completed. At any earlier stage the merge stops, and so does the project's check command.
+Either way, the next engine runs the merge again.
 """
 
 from __future__ import annotations
@@ -36,7 +37,7 @@ _REPORT_SECS = 0.1
 
 
 class EngineLink:
-    """The worker's end of the socket. Every call waits for the engine's reply."""
+    """The merge worker's end of its socket to the engine. Every call waits for the engine's reply."""
 
     def __init__(self, connection: socket.socket) -> None:
         self._connection, self._replies = connection, connection.makefile("rb")

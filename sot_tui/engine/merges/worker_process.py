@@ -39,7 +39,8 @@ async def run_worker(
 ) -> Any:
     """Run one request in a new worker process and return its result as JSON data. Raises RefusedError.
 
-    `handlers` answer the worker's calls by name. A SotError that one raises is raised in the worker.
+    `handlers` maps the name of each call that the worker can make to a function. If a handler raises SotError, the
+    error is raised again in the worker.
     """
     ours, theirs = socket.socketpair()
     with ours:

@@ -96,7 +96,7 @@ def _describe_accounts(environ: Mapping[str, str]) -> list[dict[str, object]]:
 
 
 async def send_frontend_command(context: OpContext, request: OpRequest) -> OpReply:
-    """Broadcast a command to the frontends, and reply with how many of them it targets."""
+    """Broadcast a command for the connected user interfaces (frontends), and reply with how many match its target."""
     payload = request.as_dict()
     target = request.get_string("target", "")
     frontends = [peer for peer in context.roster.list_clients() if peer.hello.role is ClientRole.FE]
@@ -110,13 +110,13 @@ async def send_frontend_command(context: OpContext, request: OpRequest) -> OpRep
 
 
 async def record_presence(_context: OpContext, request: OpRequest) -> OpReply:
-    """Record that the user is active at this frontend."""
+    """Record that the user is active in the calling client, a user interface (frontend)."""
     request.peer.active = True
     return OpReply({"ok": True})
 
 
 async def record_sessions(_context: OpContext, request: OpRequest) -> OpReply:
-    """Record which sessions this frontend shows."""
+    """Record which agent sessions the calling user interface (frontend) displays."""
     request.peer.sessions = _parse_sessions(request.as_dict().get("sessions"))
     return OpReply({"ok": True})
 

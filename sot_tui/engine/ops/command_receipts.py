@@ -23,21 +23,21 @@ class CommandFate(StrEnum):
 
 
 class CommandReceipt(NamedTuple):
-    """A command's fate and, if it ran, its result as JSON text."""
+    """Whether a command ran and, if it did, its result as JSON text."""
 
     fate: CommandFate
     result: str = ""
 
 
 class CommandReceipts:
-    """The receipts of the most recent commands. They are kept in memory only."""
+    """Remembers whether recent commands from other machines ran, and their results (receipts). In memory only."""
 
     def __init__(self) -> None:
         self._receipts: dict[str, tuple[float, asyncio.Future[CommandReceipt]]] = {}
         self._forgotten_until = float("-inf")
 
     def claim(self, command_id: str, now: float) -> asyncio.Future[CommandReceipt] | None:
-        """Reserve an id and return the future for its receipt; None if it has already run or been cancelled."""
+        """Reserve a command id and return a future for its outcome, or None if that id already ran or was cancelled."""
         if command_id in self._receipts:
             return None
         receipt: asyncio.Future[CommandReceipt] = asyncio.get_running_loop().create_future()
@@ -47,7 +47,10 @@ class CommandReceipts:
         return receipt
 
     async def look_up_or_cancel(self, command_id: str, sent_at: float, now: float) -> CommandReceipt:
-        """Return a command's receipt, waiting if it still runs. A command that has not arrived will never run."""
+        """Return whether a command ran and its result, waiting if it is still running.
+
+        An id that has not arrived yet is cancelled, so that the command cannot run later.
+        """
         is_certain = sent_at > self._forgotten_until
         if cancelled := self.claim(command_id, now):
             cancelled.set_result(CommandReceipt(CommandFate.NOT_RUN if is_certain else CommandFate.UNKNOWN))

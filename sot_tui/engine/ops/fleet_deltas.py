@@ -19,7 +19,10 @@ from sot_tui.fleet.values import Fleet
 
 
 def compute_delta(old: Fleet, newer: Fleet, *, by_field: bool = False) -> dict[str, Any]:
-    """Return the delta from one fleet to a newer one; empty if they are equal. Only `by_field` uses `patch`."""
+    """Return the difference between two snapshots of all agents (fleets); empty if they are equal.
+
+    With `by_field`, a changed record is reduced to its changed fields, under the key `patch`.
+    """
     result: dict[str, Any] = {}
     for name, before, after in zip(Fleet._fields, old, newer, strict=True):
         if isinstance(before, Mapping) and isinstance(after, Mapping):

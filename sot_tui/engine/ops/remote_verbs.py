@@ -1,4 +1,7 @@
-"""Answers what a subcommand on another machine cannot read from this one's disk (docs/reference/socket.md)."""
+"""Control socket requests by which a `sot-tui` command on another machine looks up this one's agents and projects.
+
+See docs/reference/socket.md.
+"""
 
 from __future__ import annotations
 
@@ -40,7 +43,7 @@ async def describe_agent(context: OpContext, request: OpRequest) -> OpReply:
 
 
 async def describe_project(context: OpContext, request: OpRequest) -> OpReply:
-    """Return the project that a folder belongs to, and the agents' arguments that are remembered for it."""
+    """Return the project that a folder belongs to, and the agent command-line arguments saved for that project."""
     return await context.in_thread(partial(_read_project, context, request.get_string("folder")))
 
 

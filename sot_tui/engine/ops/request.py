@@ -139,7 +139,10 @@ class ConnectedClient(Protocol):
     """The terminals that are relayed to the client, by channel."""
 
     def send(self, data: bytes) -> Awaitable[bool]:
-        """Queue a frame. The result says, once it is written or the client is gone, whether any of it was sent."""
+        """Queue a frame, and return a future for whether any of its bytes were sent.
+
+        The future resolves once the frame is written or the client has disconnected.
+        """
 
     def start_task(self, name: str, work: Callable[[], Coroutine[None, None, None]]) -> bool:
         """Run `work` until the connection ends. Return False if it has ended, or a task of this name is running."""

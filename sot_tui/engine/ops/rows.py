@@ -46,7 +46,7 @@ READY_POLL_SECS = 0.05
 async def assign_terminal_address(context: OpContext, request: OpRequest) -> OpReply:
     """Assign an address (handle) to an agent terminal (row).
 
-    For a process outside any row, only check that no row has that address. See docs/reference/socket.md.
+    If the caller runs outside any such terminal, only check that none has that address. See docs/reference/socket.md.
     """
     row, handle = request.get_string("workspace_id", ""), request.get_string("handle")
     if row:
@@ -265,7 +265,7 @@ async def _is_stopped(context: OpContext, row_id: str) -> bool:
 
 
 async def _wait_until_ready(context: OpContext, row_id: str) -> None:
-    """Wait up to `READY_SECS` for an agent terminal to start. The caller's next step reports one that has not."""
+    """Wait up to `READY_SECS` for an agent terminal to start. A timeout is not an error here; the caller detects it."""
     deadline = context.home.clock.monotonic() + READY_SECS
     while context.home.clock.monotonic() < deadline:
         row = context.rows.find(row_id)

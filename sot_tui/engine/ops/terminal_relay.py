@@ -54,7 +54,7 @@ class TerminalRelay:
         self._typed_at = -math.inf
 
     def forward_input(self, text: str) -> None:
-        """Pass whole request lines on to the terminal. One that has stopped reading is disconnected."""
+        """Pass whole request lines on to the terminal. Disconnect from it if it has stopped reading them."""
         if self._writer.transport.get_write_buffer_size() > _INPUT_BUFFER_BYTES:
             self.close()
         elif not self._writer.is_closing():

@@ -64,7 +64,10 @@ async def get_rows(context: OpContext, _request: OpRequest) -> OpReply:
 
 
 async def get_needs(context: OpContext, request: OpRequest) -> OpReply:
-    """Return what agents are waiting on the user for, except items the caller has; as many as fit in one reply."""
+    """Return the agents' requests that await the user, as many as fit in one reply.
+
+    Those whose ids the caller lists in `have` are left out.
+    """
     terminal_dialogs = dict((await context.client.run_command(ReadKeyOnlyDialogs())).requests)
     have, batch, chars_left = list_or_empty(request.as_dict().get("have")), list[object](), PART_CHARS
     for need in listed_needs(context.client.fleet, terminal_dialogs, context.client.now()):
@@ -129,7 +132,7 @@ async def register_window(context: OpContext, request: OpRequest) -> OpReply:
 
 
 async def get_fleet_delta(context: OpContext, request: OpRequest) -> OpReply:
-    """Return what has changed since this connection last fetched the agents' state; the first time, all of it."""
+    """Return the changes to the agents' state since this connection last fetched it, or the whole state at first."""
     newest, previous = context.client.fleet, request.peer.last_sent_fleet
     request.peer.last_sent_fleet = newest
     text = await context.in_thread(
@@ -140,7 +143,10 @@ async def get_fleet_delta(context: OpContext, request: OpRequest) -> OpReply:
 
 
 async def run_command(context: OpContext, request: OpRequest) -> OpReply:
-    """Check the caller, run a command and return its result. A window sends and receives both as JSON text."""
+    """Check the caller's permission, run its command and return the result.
+
+    With a dashboard, both the command and the result travel as JSON text.
+    """
     name = request.get_string("command")
     command_type = COMMANDS.get(name)
     if command_type is None:
@@ -233,7 +239,7 @@ def _parse_command_fields(text: str) -> Any:
 
 
 def split_long_reply(peer: ConnectedClient, text: str, ticket: int = 0) -> dict[str, object]:
-    """Return the first part of a long reply, and store the rest under a ticket that is the same for all parts."""
+    """Return the first part of a long reply, and store the rest for the client to fetch with a single ticket id."""
     if len(text) <= PART_CHARS:
         return {"json": text}
     ticket = ticket or max(peer.parts, default=0) + 1

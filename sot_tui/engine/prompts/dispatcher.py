@@ -1,4 +1,4 @@
-"""The service behind the prompt commands. It runs a worker per queue, and saves a gone agent's prompts as drafts."""
+"""Handles the prompt commands. Runs one worker per prompt queue, and saves a removed agent's prompts as drafts."""
 
 from __future__ import annotations
 
@@ -187,7 +187,7 @@ class PromptDispatcher:
         return f"Queued for {name} ({count} waiting{f'; {reason}' if reason else ''})"
 
     async def pause(self, to: str, *, paused: bool) -> CommandOutcome:
-        """Pause or resume a queue. Call this inside `editing`. Raises RefusedError."""
+        """Pause or resume an agent's prompt queue. Call this inside `open_queues_for_editing`. Raises RefusedError."""
         agent, key = await self._find_agent_and_queue(to)
         name = labels.display_name(self._core.fleet, agent)
         if key not in self._queues.all:

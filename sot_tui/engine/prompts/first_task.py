@@ -1,4 +1,7 @@
-"""Sends a new agent its first task, as a prompt or else as mail. The user has no other copy of the text."""
+"""Sends a new agent its first task, as a prompt or else as mail.
+
+The user has no other copy of the text, so a task that cannot be queued at once is saved as a draft.
+"""
 
 from __future__ import annotations
 

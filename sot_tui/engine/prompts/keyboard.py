@@ -70,7 +70,8 @@ class _TypingAborted(Exception):
 async def check_ready_for_prompt(rows: RowManager, row_id: str, agent: str) -> str:
     """Return why a prompt cannot be typed now, or "" if the agent's input box is empty and accepts keys.
 
-    An agent with an unknown input box also returns "", because waiting would not help; `type_prompt` then fails.
+    The result is also "" if the agent's kind of input box is unknown, as waiting would not help. `type_prompt` then
+    fails.
     """
     snapshot = await rows.screen(row_id)
     if isinstance(snapshot, TerminalRequestRefused):
@@ -103,7 +104,10 @@ async def close_usage_limit_dialog(rows: RowManager, row_id: str) -> None:
 
 
 async def _detect_input_box_style(rows: RowManager, row_id: str, agent: str) -> InputBoxStyle:
-    """Return which kind of input box the agent draws, waiting briefly in case a user's script starts a known agent."""
+    """Return which kind of input box the agent draws.
+
+    If the terminal runs a user's script, wait briefly, because the script may be about to start a known agent.
+    """
     if style := input_boxes.get_input_box_style(agent):
         return style
     async for snapshot in _poll_screens(rows, row_id, START_SECS, START_SECS):
@@ -250,7 +254,10 @@ class _TypingAttempt:
                 return
 
     async def _wait_for_menu_choice(self, names: set[str]) -> str:
-        """Return the highlighted menu entry once it is in `names`, or else after the menu has had time to open."""
+        """Wait until the agent's slash command menu highlights one of `names`, and return the highlighted entry.
+
+        On timeout, return whichever entry is highlighted.
+        """
         choice = ""
         async for snapshot in _poll_screens(self._rows, self._row_id, MENU_SECS, STALLED_SECS):
             if (choice := self._current_menu_choice(snapshot)) in names:

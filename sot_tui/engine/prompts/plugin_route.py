@@ -43,7 +43,7 @@ class PluginRoute:
 
     @property
     def attempt(self) -> str:
-        """Identifies this instance of the plugin, which remembers the prompts that it has accepted."""
+        """The id of this plugin instance. Only the same instance can later say whether it accepted a prompt."""
         return ATTEMPT_PREFIX + get_nested_text(self.state, "instance")
 
     @property

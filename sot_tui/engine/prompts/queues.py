@@ -70,7 +70,7 @@ class PromptQueueStore:
         )
 
     def set_waiting_reason(self, key: str, waiting: str, handle: str, *, stuck: bool = False) -> None:
-        """Publish why a queue is waiting, and the address (handle) of the agent under which it is listed."""
+        """Publish why a queue's next prompt is delayed, and the address (handle) of the queue's agent."""
         if self._notes.get(key) != (waiting, handle, stuck):
             self._notes[key] = (waiting, handle, stuck)
             self._publish_queues()
@@ -93,7 +93,7 @@ class PromptQueueStore:
             self._publish_queues()
 
     async def add(self, key: str, prompt: StoredPrompt, name: str, owner: str) -> None:
-        """Append a prompt, or put it first if it may be sent during a pause.
+        """Add a prompt to the end of a queue, or to the front if it may be sent while the queue is paused.
 
         A prompt with a known id is not added again.
         """

@@ -48,10 +48,11 @@ class PromptRoute(Protocol):
 
 
 def check_idle_agent_readiness(turns: Iterable[tuple[str, str, str]]) -> PromptReadiness:
-    """Decide whether an idle agent should get its next prompt, from its last turn and the last one the user started.
+    """Decide whether an idle agent should get its next prompt, or its queue should pause.
 
-    Each turn is (id, stop reason, answer). A turn started by mail or a background task does not end a pause. An answer
-    that ends with a question also pauses the queue, because the agent would take the next prompt as the reply.
+    `turns` holds the agent's last turn and the last one that the user started, each as (id, stop reason, answer). Both
+    are checked, so that a turn started by mail or a background task does not end a pause. The queue pauses if either
+    was cut short or ended with a question, because the agent would take the next prompt as the reply.
     """
     for turn, stop, answer in turns:
         if stop or answer.rstrip("*_`\"')” \n").endswith(("?", "？", "؟")):

@@ -74,7 +74,7 @@ class TypingRoute:
 
 @dataclass(frozen=True, slots=True)
 class UnavailableRoute:
-    """A placeholder route for an agent that cannot receive prompts, either yet (`obstacle`) or at all (`failure`)."""
+    """A placeholder for an agent that cannot receive prompts, either for now (`obstacle`) or at all (`failure`)."""
 
     obstacle: str = ""
     failure: str = ""

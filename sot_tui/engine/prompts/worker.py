@@ -61,7 +61,7 @@ class PromptQueueWorker:
         self._recovering_since: float | None = None
 
     async def deliver_next_if_ready(self, agent: Agent) -> float:
-        """Deliver the next prompt if the agent is ready. Return the seconds until the next step."""
+        """Deliver the next prompt if the agent is ready. Return the seconds to wait before calling this again."""
         queue = self._queues.all.get(self._key)
         if queue is None:
             return TICK_SECS
@@ -113,7 +113,10 @@ class PromptQueueWorker:
         return replace(readiness, stop=stop, turn=(readiness.turn or f"{stop} at {verdict.since}") if stop else "")
 
     def _apply_pause_rules(self, queue: StoredQueue, route_id: str) -> StoredQueue:
-        """Pause the queue if the agent's turn was cut short, unless the user knew that when queueing or resuming."""
+        """Pause the queue if the agent's last turn was cut short.
+
+        It is not paused if the turn had already ended when the user queued the prompt or resumed the queue.
+        """
         readiness = self.readiness
         if readiness.busy and not queue.hold and any(prompt.id == self._left_in_box for prompt in queue.prompts):
             self._left_in_box = ""

@@ -51,7 +51,10 @@ class PullRequestJobs:
         on_done: Callable[[PullRequestJob], Awaitable[None]],
         exclusive_folder: str = "",
     ) -> PullRequestJob:
-        """Start a job for process `asker`. Raises RefusedError if another job is changing `exclusive_folder`."""
+        """Start a job on behalf of the process `asker`.
+
+        Raises RefusedError if another job is changing `exclusive_folder`.
+        """
         if self._busy_folders.get(exclusive_folder) in self._tasks:
             raise RefusedError("Another dashboard is working on that pull request")
         for finished in [key for key in self._jobs if key not in self._tasks][:-_KEPT_RESULTS]:

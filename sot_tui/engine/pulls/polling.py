@@ -39,7 +39,7 @@ _MENTIONS_PULL_REQUEST = re.compile(r"(?i:pull request)|/pull/\d|\bPR\b")
 
 
 class PullRequestPoller:
-    """The engine's service for pull requests. A read-only engine only reads the cache."""
+    """Polls GitHub for the state of the agents' pull requests. In a read-only engine it only reads the cache."""
 
     def __init__(self, core: EngineCore, git_status: GitStatusService) -> None:
         self._core, self._git_status = core, git_status
@@ -90,7 +90,10 @@ class PullRequestPoller:
             self._wake.set()
 
     async def _examine_folders(self) -> None:
-        """Link each newly read folder to its pull request, and queue a lookup if it may have an unknown one."""
+        """Match each folder whose git status was just read to a cached pull request.
+
+        If its branch was pushed but has no known pull request, queue a lookup on GitHub.
+        """
         if not self._has_gh:
             self._to_examine.clear()
         while self._to_examine:
@@ -103,7 +106,11 @@ class PullRequestPoller:
                 self._to_look_up[folder], self._looked_up[folder] = checkout, cause
 
     def _link_and_describe_pushes(self, folder: str, checkout: Checkout) -> str:
-        """Return a text that changes with every push; empty if there was none, or the pull request is known."""
+        """Match a folder to its cached pull request, and return a fingerprint of its branch's pushes.
+
+        The result is "" if no lookup is needed: the branch was never pushed, or its pull request is known and not
+        closed.
+        """
         pull = self._tracker.link_folder(folder, checkout).pull
         # An entry that an earlier version cached has no base, and its repository has no address to poll.
         return "" if pull and pull.base and pull.state != CLOSED else matching.describe_pushes(checkout)
@@ -114,7 +121,7 @@ class PullRequestPoller:
         return max((item.finished for item in sessions if _MENTIONS_PULL_REQUEST.search(item.answer)), default=0.0)
 
     def _find_due_clone(self) -> str:
-        """Return the git folder of the clone that has waited longest for a request, or "" if none is due."""
+        """Return the git folder of the clone whose GitHub poll is most overdue, or "" if none is due."""
         fleet, contents, now = self._core.fleet, self._contents, self._core.home.clock.now()
         followed = {folder for folder, status in fleet.pull_requests.items() if status.pull and status.pull.is_open}
         if fleet.stance is not EngineRole.HOST or not (followed or self._to_look_up) or not self._has_gh:

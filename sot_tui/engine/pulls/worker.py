@@ -36,7 +36,7 @@ _MAX_SUBJECT_CHARS = 200
 
 
 def build_preview(plan: PullRequestPlan) -> PullRequestPreview:
-    """Convert a plan to what the dialog shows. Raises RefusedError if it lists too many commits for that."""
+    """Convert a pull request plan to its preview for the dialog. Raises RefusedError if it has too many commits."""
 
     def describe(*, clean: bool) -> tuple[tuple[str, str], ...]:
         details = wording.describe_plan(plan, clean=clean)

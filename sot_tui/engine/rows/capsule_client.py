@@ -412,7 +412,7 @@ def _check_input_size(length: int) -> str:
 
 
 async def wait_for_stable_screen(client: CapsuleClient, clock: Clock) -> None:
-    """Wait until the screen has been unchanged for `STILL_SECS`, but no longer than `STILL_LIMIT_SECS`."""
+    """Wait until the screen has been unchanged for `STILL_SECS`. Give up after `STILL_LIMIT_SECS`."""
     deadline = clock.monotonic() + STILL_LIMIT_SECS
     revision, since = (await client.status()).revision, clock.monotonic()
     while clock.monotonic() - since < STILL_SECS and clock.monotonic() < deadline:
