@@ -145,6 +145,9 @@ class _BrowserAuthenticator:
 
 
 def _is_from_another_os_user(request: web.Request) -> bool:
-    """Return whether another OS user sent the request. Any user can read the token in the browser's command line."""
+    """Return whether another OS user sent the request.
+
+    The token alone cannot rule that out, because any user can read it in the browser's command line.
+    """
     caller, listener = request.get_extra_info("peername"), request.get_extra_info("sockname")
     return not caller or peers.is_other_user_on_loopback(caller, listener)

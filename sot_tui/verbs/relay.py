@@ -54,7 +54,10 @@ def text_after(argv: list[str]) -> int:
 
 
 def _find_hub_and_publish(is_send: bool, text: str) -> ExitCode:
-    """Publish a notice to every dashboard. As in the shell scripts, the daemon is found before the text is checked."""
+    """Publish a notice to every dashboard through the daemon on the main machine (hub).
+
+    A missing daemon is reported before an empty message is, to match the protocol's shell scripts.
+    """
     home = current_home()
     host = names.declared_host(os.environ, home.procs)
     hub = endpoints.find_hub(home, os.environ, host)

@@ -62,7 +62,7 @@ def text_after(argv: list[str]) -> int:
 def parse_recipient(operands: list[str]) -> str:
     """Return the first argument as a recipient (`@handle`), or "" if it is not one.
 
-    Without an `@` it could be message text, so it must then be a registered address.
+    An argument without `@` could be message text, so it counts only if it is a registered address.
     """
     first = operands[0].strip() if operands else ""
     if not first or first.startswith("@"):

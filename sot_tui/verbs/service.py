@@ -1,6 +1,6 @@
 """`sot-tui service`: install, remove or show the systemd or launchd service file for the user's daemon.
 
-It only writes and removes that file. The service manager is never called: the next command is printed for the user.
+It only writes and removes that file. It never calls the service manager, but prints the command for the user to run.
 """
 
 from __future__ import annotations

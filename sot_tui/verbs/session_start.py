@@ -23,7 +23,7 @@ another name; an earlier line says how to get it back. FAIL means that it did no
 
 
 def main(argv: list[str]) -> int:
-    """Register the session. Exit with 0 even on failure, so that it still starts, or with 2 on a usage error."""
+    """Register the session. Exit codes: 0 (even on failure, so that the session still starts), 2 (usage)."""
     if options.parse_args(argv, USAGE).options_only_error:
         print_stderr("usage: comm-session-start.sh")
         return ExitCode.USAGE

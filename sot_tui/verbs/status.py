@@ -1,8 +1,8 @@
 """`sot-tui status`: record this session's status, or an event from its hooks (WRK-05).
 
-Until a session joins the registry, its events are ignored and its status updates fail (WRK-16, WRK-17). A daemon
-reports for an agent terminal (row) through `$SOT_COMM_ROW_HANDLE`: the caller must be a child of `sotd`, and the event
-must be `dialog` or `resumed` (WRK-12).
+Until a session joins the registry, its events are ignored and its status updates fail (WRK-16, WRK-17). A daemon can
+report on an agent's behalf by putting the agent's address in `$SOT_COMM_ROW_HANDLE`. The caller must then be a child of
+`sotd`, and the event must be `dialog` or `resumed` (WRK-12).
 """
 
 from __future__ import annotations
@@ -101,7 +101,7 @@ def _update_session_status(home: CommHome, verb: StatusVerb, text: str | None) -
 
 
 def _record_turn_boundary(home: CommHome, caller: SessionIdentity, verb: StatusVerb) -> None:
-    """Record a turn's start or end, even before the session has joined, since it may join mid-turn."""
+    """Record a turn's start or end, even if the session is not registered yet, since it may register mid-turn."""
     if verb is StatusVerb.PROMPT:
         by_user = os.environ.get("COMM_STATUS_ORIGIN", "") == facts.USER
         turns.record_turn_start(

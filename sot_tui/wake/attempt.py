@@ -55,7 +55,7 @@ WakeStep: TypeAlias = WaitStep | TypeWakeLineStep | PressEnterStep | StopStep
 
 
 class WakeAttemptGoal(Enum):
-    """Which input an attempt to wake an agent is allowed to send to its terminal."""
+    """What an attempt to wake an agent may send: the new-mail notice and Enter, or only Enter."""
 
     WAKE = "wake"
     """The wake line and Enter, or only Enter if the input box already contains the line."""

@@ -1,7 +1,8 @@
 """Applies SGR (text attribute) escape sequences to a cell's attributes.
 
-A colour's numbers may be separated by semicolons or colons, an underline style only by colons. An unknown or
-out-of-range attribute is skipped together with its own numbers. A colour that lacks its numbers ends the sequence.
+A colour's parameters may be separated by semicolons or colons, an underline style's only by colons. An unknown or
+out-of-range attribute is skipped along with its parameters. If a colour's parameters are missing, the rest of the
+sequence is ignored.
 """
 
 from __future__ import annotations

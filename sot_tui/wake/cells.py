@@ -158,7 +158,10 @@ class _CharWidthCache(dict[str, int]):
 
 
 def _char_width(char: str) -> int:
-    """Return a character's width as wcwidth does. Its tables take 2 MB, so `unicodedata` is used where they agree."""
+    """Return a character's width in columns, as wcwidth does.
+
+    The wcwidth tables take 2 MB, so `unicodedata` is used for the characters on which the two agree.
+    """
     if _REGIONAL_INDICATORS[0] <= char <= _REGIONAL_INDICATORS[1]:
         return 1  # so that a flag (two of these) takes two columns, as in agents and tmux
     category = unicodedata.category(char)

@@ -200,7 +200,7 @@ def _find_dialog_below_divider(lines: Sequence[str], columns: int) -> DialogFram
 
 
 def last_paragraph(lines: Sequence[str]) -> str:
-    """Join the lines after the last empty line, because key hints wrap on a narrow screen."""
+    """Return the lines after the last empty line as one string, so that wrapped key hints can be matched."""
     gap = max((row for row, line in enumerate(lines) if not line), default=-1)
     return " ".join(line.strip() for line in lines[gap + 1 :][-_HINT_LINES:])
 

@@ -1,4 +1,4 @@
-"""Splits a prompt into pastes that an agent's input box accepts literally. No I/O."""
+"""Splits a prompt into pieces to paste, so that the agent's input box takes it as literal text. No I/O."""
 
 from __future__ import annotations
 

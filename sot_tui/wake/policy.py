@@ -1,10 +1,10 @@
 """Decides whether an agent should be woken for unread mail, and whether typing into its terminal is safe.
 
-WAK-01 to WAK-12 require a Claude Code terminal (row) with a free prompt, 1.5 s without a change above the input box's
-lower border, and no `stop_at` under a minute old. That is necessary but not sufficient: a streaming turn can show a
-free prompt for 19 s. So evidence of work is an additional veto, chosen by measuring false positives and negatives on
-every recording (docs/internals/terminals.md). A veto only makes the wake stricter, and evidence that can linger in an
-idle terminal expires. No I/O: the caller passes in the time and the screen.
+WAK-01 to WAK-12 require a Claude Code terminal with an empty input box, 1.5 s without a change above the box's lower
+border, and no `stop_at` under a minute old. That is not enough: the box can look idle for 19 s while a turn is
+streaming. So any sign that the agent is working also prevents the wake. The signs were chosen by measuring false
+positives and negatives on every recording (docs/internals/terminals.md). They can only forbid a wake, never allow one,
+and those that can linger in an idle terminal expire. No I/O: the caller passes in the time and the screen.
 """
 
 from __future__ import annotations
@@ -204,8 +204,9 @@ def decide_wake(
 ) -> WakeDecision:
     """Decide what may be typed into the terminal of an agent that has unread mail.
 
-    `still_s` is how many seconds its screen has been unchanged. `rest_s` is the same duration measured by polls that
-    are seconds apart. That is enough to expire evidence of work, but never to allow typing.
+    `still_s` is how many seconds its screen has been unchanged. `rest_s` is the same duration, but measured by polls
+    that are seconds apart. So `rest_s` is only used to expire old signs that the agent is working, never to allow
+    typing.
     """
     prompt_state = prompt.read_claude_prompt(observation.screen)
 
@@ -268,7 +269,7 @@ def next_wake_action(unread: int, newest: int, last_wake: LastWake | None, now: 
     """Return what to do next to wake an agent that has `unread` messages, the newest on inbox line `newest`.
 
     If the new-mail notice was typed but not submitted, pressing Enter takes priority, even if the mail has since been
-    read (WAK-09). For ten minutes the notice is then not typed again, even if new mail arrives.
+    read (WAK-09). The notice is then not typed again for ten minutes, even if new mail arrives.
     """
     if last_wake is not None and last_wake.enter_pending and now - last_wake.at < REMIND_SECS:
         return ScheduledWakeAction.COMPLETE if now >= last_wake.not_before else ScheduledWakeAction.NOTHING

@@ -1,10 +1,10 @@
-"""Checks whether an agent's input box is free (empty), or holds exactly our new-mail notice (the wake line).
+"""Checks whether an agent's input box is free (empty), or holds exactly the new-mail notice (the wake line).
 
-WAK-02: the cursor is at the start of the input line, which is marked by the prompt glyph and a no-break space and lies
-between the input box's two horizontal rules. Dim text is not a draft; any other text is one, wherever the cursor is.
-Anything not clearly free is refused with a reason (docs/internals/terminals.md lists the ambiguous cases, all decided
-that way). One frame does not prove that the agent is idle, since a streaming turn can look the same for seconds, so
-`policy` checks more. No I/O.
+Under WAK-02, the box is free if the cursor is at the start of the input line and there is no draft. The input line
+starts with the prompt glyph and a no-break space, and lies between two horizontal rules. Any text that is not dim is a
+draft, wherever the cursor is. A box that is not clearly free is refused with a reason (docs/internals/terminals.md
+lists the ambiguous cases). A streaming turn can show a free box for seconds, so `policy` makes further checks before
+anything is typed. No I/O.
 """
 
 from __future__ import annotations
@@ -253,10 +253,11 @@ def _read_input_box_text(screen: ScreenSnapshot, box: PromptBoxPosition) -> str:
 
 
 def _without_drawn_cursor(cells: list[Cell], column: int) -> list[Cell]:
-    """Return a row without the block cursor that Claude Code draws itself.
+    """Return a screen row without the block cursor that Claude Code draws itself.
 
-    The first letter of a suggestion is in reverse video and not dim, but so is that of a draft with the cursor at its
-    start. It belongs to a suggestion only if the next cell is dim. A space under the cursor stays a space either way.
+    The character under that cursor is in reverse video and never dim, whether it starts a dim suggestion or the user's
+    draft. It counts as part of a suggestion only if the next cell is dim. A space under the cursor stays a space either
+    way.
     """
     after = cells[column + 1] if column + 1 < len(cells) else None
     if cells[column].reverse and after is not None and after.dim:

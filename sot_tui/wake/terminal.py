@@ -112,9 +112,9 @@ class TerminalEmulator(SequenceInterpreter):
 
     @property
     def history_total(self) -> int:
-        """The total number of rows ever scrolled off.
+        """The total number of rows that have ever scrolled off the screen.
 
-        It gives rows positions that stay fixed as older ones are dropped.
+        Callers use it to number history rows, so that a row keeps its number when older ones are dropped.
         """
         return self._grid.history_total
 

@@ -2,9 +2,10 @@
 
 It is a kernel lock rather than a pid file, so it is released however the process ends. The file also records the holder
 and its version, which stay readable even if that engine is broken. Kernel locks are unreliable on network mounts, so
-the engine refuses to start there and tells the user what to change.
+the engine refuses to start on one and tells the user what to change.
 
-macOS does not name the owner of that lock, so the engine also holds a POSIX lock on a second file as proof of its pid.
+macOS cannot report which process holds this kind of lock, so the engine also holds a POSIX lock on a second file as
+proof of its pid.
 """
 
 from __future__ import annotations
@@ -100,7 +101,7 @@ def release(home: CommHome, held: HeldDaemonLock) -> None:
 
 
 def is_still_valid(home: CommHome, environ: Mapping[str, str], held: HeldDaemonLock) -> bool:
-    """Return whether the lock still excludes others, which it does not once its file is deleted or replaced."""
+    """Return whether a held lock still excludes other engines. False once its file is deleted or replaced."""
     try:
         ours, on_disk = home.disk.fstat(held.descriptor), home.disk.stat(paths.daemon_lock(environ))
     except FileNotFoundError:

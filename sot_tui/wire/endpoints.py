@@ -1,9 +1,9 @@
 """Finds the addresses (endpoints) of the local daemon and of the daemon on the main machine (hub).
 
 An endpoint (docs/reference/socket.md) is kept as a string and parsed only to connect. Endpoints come from environment
-variables, the daemon's socket directory and the topology; no subprocess is run. An unsupported endpoint produces one
-warning and is never used. If the user gave it explicitly, no other is used instead. A failed hub lookup never falls
-back to the local daemon.
+variables, the daemon's socket directory and `hosts.toml`; no subprocess is run. An unsupported endpoint produces one
+warning and is never used. If the user set that endpoint explicitly, there is no fallback to another. A failed hub
+lookup never falls back to the local daemon.
 """
 
 from __future__ import annotations

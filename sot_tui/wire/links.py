@@ -1,8 +1,8 @@
 """Rules for links: connections between the main machine (hub) and machines that keep their own inboxes.
 
-When a recipient is not in its registry, the hub offers the message to all linked machines in parallel (RT2-03). Their
-answers rank as follows, earliest first within a rank: success, any refusal but `not_here`, a timeout, and last an
-unknown handle. A message counts as `filed` only if a machine confirmed it. This module does no I/O.
+When a recipient is not in its registry, the hub offers the message to all linked machines in parallel (RT2-03). The
+best answer wins, and the earliest breaks a tie. From best to worst: success, any refusal but `not_here`, a timeout, an
+unknown recipient. A message counts as delivered (`filed`) only if a machine confirmed it. No I/O.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ class DeliveredOverLink(NamedTuple):
 
 
 class LinkRefusal(NamedTuple):
-    """A linked machine, or all of them, did not deliver the message to an inbox."""
+    """A refusal to deliver a message, either from one linked machine or combined from all of them."""
 
     code: str
     sentence: str

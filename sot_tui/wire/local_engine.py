@@ -47,7 +47,7 @@ class LocalEngineClient:
         return outcome
 
     def fetch_needs(self) -> dict[str, Any]:
-        """Fetch everything that is waiting for the user's attention, across all pages, and whether away mode is on."""
+        """Fetch all pages of the items that need the user's attention, and whether away mode is on."""
         all_needs: list[dict[str, Any]] = []
         while True:
             page = self.send_request("tui.needs", have=[need["id"] for need in all_needs])

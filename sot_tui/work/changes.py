@@ -1,8 +1,8 @@
 """Lists the changed files of a checkout without writing to its repository (decision 0049).
 
-The working files are saved as a git tree, using a small temporary index and our own object folder. Every comparison is
-then between two trees. None of the repository's locks is taken, which rules out `git diff`: it rewrites the index in
-spite of GIT_OPTIONAL_LOCKS=0.
+The working files are saved as a git tree, using a small temporary index and an object folder outside the repository.
+Every comparison is then between two trees. None of the repository's locks is taken, which rules out `git diff`: it
+rewrites the index in spite of GIT_OPTIONAL_LOCKS=0.
 """
 
 from __future__ import annotations
@@ -72,7 +72,7 @@ class GitSnapshot(NamedTuple):
         return short_hash(repr((self.tree, self.fork, self.work_tree.head, self.omitted)))
 
     def summarize(self) -> GitStatus:
-        """Return the facts that a list or a header shows, without the full list of files."""
+        """Return a summary of this snapshot for the agent list and headers, without the full list of files."""
         work_tree, files = self.work_tree, self.files or ()
         largest = sorted(files, key=lambda file: -(file.added or 0) - (file.removed or 0))[:_SUMMARY_FILES]
         return GitStatus(

@@ -1,7 +1,7 @@
 """Predicts which checkouts would conflict with their base branch or with each other (decision 0073).
 
-Uncommitted work counts, because a merge can commit it. Two sides are merged only if they have changed a file in common,
-and the result is remembered until one of them changes.
+Uncommitted work counts, because a merge can commit it. A trial merge runs only if both sides changed the same file, and
+its result is cached until either side changes.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ MAX_LISTED_PATHS = 10
 
 
 class ConflictForecast(NamedTuple):
-    """The conflicts predicted for one checkout, the one with its base first."""
+    """The merge conflicts predicted for one checkout. A conflict with its base branch comes first."""
 
     conflicts: tuple[PredictedConflict, ...] = ()
     error: str = ""
@@ -58,7 +58,7 @@ def _collect_paths(paths: Iterable[str]) -> _ChangedPaths:
 
 
 def _target_branch(snapshot: GitSnapshot) -> str:
-    """Return the branch on which a checkout's work will end up. Work on the main branch is there already."""
+    """Return the branch that a checkout's work will end up on: its base, or its own branch if it has no base."""
     return snapshot.work_tree.base or snapshot.work_tree.branch
 
 
@@ -75,10 +75,10 @@ class ConflictForecaster:
         self._results: dict[object, _TrialResult] = {}
 
     def predict(self, snapshots: Iterable[GitSnapshot], busy: Collection[str] = ()) -> dict[str, ConflictForecast]:
-        """Return a forecast for each checkout that has changes, by its top folder.
+        """Return a forecast for each checkout that has changes, keyed by its top folder.
 
-        `busy` has the top folders in which an agent is in the middle of a turn. Those are compared only with the
-        others, and not with their base or among themselves.
+        `busy` lists the top folders whose agent is in the middle of a turn. A busy checkout is compared only with
+        checkouts that are not busy, and not with its base.
         """
         by_top = {
             snapshot.work_tree.top: snapshot for snapshot in snapshots if snapshot.files and snapshot.work_tree.head
@@ -123,7 +123,7 @@ class ConflictForecaster:
 def _keep_own_conflicts(
     result: _TrialResult, one: _ChangedPaths, other: _ChangedPaths, with_base: tuple[str, ...]
 ) -> _TrialResult:
-    """Drop the conflicts in files that only one of two checkouts has changed, or that conflict with the base anyway."""
+    """Keep only the conflicts in files that both checkouts changed and that do not already conflict with the base."""
     shared = ((one.files | one.folders) & (other.files | other.folders)).difference(with_base)
     return result._replace(paths=tuple(path for path in result.paths if path in shared))
 
@@ -184,7 +184,10 @@ class _TrialMerger:
         return self.used_results[key]
 
     def _write_tree(self, snapshot: GitSnapshot) -> str:
-        """Return the tree of a checkout's working files. A snapshot does not keep the objects of uncommitted work."""
+        """Return the git tree id of a checkout's working files.
+
+        Uncommitted files are read again, because the snapshot did not store their git objects.
+        """
         top = snapshot.work_tree.top
         if top not in self._trees:
             stored = (

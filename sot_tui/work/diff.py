@@ -27,7 +27,7 @@ _CONTEXT_LINES, _MAX_WORDS = 3, 200
 
 
 class DiffLine(NamedTuple):
-    """One line of a diff, or a placeholder (fold) for hidden unchanged lines, numbered like the first of them."""
+    """One line of a diff, or a placeholder (fold) for hidden unchanged lines, with the first one's line number."""
 
     sign: str
     text: str = ""
@@ -72,9 +72,9 @@ def decode_text(data: bytes) -> str:
 
 
 def reveal_hidden_characters(text: str) -> str:
-    """Spell out invalid bytes as `<FC>`, and invisible or unassigned characters as `<U+200B>`, as less does.
+    """Spell out invalid bytes as `<FC>`, and invisible or unassigned characters as `<U+200B>`, as `less` does.
 
-    A terminal would show them all alike, or not at all, and a change among them would look like none.
+    A terminal shows such characters alike or not at all, so a change to one would otherwise be invisible in a diff.
     """
     return text if text.isascii() else "".join(map(_reveal_character, text))
 

@@ -1,6 +1,6 @@
 """Runs git with a timeout, without prompts, and without the variables that a git hook inherits.
 
-If git fails, is missing or times out, the result carries the error message and no conclusion is drawn from it.
+If git fails, is missing or times out, the result carries the error message. Callers must treat the answer as unknown.
 """
 
 from __future__ import annotations

@@ -42,9 +42,10 @@ def copy_included_files(source: str, top: str) -> tuple[str, ...]:
 
 
 def copy_ignored_files(source: str, top: str, names: Sequence[str]) -> tuple[str, ...]:
-    """Copy those of `names` that the worktree `top` ignores and lacks, and record them so that they can be deleted.
+    """Copy the files in `names` that are git-ignored and missing in the worktree `top`.
 
-    Returns an error for each file that could not be copied. Raises OSError or SotError if none could.
+    The copies are recorded, so that they can later be deleted with the worktree. Returns an error for each file that
+    could not be copied. Raises OSError or SotError if none could.
     """
     top, errors = os.path.realpath(top), []
     # Skip paths that pass through a symlink in the branch, and nested repositories, whose names end in a slash.

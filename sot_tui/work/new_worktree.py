@@ -95,7 +95,7 @@ def _add_worktree(top: str, path: str, branch: str, commit: str, journal: worktr
 
 
 def _create_missing_base(top: str, start: start_point.StartPoint) -> list[str]:
-    """Give a base that exists only on a remote a local branch to merge into, as `git switch` would."""
+    """Create a local branch to merge into if the base exists only on a remote, as `git switch` would."""
     if not start.missing_base_ref:
         return []
     created = git.run(top, "branch", "--track", "--", start.base, start.missing_base_ref, detached=True)

@@ -42,9 +42,9 @@ def read_removal_state(
 
 
 def reason_to_keep_for_stacked_worktrees(repo: Repository, tree: Worktree, target: str) -> str:
-    """Return why a worktree must stay for one that is based on it, once it is merged into `target`. Otherwise "".
+    """Return why `tree` must be kept after its merge into `target` because another worktree is based on it, or "".
 
-    A stacked worktree moves on to the base of its parent, so it needs the parent only if that went elsewhere.
+    When `tree` is removed, such a worktree inherits its base. That is only correct if `target` is that base.
     """
     try:
         if worktree_state.find_base(repo, tree).name == target:
@@ -142,9 +142,10 @@ def _save_unreachable_commits(top: str, tree: Worktree) -> None:
 
 
 def _plan_new_bases(repo: Repository, tree: Worktree) -> dict[str, worktrees.WorktreeOrigin]:
-    """Return the records of the worktrees stacked on `tree`, by git folder, changed to name its base instead.
+    """Return updated origin records for the worktrees that are based on `tree`, keyed by their git folder.
 
-    Otherwise they would follow the next branch that gets the same name.
+    Each record names the base of `tree` instead of its branch. Otherwise those worktrees would take any later branch
+    with the same name as their base.
     """
     stacked = {}
     for git_folder in filter(None, (worktrees.read_git_folder_link(other.path) for other in repo.linked)):

@@ -1,9 +1,9 @@
-"""Records that a worktree is being created or removed, so that an interrupted attempt can be cleared away.
+"""Records that a worktree is being created or removed, so that an interrupted attempt can be cleaned up.
 
 Without the record, a half-written folder would look like a worktree in which thousands of files were deleted. Each
-record is a locked file in the repository's git folder. Git inherits the lock as its stdin, so the lock stays held while
-git outlives a killed sot-tui. What is left is deleted only if every file in it is a copy of something that git has, or
-had already been judged safe to delete.
+record is a locked file in the repository's git folder. Git inherits the lock as its stdin, so the lock stays held if
+sot-tui is killed while git is running. A leftover folder is deleted only if each of its files is either stored in git
+or had already been judged safe to delete.
 """
 
 from __future__ import annotations
@@ -75,7 +75,7 @@ def _read_entry(path: str) -> JournalEntry | None:
 
 @contextmanager
 def lock_journal(repo: Repository, shortname: str) -> Iterator[Journal]:
-    """Take the sole right to create or remove the worktree `shortname`. Any OSError is raised as RefusedError."""
+    """Lock the worktree name `shortname` for creation or removal. Any OSError is raised as RefusedError."""
     journal = Journal(repo, shortname)
     try:
         os.makedirs(os.path.dirname(journal.path), exist_ok=True)
@@ -97,7 +97,7 @@ def lock_journal(repo: Repository, shortname: str) -> Iterator[Journal]:
 
 
 class Journal:
-    """The record for one worktree name. Changing anything requires `lock_journal`."""
+    """The record of an unfinished creation or removal of one worktree. Hold `lock_journal` to change it."""
 
     def __init__(self, repo: Repository, shortname: str) -> None:
         self._top, self._common = repo.main.path, git.common_git_folder(repo.main.path)
@@ -120,7 +120,7 @@ class Journal:
     def discard_interrupted_worktree(self) -> None:
         """Delete the folder, git's record and the branch that an interrupted attempt left, if there was one.
 
-        Raises RefusedError, and deletes nothing, if somebody has worked there since.
+        Raises RefusedError, and deletes nothing, if somebody has since worked in that folder or on that branch.
         """
         if not (entry := self.read()):
             return
@@ -148,7 +148,10 @@ class Journal:
         return deleted.ok and not deleted.out
 
     def find_new_work(self, entry: JournalEntry) -> str:
-        """Describe something in what is left that exists nowhere else, or return "". Raises RefusedError or OSError."""
+        """Describe work that would be lost by deleting an interrupted attempt's leftovers, or return "".
+
+        Raises RefusedError or OSError.
+        """
         tip = git.output_or_empty(self._top, "rev-parse", "-q", "--verify", git.as_ref(entry.branch))
         if tip not in {"", entry.commit}:
             return f"{entry.branch} has other commits now"

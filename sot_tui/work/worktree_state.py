@@ -1,4 +1,4 @@
-"""Reads the state of a linked worktree from git and the registry. `work.worktrees` decides what follows from it."""
+"""Reads the state of a linked worktree from git and the registry. `work.worktrees` decides if it may be removed."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ def _find_name_before_rename(repo: Repository, state: WorktreeState) -> str:
 
 
 def find_interrupted_operation(repo: Repository, path: str) -> str:
-    """Return `creation` or `removal` if a worktree lacks files only because that was interrupted. Otherwise ""."""
+    """Return `creation` or `removal` if a worktree lacks files only because that operation was interrupted, or ""."""
     name = worktrees.name_from_path(path, repo.project)
     if not worktrees.is_valid_worktree_name(name):
         return ""

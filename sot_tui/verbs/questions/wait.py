@@ -1,7 +1,7 @@
 """`sot-tui wait`: wait for an answer or the end of an agent's turn, as the dashboard would detect it.
 
-It always has a timeout, wakes no agent and marks no mail as read. Its only write keeps the asking session listed as
-online, because an answer cannot be delivered to a stale address.
+It always has a timeout, wakes no agent and marks no mail as read. The only thing it writes is an update that keeps the
+waiting session listed as online, because an answer cannot be delivered to a stale address.
 """
 
 from __future__ import annotations
@@ -202,7 +202,7 @@ class AgentWaiter:
 
 
 class RemoteAgentWaiter(AgentWaiter):
-    """Waits for an agent on another machine to finish its turn. A lost connection is made again until the timeout."""
+    """Waits for an agent on another machine to finish its turn. Reconnects as needed until the timeout."""
 
     def __init__(self, home: CommHome, agent: remote_agents.RemoteAgent) -> None:
         super().__init__(home, f"{agent.name}@{agent.session.machine.name}", None, "")
@@ -222,7 +222,7 @@ class RemoteAgentWaiter(AgentWaiter):
 
 
 class UnjoinedAgentWaiter(AgentWaiter):
-    """Waits for an agent that has no address yet, and keeps tracking it if it registers meanwhile."""
+    """Waits for an agent that has no messaging address yet, and keeps tracking it if it gets one meanwhile."""
 
     def __init__(self, home: CommHome, name: str, key: str, session_id: str) -> None:
         super().__init__(home, name, None, "")

@@ -23,7 +23,7 @@ def resolve_agent(home: CommHome, fleet: Fleet, query: str, *, first: bool = Fal
 
 
 def find_matching_agents(home: CommHome, fleet: Fleet, name: str) -> list[Agent]:
-    """Return the agents that match a name best, counting the names that the user has given them."""
+    """Return the agents that best match a name. Names that the user has given to agents match too."""
     return agent_names.find_matching_agents(fleet, fleet_snapshot.read_user_marks(home), name)
 
 

@@ -95,7 +95,10 @@ def main(argv: list[str]) -> int:
 
 
 def _discard_unfinished_worktrees(repo: Repository, wanted: Sequence[str], *, dry: bool) -> dict[str, bool]:
-    """Clear away what interrupted creations and removals left. Return whether each of them is gone, by name."""
+    """Delete the leftovers of interrupted worktree creations and removals.
+
+    Returns a map from worktree name to whether its leftovers were deleted (or would be, in a dry run).
+    """
     outcomes = {}
     for name in worktree_journal.list_unfinished_names(git.common_git_folder(repo.main.path)):
         journal = worktree_journal.Journal(repo, name)

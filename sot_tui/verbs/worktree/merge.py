@@ -214,7 +214,7 @@ class _MergeCommand:
         return _PlannedMerge(agent, plan, choices)
 
     def _follow_new_base(self, merge: _PlannedMerge) -> _PlannedMerge:
-        """Plan and ask again for a stacked branch whose base has just been merged."""
+        """Return the planned merge, replanned and confirmed again if an earlier merge changed the branch's base."""
         folder = merge.plan.source.path
         if self._args.has("--into") or checkout.find_checkout(folder).base == merge.plan.target:
             return merge
@@ -224,7 +224,10 @@ class _MergeCommand:
         return merge
 
     def _rehearse(self, merge: _PlannedMerge, rehearsed: dict[tuple[str, str], str]) -> MergeResult:
-        """Try a merge on top of those `rehearsed` before it, which maps a repository and target to their result."""
+        """Dry-run a merge on top of the earlier dry runs of this command.
+
+        `rehearsed` maps (repository, target branch) to the commit that the last dry run produced, and is updated here.
+        """
         _, plan, choices = merge
         # Without one of these options, the user has not agreed to the project's commands, and may not have seen them.
         run_commands, untried = self._args.has("--check", "--yes"), []
@@ -259,7 +262,10 @@ class _MergeCommand:
         return code
 
     def _confirm(self, subject: str) -> bool:
-        """Ask a user who is at a terminal, even if the output goes to a pipe."""
+        """Ask the user to confirm, even if stdout is a pipe.
+
+        Returns True without asking if stdin is not a terminal, or with `--yes` or `--dry-run`.
+        """
         if self._args.has("--yes", "--dry-run") or not os.isatty(0):
             return True
         if os.isatty(1):
@@ -301,7 +307,7 @@ def _report_waiting(stage: MergeStage) -> None:
 
 
 def _describe_requester(home: CommHome, caller: SessionIdentity) -> str:
-    """Say who runs this command, for the event log: the user, or an agent and how that is known."""
+    """Describe for the event log who ran this command: the user, or an agent and how it was identified."""
     pid = home.procs.pid()
     if reason := user_check.user_refusal_reason(home, os.environ, pid):
         return f"{f'@{caller.name}' if caller.name else 'an agent or script'} (pid {pid}: {reason})"

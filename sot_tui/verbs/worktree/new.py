@@ -98,7 +98,7 @@ def main(argv: list[str]) -> int:
 
 
 def _run_setup_command(path: str) -> str:
-    """Run the project's setup command here, because no agent will be started to run it. Return an error, or ""."""
+    """Run the project's setup command, for a worktree in which no agent is started. Return an error, or ""."""
     command, note = projects.pending_setup(path)
     if command and (not os.isatty(0) or projects.confirm_setup_command(command, note)):
         print_stderr(f"Setting up: {command}")

@@ -1,6 +1,6 @@
 """The pull request half of `sot-tui merge`: open, update, merge on GitHub, or clean up.
 
-Without a terminal nothing is asked, so a forced push and a merge on GitHub each need an option of their own.
+Without a terminal the user cannot confirm, so a force push and a merge on GitHub each need an explicit option.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ _PULL_REQUEST_OPTIONS = ("--pr", "--draft", "--force-with-lease", "--on-github")
 
 
 class BranchAgent(NamedTuple):
-    """The agent whose branch is merged, and how to reach it and the user."""
+    """The agent whose branch is being merged, with callbacks to send it a task and to ask the user to confirm."""
 
     folder: str
     session: Session | None
@@ -42,7 +42,10 @@ class BranchAgent(NamedTuple):
 
 
 def run_if_pull_request(context: MergeContext, agent: BranchAgent, args: ParsedArgs) -> int | None:
-    """Take the next step with the branch's pull request and return the exit code, or None if a local merge is meant."""
+    """Open, update, merge or clean up the branch's pull request, and return the exit code.
+
+    Returns None if the caller should merge locally instead.
+    """
     method = next((name for name in _METHODS if args.has(f"--{name}")), "")
     if not (args.has(*_PULL_REQUEST_OPTIONS) or _implies_pull_request(context, agent.folder, args, method)):
         return None

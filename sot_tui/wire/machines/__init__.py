@@ -1,1 +1,1 @@
-"""The other machines whose agents are listed here: the stored list, and how ssh reaches them."""
+"""Remote machines whose agents appear in the dashboard: the stored list, and how ssh reaches them."""

@@ -1,6 +1,6 @@
-"""Sets up another machine: reaches it, installs sot-tui there if asked, starts its daemon and stores it in the list.
+"""Adds a remote machine: connects to it, installs sot-tui if asked, starts its daemon and saves it in the list.
 
-Both `sot-tui machine add` and the dashboard use this. It blocks.
+Both `sot-tui machine add` and the dashboard use this module. Its functions block.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 
 class AddedMachine(NamedTuple):
-    """A machine that is now in the list, and the version of sot-tui that its daemon runs."""
+    """A remote machine that has just been added, and the version of sot-tui that its daemon runs."""
 
     machine: RemoteMachine
     version: str
@@ -39,10 +39,11 @@ def add_machine(
     may_prompt: bool = False,
     install: bool = False,
 ) -> AddedMachine:
-    """Add a machine, or check one that was added before. Nothing is stored unless its daemon answers.
+    """Add a remote machine, or check one that was added before. Nothing is stored unless its daemon answers.
 
-    With `may_prompt`, ssh may ask on the terminal; with `install`, this version is installed there first. Raises
-    NotInstalledThere if installing would help, LoginFailed if prompting might, and otherwise SotError or OSError.
+    With `may_prompt`, ssh may prompt on the terminal. With `install`, the running version of sot-tui is installed on
+    the machine first. Raises NotInstalledThere if installing would help, LoginFailed if prompting might, and otherwise
+    SotError or OSError.
     """
     listed = stored.list_machines(home, environ)
     stored.check_can_add(listed, machine)
@@ -61,7 +62,7 @@ def add_machine(
 
 
 def _query_local_session(home: CommHome, environ: Mapping[str, str]) -> object:
-    """Return the id of the local engine's current run, or None if none answers."""
+    """Return the session id that the local engine reports, or None if no engine answers."""
     endpoint = endpoints.find_running_engine(home, environ)
     caller = wire.client_identity(environ, names.declared_host(environ, home.procs), "")
     reply = wire.send_request(home.clock, endpoint, caller, "hello", {}, 2.0) if endpoint else None

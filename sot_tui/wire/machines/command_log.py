@@ -1,6 +1,7 @@
-"""Records on this machine which of its processes answered or prompted an agent on another one.
+"""Logs which local process answered or prompted an agent on a remote machine.
 
-The other machine's event log names this machine as the origin, but cannot see the process. Texts are never logged.
+The remote event log names only this machine as the origin, so the process is recorded in the local log. The text of an
+answer or prompt is never logged.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ _COMMAND_NOUNS = {
 
 
 def describe_command(name: str) -> str:
-    """Return the user's word for a command, such as "answer" for `answer_need`."""
+    """Return the name of a command as shown to the user, such as "answer" for `answer_need`."""
     return _COMMAND_NOUNS.get(name, f"command ({name.replace('_', ' ')})")
 
 
@@ -47,6 +48,6 @@ def log_command(home: CommHome, environ: Mapping[str, str], machine: RemoteMachi
 
 
 def describe_fate(fate: object) -> str:
-    """Return the log's words for what a machine has said about a command that was cut off."""
+    """Return the log text for a command whose connection was lost: it ran, it did not run, or that is unknown."""
     outcome = "it ran" if fate == "ran" else "it did not run" if fate == "not_run" else "whether it ran is unknown"
     return f"cut off; {outcome}"

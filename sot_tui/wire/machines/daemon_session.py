@@ -1,7 +1,7 @@
-"""The blocking client with which subcommands use the daemon on another machine. Failures raise RefusedError.
+"""The blocking client that subcommands use to talk to a remote machine's daemon. Failures raise RefusedError.
 
-It connects at the first request, and again after a loss. A command that changes something is never sent twice: if its
-reply is lost, the daemon is asked whether it ran. Every reply is untrusted, and passes through `untrusted`.
+It connects on the first request, and reconnects after a lost connection. A command that changes something is never sent
+twice: if its reply is lost, the daemon is asked whether it ran. Every reply is validated by the `untrusted` module.
 """
 
 from __future__ import annotations
@@ -58,7 +58,10 @@ class RemoteDaemonSession:
         login_secs: float | None = LOGIN_SECS,
         serve_command: tuple[str, ...] = ssh.SERVE,
     ) -> None:
-        """`why_not_user` is asked before each command. With `login_secs=None`, ssh may ask the user for a password."""
+        """Set up the session without connecting. With `login_secs=None`, ssh may ask the user for a password.
+
+        `why_not_user` is called before each command. It returns why the caller may not act as the user, or "".
+        """
         self._home, self._environ, self._why_not_user, self._login_secs = home, environ, why_not_user, login_secs
         self.machine, self._serve_command = machine, serve_command
         self.daemon = handshake.RemoteDaemon("", "", "")
@@ -107,7 +110,7 @@ class RemoteDaemonSession:
         return response.payload
 
     def fetch_needs(self) -> dict[str, Any]:
-        """Fetch everything that waits for the user there, in the form of `sot-tui needs --json`."""
+        """Fetch the remote machine's items that need the user's attention, in the form of `sot-tui needs --json`."""
         needs: list[dict[str, Any]] = []
         for _ in range(_MAX_PAGES):
             page = self.send_request("tui.needs", have=[need["id"] for need in needs])
@@ -117,7 +120,7 @@ class RemoteDaemonSession:
         raise MachineUnreachable("its list of requests does not end")
 
     def run_command(self, name: str, /, **fields: object) -> dict[str, Any]:
-        """Run a command there at most once, as the user, and return its outcome. Raises RefusedError if it fails."""
+        """Run a remote command at most once, as the user, and return its outcome. Raises RefusedError on failure."""
         if reason := self._why_not_user():
             command_log.log_command(self._home, self._environ, self.machine, name, f"refused: {reason}")
             raise RefusedError(f"only a person may do this, and not this process: {reason}")
@@ -140,7 +143,10 @@ class RemoteDaemonSession:
         return outcome
 
     def _ask_for_fate(self, name: str, command_id: str, session: str, sent_at: float) -> dict[str, Any]:
-        """Return the reply to a command that was cut off, if it ran. Else raise RefusedError with what is known."""
+        """Reconnect and ask the daemon whether a command ran before the connection was lost.
+
+        Returns the command's reply if it ran. Raises RefusedError if it did not, or if that is unknown.
+        """
         clock, fate, reply = self._home.clock, None, dict[str, object]()
         deadline = clock.monotonic() + FATE_SECS
         while not reply and clock.monotonic() < deadline:

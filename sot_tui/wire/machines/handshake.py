@@ -45,7 +45,7 @@ def build_hello(own_host: str, *, is_dashboard: bool) -> dict[str, object]:
 
 
 def parse_welcome(machine: RemoteMachine, payload: dict[str, Any]) -> RemoteDaemon:
-    """Read the daemon's response to the first frame. Raises MachineUnreachable if the two cannot work together."""
+    """Parse a remote daemon's response to the hello frame. Raises MachineUnreachable if it is incompatible."""
     response, version = wire.DaemonResponse(payload), sanitize(jsonline.get_str(payload, "app_version"), 60)
     if response.code == "protocol_mismatch":
         raise MachineNeedsUpgrade(sanitize(response.error, 200))

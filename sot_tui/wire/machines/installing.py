@@ -1,7 +1,8 @@
 """Installs the running version of sot-tui on another machine, by sending its files over ssh as a wheel.
 
-sot-tui is on no package index, so this is the only way to get exactly the same version. The other machine fetches the
-libraries itself. Nothing needs root: it goes into the user's pipx or uv if it was there, else into its own virtualenv.
+sot-tui is on no package index, so this is the only way to get exactly the same version. The remote machine downloads
+the dependencies itself. Root is not needed: an existing pipx or uv installation is replaced, and otherwise sot-tui gets
+its own virtualenv.
 """
 
 from __future__ import annotations
@@ -64,7 +65,10 @@ echo; echo "{_INSTALLED}$program"
 def install_this_version(
     home: CommHome, environ: Mapping[str, str], machine: RemoteMachine, *, may_prompt: bool
 ) -> str:
-    """Install sot-tui on a machine and return its path there. Raises RefusedError, which may be MachineUnreachable."""
+    """Install sot-tui on a remote machine and return the path of the installed program.
+
+    Raises RefusedError, or its subclass MachineUnreachable.
+    """
     import select  # noqa: PLC0415  (only needed here)
 
     name, wheel = build_wheel()
@@ -92,7 +96,7 @@ def install_this_version(
 
 
 def _write_some(descriptor: int, data: memoryview) -> memoryview:
-    """Write what a ready pipe takes without blocking, and return the rest; nothing if the reader has gone."""
+    """Write one chunk to a ready pipe without blocking. Return the unwritten bytes, or none if it is closed."""
     try:
         return data[os.write(descriptor, data[:512]) :]
     except BrokenPipeError:

@@ -1,7 +1,7 @@
 """Builds and starts the ssh commands that run sot-tui on another machine, and explains their failures.
 
-The user's own ssh and its config decide how a machine is reached. Every kind of forwarding is turned off whatever that
-config says, so the other machine gets no way back. All commands for one machine share one ssh connection.
+The user's own ssh and its config decide how a machine is reached. All forwarding is turned off regardless of that
+config, so the remote machine cannot connect back to this one. All commands for one machine share one ssh connection.
 """
 
 from __future__ import annotations
@@ -117,7 +117,7 @@ def start_ssh(
 
 
 def close_shared_connection(home: CommHome, environ: Mapping[str, str], machine: RemoteMachine) -> None:
-    """Let the shared ssh connection to a machine end with its last session, instead of ten minutes later."""
+    """Make the shared ssh connection to a machine close when its last session ends, not ten minutes later."""
     from sot_tui.base import runner  # noqa: PLC0415  (imports subprocess)
 
     path = _control_path(home, environ, machine)
@@ -149,7 +149,10 @@ def explain_old_daemon(machine: RemoteMachine, version: str) -> MachineNeedsUpgr
 
 
 def _sharing_options(home: CommHome, environ: Mapping[str, str], machine: RemoteMachine) -> tuple[str, ...]:
-    """Return the options that share one connection. The user's own is not reused, since it may forward their agent."""
+    """Return the ssh options that make all commands for a machine share one connection.
+
+    A shared connection that the user opened is never reused, because it may forward their ssh-agent.
+    """
     path = _control_path(home, environ, machine)
     if not path:
         return ("ControlMaster=no", "ControlPath=none")
@@ -157,7 +160,7 @@ def _sharing_options(home: CommHome, environ: Mapping[str, str], machine: Remote
 
 
 def _control_path(home: CommHome, environ: Mapping[str, str], machine: RemoteMachine) -> str:
-    """Return the path of ssh's control socket, beside the daemon's own; empty if there is no private place for it."""
+    """Return the path for ssh's control socket, next to the daemon's socket, or "" if no private folder exists."""
     import hashlib  # noqa: PLC0415  (slow to import)
 
     folder = os.path.dirname(endpoints.socket_path_for_label(home, environ, endpoints.DEFAULT_LABEL))

@@ -1,4 +1,4 @@
-"""The state of the connection to another machine, and the reasons for which one fails."""
+"""The state of the connection to a remote machine, and the errors raised when it fails."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ FATE_FOLLOWS = "once it is back, you will be told whether this arrived"
 
 
 def format_failure(action: str, reason: str) -> str:
-    """Return a line such as "Not sent: REASON", which says "Perhaps not" if the command may have run after all."""
+    """Format a failure, such as "Not sent: REASON". It starts with "Perhaps not" if the command may have run."""
     return f"{'Perhaps not' if reason.endswith(FATE_FOLLOWS) else 'Not'} {action}: {reason}"
 
 
 class ConnectionState(Enum):
-    """Whether another machine's agents are up to date. The value is the word that is displayed."""
+    """The state of the connection to a remote machine. The value is the word shown to the user."""
 
     CONNECTING = "connecting"
     """The first attempt has not ended yet."""
@@ -49,7 +49,7 @@ class MachineUnreachable(RefusedError):
 
 
 class LoginFailed(MachineUnreachable):
-    """ssh could not log in without asking, as for a password or an unknown host key, or the login was refused."""
+    """The ssh login was refused, or it needed a prompt, such as for a password or an unknown host key."""
 
 
 class MachineNeedsUpgrade(MachineUnreachable):

@@ -1,4 +1,7 @@
-"""The list of other machines whose agents are shown here: those that the user added, and the hub of `hosts.toml`."""
+"""Stores the list of remote machines whose agents appear in the dashboard.
+
+The list has the machines that the user added, and the main machine (hub) named in `hosts.toml`.
+"""
 
 from __future__ import annotations
 
@@ -73,9 +76,9 @@ def list_machines(home: CommHome, environ: Mapping[str, str]) -> tuple[RemoteMac
 
 
 def list_unshown_machines(home: CommHome, environ: Mapping[str, str]) -> tuple[str, ...]:
-    """Return the machines in `hosts.toml` whose agents are not listed here, and which the user has not removed.
+    """Return the machines in `hosts.toml` whose agents are not shown, except those that the user removed.
 
-    These exchange mail with this machine, but only `sot-tui machine add` makes their agents appear.
+    They exchange mail with this machine, but their agents appear only after `sot-tui machine add`.
     """
     hosts = topology.read(environ, home.disk)
     if not isinstance(hosts, topology.Topology):

@@ -1,4 +1,4 @@
-"""Validates and bounds the JSON that another machine sends, before anything else looks at it."""
+"""Validates the JSON that a remote machine sends, and bounds its depth and numbers, before any other code uses it."""
 
 from __future__ import annotations
 
@@ -42,8 +42,8 @@ def parse_untrusted_json(text: str) -> Any:
 def make_harmless(value: Any, depth: int = 0) -> Any:
     """Return JSON data with its control characters made visible and its numbers within range. Raises ValueError.
 
-    Tabs and line breaks are kept. Whatever displays a string still sanitizes it; this is a second line of defence for
-    fields, such as ids, that are trustworthy when they come from the local engine.
+    Tabs and line breaks are kept. Display code still sanitizes strings itself. This is a second line of defence for
+    fields such as ids, which display code trusts because they normally come from the local engine.
     """
     if isinstance(value, str):
         return _CONTROL_CHARACTERS.sub(lambda match: sanitize(match[0]), value)

@@ -1,1 +1,1 @@
-"""Where a branch starts, which branch it belongs on, and whether its work has arrived there."""
+"""Finds where a branch starts, which base branch it merges into, and whether it has been merged."""

@@ -1,8 +1,8 @@
 """Finds a linked worktree's base: the branch that its work is compared with and merged into (decision 0072).
 
-The search begins with the branch that the worktree was started from, which sot-tui records and git's reflogs tell for
-any other worktree. It then follows that branch through a rename, and moves on to that branch's own base once it has
-been deleted or, if it is another worktree's branch, has landed. Nothing is written.
+The search begins with the branch that the worktree was created from. sot-tui records that branch for its own worktrees,
+and reads git's reflogs for all others. Renames are followed. If the branch has been deleted, or belongs to another
+worktree and has been merged, its own base is used instead. Nothing is written.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ _LONG_LIVED = re.compile(
 
 
 class BaseBranch(NamedTuple):
-    """The branch that a worktree's work belongs on. Both names are empty if there is none."""
+    """The branch that a worktree's work is to be merged into. Its name and ref are empty if there is none."""
 
     name: str = ""
     ref: str = ""
@@ -36,7 +36,7 @@ class BaseBranch(NamedTuple):
 
 
 def read_origin(git_folder: str) -> WorktreeOrigin | None:
-    """Read what sot-tui recorded when it created a worktree, or None. Raises UnreadableError."""
+    """Read the branch and commit that a worktree was created from, or None if unrecorded. Raises UnreadableError."""
     try:
         with open(f"{git_folder}/{worktrees.ORIGIN_FILE}", encoding="utf-8", errors="surrogateescape") as file:
             return worktrees.parse_worktree_origin(file.read())
@@ -81,7 +81,7 @@ class BaseFinder:
         return tuple(chain[1:])
 
     def _find_base(self, branch: str, head: str, origin: WorktreeOrigin | None, above: frozenset[str]) -> BaseBranch:
-        """`above` has the branches stacked on this one, which cannot be its base too."""
+        """Return the base of `branch`. `above` lists the branches stacked on it, which cannot also be its base."""
         if origin and origin.base:
             candidates = [origin.base, *origin.fallbacks]
         else:
@@ -105,13 +105,16 @@ class BaseFinder:
         return self._branches[name]
 
     def _read_renamed_branch(self, name: str) -> refs.BranchRefs:
-        """Look up a branch by its present name or, if no branch has that, by an earlier one."""
+        """Look up the branch `name`. If it no longer exists because it was renamed, look up its new name."""
         branch = self._read_branch(name)
         new_name = "" if branch.commit else refs.find_new_name(self._reader, name)
         return self._read_branch(new_name) if new_name else branch
 
     def _skip_if_landed(self, parent: refs.BranchRefs, head: str, above: frozenset[str]) -> BaseBranch:
-        """Return `parent`, or its own base if it is a short-lived branch whose work has arrived there."""
+        """Return `parent` as the base, unless it is a short-lived branch that has been merged into its own base.
+
+        In that case, return the branch that it was merged into.
+        """
         unchanged = BaseBranch(parent.name, parent.ref)
         self.consulted_refs |= {refs.HEADS + parent.name, *parent.remotes}
         if not head or not self._is_short_lived(parent):
@@ -178,7 +181,10 @@ class BaseFinder:
         return list(filter(None, names))
 
     def _find_closest_branch(self, branch: str, head: str) -> str:
-        """Return the default branch, or the main checkout's if that is missing or `head` shares more with it."""
+        """Return the default branch or the main checkout's branch, whichever contains more of `head`'s commits.
+
+        The default branch wins a tie. Returns "" if neither can be the base of `branch`.
+        """
         default, current = refs.default_branch(self._reader), refs.checked_out_branch(self._reader, self._common)
         if branch and branch == default:
             return ""

@@ -1,8 +1,8 @@
-"""Decides which of a branch's commits its target holds now (decision 0072).
+"""Decides which of a branch's commits are currently merged into its target branch (decision 0072).
 
-Merging, cleaning up, the history and pull requests all ask `compare_with_target`. The answer comes from the target's
-present history and content, never from a record that a merge once happened, so it follows a reset, a revert, and a
-squash or rebase made elsewhere. Work whose arrival cannot be shown counts as not merged. Nothing is written or fetched.
+Merging, clean-up, the history and pull requests all use `compare_with_target`. It looks at the target's current history
+and content, never at a record that a merge once happened. So it notices a reset, a revert, and a squash or rebase made
+elsewhere. Work counts as not merged unless there is evidence that it was. Nothing is written or fetched.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ _COMMIT_ACTIONS = ("commit:", "commit (amend)", "commit (cherry-pick)", "cherry-
 
 
 class TargetComparison(NamedTuple):
-    """How a branch stands against the branch that it is to be merged into."""
+    """The result of comparing a branch with the branch that it is to be merged into (its target)."""
 
     unmerged: tuple[str, ...]
     """The branch's own commits whose changes the target lacks, oldest first."""
@@ -49,7 +49,7 @@ class TargetComparison(NamedTuple):
 
     @property
     def is_merged(self) -> bool:
-        """Whether the target holds all of the branch's work. Also true for a branch without any."""
+        """Whether the target contains all of the branch's work. Also true if the branch has no commits of its own."""
         return not self.unmerged and not self.reverted
 
 
@@ -64,10 +64,11 @@ class _Arrival(NamedTuple):
 def compare_with_target(
     reader: GitReader, target: str, tip: str, branch: str = "", known_squashes: Mapping[str, str] | None = None
 ) -> TargetComparison:
-    """Compare the commit id `tip` with the branch `target` and its fetched remote copies.
+    """Compare the commit id `tip` with the branch `target` and its remote-tracking branches.
 
-    The reflog of `branch` tells which merged commits were its own, to notice their revert. `known_squashes` maps a
-    commit of the target to the tip that it squashed, as a merged pull request reports them. Raises UnreadableError.
+    The reflog of `branch` shows which merged commits were made on it, so that reverts of them are noticed.
+    `known_squashes` maps a squash commit in the target to the branch tip that it squashed, as reported by a merged pull
+    request. Raises UnreadableError.
     """
     target_refs = refs.read_branch(reader, target)
     heads = list(dict.fromkeys(filter(None, (target_refs.commit, *target_refs.remotes.values()))))
@@ -154,7 +155,7 @@ def find_reverted_commits(reader: GitReader, head: str, commits: Sequence[str]) 
 def _find_squashed_commits(
     reader: GitReader, head: str, tip: str, unmerged: Sequence[str], known_squashes: Mapping[str, str]
 ) -> list[str]:
-    """Return the commits of `unmerged` up to which the target holds the work, although it lacks the commits."""
+    """Return the commits in `unmerged` up to which the branch has been squashed or rebased onto the target `head`."""
     if not unmerged:
         return []
     if found := _find_squashed_ancestors(reader, head, tip, unmerged, known_squashes):
@@ -191,7 +192,7 @@ def _find_squashed_ancestors(
 
 
 def _find_newest_held_commit(reader: GitReader, head: str, tip: str, known_squashes: Mapping[str, str]) -> str:
-    """Return the newest commit of a branch whose whole work was copied to `head` and not undone, or ""."""
+    """Return the newest commit up to which all of a branch's work was copied to `head` and not reverted, or ""."""
     fork, commits = reader.output_text("merge-base", tip, head), _list_commits(reader, tip, [head])
     if not fork or not commits:
         return ""
@@ -269,7 +270,10 @@ def _read_messages(reader: GitReader, old: str, new: str, paths: Collection[str]
 
 
 def _find_named_reverts(messages: dict[str, str]) -> tuple[str, ...]:
-    """Return the (possibly abbreviated) commit ids that these messages revert, unless that was reverted in turn."""
+    """Return the (possibly abbreviated) ids of the commits that these messages revert.
+
+    A revert that was itself reverted does not count.
+    """
     reverted: tuple[str, ...] = ()
     for commit, message in messages.items():
         if not commit.startswith(reverted):
@@ -280,7 +284,10 @@ def _find_named_reverts(messages: dict[str, str]) -> tuple[str, ...]:
 def _find_undone_files(
     reader: GitReader, work: patches.Patch, arrived: str, head: str, paths: Collection[str]
 ) -> list[frozenset[bytes]]:
-    """Return the files in which all of `work` was taken back between two commits. A file that moved still counts."""
+    """Return the files in which every edit of `work` was reverted between the commits `arrived` and `head`.
+
+    A file that was merely renamed does not count as reverted.
+    """
     undone = work.files_undone_by(patches.read_patch(reader, arrived, head, paths))
     renames = (
         [names for names in patches.read_renamed_files(reader, arrived, head) if names not in work.files]

@@ -44,7 +44,7 @@ class Patch:
             self.files.setdefault(_parse_file_names(section), []).append(section.removesuffix(b"\n") + b"\n")
 
     def includes(self, other: Patch) -> bool:
-        """Return whether this patch makes every edit of a patch that is not empty."""
+        """Return whether this patch makes every edit that `other` makes. False if `other` is empty."""
         return bool(other.files) and all(
             sections == self.files.get(names) or Counter(other.list_edits(names)) <= Counter(self.list_edits(names))
             for names, sections in other.files.items()
@@ -64,7 +64,7 @@ class Patch:
 
 
 def _sort_lines(text: bytes) -> bytes:
-    """Normalize an edit, because git can place its borders differently where lines repeat."""
+    """Sort an edit's lines for comparison, because git can place a hunk's borders differently where lines repeat."""
     return b"\n".join(sorted(text.split(b"\n")))
 
 
@@ -99,7 +99,7 @@ def _parse_edits(section: bytes) -> list[Edit]:
 
 
 def read_patches(reader: GitReader, ranges: Sequence[tuple[str, str]], paths: Collection[str] = ()) -> list[Patch]:
-    """Return the patch for each pair of an old and a new commit id. An empty old id means the new one's parent."""
+    """Return the patch for each (old, new) pair of commit ids. An empty old id means the new commit's parent."""
     return [Patch(text) for text in _diff_ranges(reader, ranges, paths, "-p", "-U1", "-M", "--full-index")]
 
 

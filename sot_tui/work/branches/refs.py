@@ -37,7 +37,7 @@ class BranchRefs(NamedTuple):
 
 
 class ReflogEntry(NamedTuple):
-    """One movement of a ref."""
+    """One entry of a git reflog."""
 
     commit: str
     at: int
@@ -47,7 +47,7 @@ class ReflogEntry(NamedTuple):
 
 
 def read_branch(reader: GitReader, name: str) -> BranchRefs:
-    """Look up a branch and its remote copies. A commit id stands for itself."""
+    """Look up a branch and its remote-tracking branches. A commit id is accepted in place of a branch name."""
     if re.fullmatch(r"[0-9a-f]{40}|[0-9a-f]{64}", name):
         return BranchRefs(name, name, {})
     copies = [f"{REMOTES}{remote}/{name}" for remote in _SHARED_REMOTES]

@@ -35,7 +35,8 @@ class StartPoint(NamedTuple):
 def choose_start_point(folder: str, requested: str) -> StartPoint:
     """Resolve a local branch, a remote one such as `origin/main`, or a full commit id. Raises SotError.
 
-    A local branch that is merely behind its remote copy gives way to that copy. One with commits of its own does not.
+    If a local branch is only behind its remote branch, the remote one is used. If it has commits of its own, the local
+    one is used.
     """
     not_found = RefusedError(f"there is no branch {requested} to start from; nothing was made")
     if git.as_ref(requested) == requested:
@@ -80,7 +81,7 @@ def _find_remote(remotes: list[str], ref: str) -> str:
 
 
 def _fetch_branch(folder: str, remote: str, remote_ref: str) -> git.GitResult | None:
-    """Update one remote-tracking ref. Returns None if the project has turned this off."""
+    """Fetch one remote-tracking ref and return git's result, or None if `sot-tui.fetch` is false."""
     if git.output_or_empty(folder, "config", "--bool", "sot-tui.fetch") == "false":
         return None
     name = remote_ref.removeprefix(f"{refs.REMOTES}{remote}/")
@@ -92,7 +93,10 @@ def _fetch_branch(folder: str, remote: str, remote_ref: str) -> git.GitResult | 
 
 
 def list_base_choices(folder: str) -> tuple[str, tuple[str, ...]]:
-    """Return the default base, and the local and then the remote branches, each newest first. Raises SotError."""
+    """Return the default base for a new worktree, and all branches to choose from. Raises SotError.
+
+    Local branches come before remote ones, and each group is sorted newest first.
+    """
     main = git.find_repository(folder).main
     names = [
         name

@@ -1,4 +1,4 @@
-"""Builds a merge, squash or rebase in the scratch worktree with ordinary git, and runs the set-up and check on it."""
+"""Builds a merge, squash or rebase in the scratch worktree, and runs the project's set-up and check commands on it."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _COMMAND_NOT_FOUND = 127
 
 
 class BuiltCommit(NamedTuple):
-    """The checked commit that the target can be moved to."""
+    """The commit that a merge has built and checked. The target branch can be moved to it."""
 
     commit: str
     """The target's own commit if the branch changes nothing."""
@@ -30,9 +30,9 @@ class BuiltCommit(NamedTuple):
 
 
 def build_and_check(context: MergeContext, plan: MergePlan, options: MergeOptions) -> BuiltCommit:
-    """Build and check the result, and copy it into the repository. No branch of the user's moves.
+    """Build and check the merge commit, and copy it into the user's repository without moving any branch.
 
-    Raises MergeStoppedError if it must not land. The caller holds the repository's merge lock.
+    Raises MergeStoppedError if the merge must not go ahead. The caller holds the repository's merge lock.
     """
     if _is_plain_fast_forward(plan, options) and not (options.check and plan.settings.check):
         return BuiltCommit(plan.source.head, plan.changes)
@@ -104,7 +104,10 @@ class _ResultBuilder:
         return BuiltCommit(commit, changes, self._used_rerere)
 
     def _set_up_for_hooks(self) -> str:
-        """Install the tools that hooks need, using the files of the expected result. Return that tree, if known."""
+        """Run the project's set-up command on the predicted merge result, so that git hooks find their tools.
+
+        Returns the predicted tree's id, or "" if there is no set-up command or no predicted tree.
+        """
         plan, scratch = self._plan, self._scratch
         if not plan.settings.setup:
             scratch.add_local_files()
@@ -161,7 +164,7 @@ class _ResultBuilder:
 
     @contextmanager
     def _earlier_tips_merged(self) -> Iterator[None]:
-        """Let git see earlier squashes as merges, so that a branch does not conflict with its own squash."""
+        """Temporarily make git treat earlier squashes as merges, so that a branch cannot conflict with its own."""
         plan, scratch = self._plan, self._scratch
         if plan.commits.earlier_tips:
             parents = scratch.git_output("rev-parse", f"{plan.commits.start}^@").split()
@@ -173,7 +176,10 @@ class _ResultBuilder:
             scratch.git_output("replace", "--delete", plan.commits.start)
 
     def _accept_recorded_resolutions(self, outcome: CommandExit) -> None:
-        """After git has stopped, stage the conflicts that rerere resolved. Raise unless that leaves nothing to do."""
+        """Stage the conflicts that rerere resolved, after a git command has failed.
+
+        Raises MergeStoppedError if conflicts remain, or if git failed for another reason.
+        """
         plan, scratch = self._plan, self._scratch
         stages = filter(None, scratch.git_output("ls-files", "--unmerged", "-z").split("\0"))
         unmerged = tuple(dict.fromkeys(entry.partition("\t")[2] for entry in stages))
@@ -197,7 +203,10 @@ class _ResultBuilder:
         return explain_refusal(self._plan, scratch.path, outcome, hooks.read_failed_hook(scratch.hooks_folder))
 
     def _inspect_unexpected_result(self, commit: str) -> list[inspection.ChangedPath]:
-        """Inspect a result that differs from the plan's forecast, because of a hook, a merge option or a rebase."""
+        """Check a merge commit that differs from the plan's prediction, and return the paths that it changes.
+
+        A hook, a merge option or a rebase can cause the difference. Raises MergeStoppedError if the commit is unfit.
+        """
         plan, top = self._plan, self._plan.source.path
         changes = inspection.list_changed_paths(top, plan.onto, commit)
         defects = inspection.find_defects(top, plan.checkout, plan.commits.start, commit)

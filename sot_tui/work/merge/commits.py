@@ -1,4 +1,4 @@
-"""Selects the commits that a merge brings, and the commit that it is built on."""
+"""Selects the commits that a merge adds to its target branch, and the commit that the merge is built on."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from sot_tui.work.timed_process import GitReader
 
 
 class MergeCommits(NamedTuple):
-    """A branch's commits in relation to its target."""
+    """The commits of a branch that a merge would add, and how the branch relates to its target."""
 
     start: str
     """The target's commit, or a newer one of its remote copy that the branch is built on."""
@@ -27,7 +27,10 @@ class MergeCommits(NamedTuple):
 
 
 def select_commits(folder: str, branch: str, tip: str, target: str, onto: str, *, is_current: bool) -> MergeCommits:
-    """Compare a branch with the commit `onto`. Unless `is_current`, `target` gets there only by other merges."""
+    """Select the commits of `branch` to merge onto the commit `onto`.
+
+    `is_current` means that `onto` is the tip of `target`. Otherwise it is where earlier merges would leave `target`.
+    """
     reader = GitReader(folder)
     comparison = landed.compare_with_target(reader, target, tip, branch)
     if not is_current and (not comparison.from_remote or refs.is_ancestor(reader, comparison.from_remote, onto)):

@@ -64,7 +64,7 @@ class MergeResult(NamedTuple):
 
 
 class MergeStoppedError(RefusedError):
-    """Ends a merge before its target moves."""
+    """Raised to abort a merge before its target branch has moved."""
 
     def __init__(self, failure: MergeFailure, message: str, fix_prompt: str = "", output: Sequence[str] = ()) -> None:
         super().__init__(message)

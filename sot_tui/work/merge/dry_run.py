@@ -26,7 +26,8 @@ class TrialMerge(NamedTuple):
 def try_merge(folder: str, onto: str, tip: str, earlier: list[str]) -> TrialMerge:
     """Compute the merge of `tip` into `onto`. Raises RefusedError if git fails.
 
-    The `earlier` squashed tips are treated as merged, so that a branch does not conflict with its own squash.
+    `earlier` lists former tips of the branch that were already squashed into the target. They are treated as merged, so
+    that the branch does not conflict with its own squash.
     """
     if earlier:
         parents = (arg for parent in (onto, *earlier) for arg in ("-p", parent))

@@ -30,7 +30,7 @@ _SECTOR = 512
 
 
 def is_branch_moving(top: str) -> bool:
-    """Return whether a merge, or a git that outlived one, is updating this checkout right now."""
+    """Return whether a merge is updating this checkout right now, or a killed merge's git process still is."""
     try:
         with open(f"{git.git_folder(top)}/{JOURNAL_FILE}", "rb") as journal:
             fcntl.flock(journal, fcntl.LOCK_SH | fcntl.LOCK_NB)
@@ -123,7 +123,10 @@ def undo_interrupted_fast_forward(top: str) -> None:
 
 @contextmanager
 def _lock_journal(git_folder: str) -> Iterator[int]:
-    """Lock the journal. The caller holds the repository's merge lock, so this waits for readers at most."""
+    """Lock the fast-forward journal file and yield its descriptor.
+
+    The caller holds the repository's merge lock, so only readers of the journal can delay this.
+    """
     journal = os.open(f"{git_folder}/{JOURNAL_FILE}", os.O_RDWR | os.O_CREAT, 0o666)
     try:
         fcntl.flock(journal, fcntl.LOCK_EX)

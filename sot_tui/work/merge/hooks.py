@@ -1,7 +1,7 @@
-"""Finds the repository's git hooks, and makes those that can refuse a commit run in the scratch worktree.
+"""Finds the repository's git hooks, and runs those that can reject a commit in the scratch worktree.
 
-Hooks that announce a commit, such as `post-commit`, may push or deploy it. They never run on an unchecked result, only
-in the user's checkout once the target has moved.
+Hooks that run after a commit, such as `post-commit`, may push or deploy it. So they never run on an unchecked merge,
+only in the user's checkout once the target branch has moved.
 """
 
 from __future__ import annotations
@@ -60,7 +60,10 @@ def find_hooks(
 
 
 def write_hook_wrappers(folder: str, hooks: Sequence[Hook], *, announce: bool = False) -> None:
-    """Create a folder for `core.hooksPath` that calls the hooks that precede a commit, or with `announce` all."""
+    """Create a folder of wrapper scripts for `core.hooksPath`, which record the hook that fails.
+
+    Only hooks that run before a commit are wrapped, unless `announce` is set, which wraps all of them.
+    """
     os.mkdir(folder)
     for hook in hooks:
         if announce or hook.name in _SCRATCH_HOOKS:

@@ -1,4 +1,4 @@
-"""Finds what must not reach the target although git would merge it: conflict markers and local submodule commits."""
+"""Finds defects that git would merge without complaint: conflict markers and unpushed submodule commits."""
 
 from __future__ import annotations
 
@@ -25,14 +25,17 @@ class ChangedPath(NamedTuple):
 
 
 class ResultDefects(NamedTuple):
-    """The paths that make a merge result unfit to land."""
+    """The paths at which a merge result has conflict markers or unpushed submodule commits."""
 
     files_with_markers: tuple[str, ...] = ()
     unreachable_submodules: tuple[str, ...] = ()
 
 
 def list_changed_paths(folder: str, old: str, new: str, *options: str) -> list[ChangedPath]:
-    """List the differences between two trees or commits. A rename, if `options` detect it, has its new name."""
+    """List the paths that differ between two trees or commits.
+
+    If `options` turn on rename detection, a renamed file is listed under its new name.
+    """
     fields = iter(git.output_entries(folder, "diff-tree", "-r", "-z", "--ignore-submodules=none", *options, old, new))
     changes = []
     for header in fields:
@@ -44,7 +47,10 @@ def list_changed_paths(folder: str, old: str, new: str, *options: str) -> list[C
 
 
 def find_defects(source: str, checkout: str, onto: str, result: str) -> ResultDefects:
-    """Inspect what `result` adds to `onto`. `source` is the agent's worktree, and `checkout` the user's."""
+    """Return the conflict markers and unpushed submodule commits that `result` adds to `onto`.
+
+    `source` is the agent's worktree, and `checkout` is the user's.
+    """
     submodules = [change for change in list_changed_paths(source, onto, result) if change.mode == SUBMODULE_MODE]
     return ResultDefects(
         _find_conflict_markers(source, onto, result),
@@ -85,7 +91,7 @@ def find_submodule_clone(checkout: str, path: str, name: str) -> str:
 
 
 def _is_submodule_commit_reachable(source: str, checkout: str, result: str, change: ChangedPath) -> bool:
-    """Return whether the commit survives the agent's worktree: it was pushed, or the user's own clone has it."""
+    """Return whether a submodule commit was pushed or is in the user's clone, so it outlives the agent's worktree."""
     name = read_submodule_names(source, result).get(change.name)
     if name is None:  # a nested repository was added by mistake, and nobody can clone it
         return False

@@ -25,9 +25,9 @@ def merge_data_folder(common: str) -> str:
 
 @contextmanager
 def lock_repository(context: MergeContext, common: str, target_folder: str = "") -> Iterator[None]:
-    """Wait for other merges in the repository, and keep new ones out. The lock ends with the process.
+    """Wait for other merges in the repository to finish, then hold the lock. It is released if the process dies.
 
-    A git that outlived a killed merge may still be updating `target_folder`, so that is waited for too.
+    Also waits for the git process of a killed merge, which may still be updating `target_folder`.
     """
     os.makedirs(merge_data_folder(common), exist_ok=True)
     lock = os.open(f"{merge_data_folder(common)}/merge-lock", os.O_RDWR | os.O_CREAT, 0o666)

@@ -38,7 +38,7 @@ def default_squash_message(plan: MergePlan) -> str:
 
 
 def add_squash_trailer(plan: MergePlan, message: str) -> str:
-    """Name the squashed commit in a last trailer, without separating it from the trailers that the message has."""
+    """Append a trailer that names the squashed commit, in the same block as the message's existing trailers."""
     parse = ("interpret-trailers", "--parse", "--no-divider")
     has_trailers = git.output(plan.source.path, *parse, stdin_data=os.fsencode(f"{message}\n"))
     separator = "\n" if has_trailers else "\n\n"

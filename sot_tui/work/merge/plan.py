@@ -133,7 +133,7 @@ class MergePlan(NamedTuple):
         return bool(self.behind or options.message or never_forwards or by_option)
 
     def hooks_to_run(self, options: MergeOptions) -> list[str]:
-        """Return the names of the installed hooks that git will ask before it makes the result."""
+        """Return the names of the installed git hooks that will run before the merge result is committed."""
         names: list[str] = []
         if options.method == REBASE and self.behind:
             names += hooks.REBASE_HOOKS
@@ -152,7 +152,7 @@ def plan_merge(
 ) -> MergePlan:
     """Plan the merge of the branch that is checked out in `folder`. Raises SotError if there is nothing to merge.
 
-    `clean=False` saves the time that it takes to find out whether the worktree could be removed.
+    `clean=False` skips the slow check of whether the worktree could be removed afterwards.
     """
     try:
         plan = plan_commits(work_tree := _find_source_checkout(folder, into), all_occupants)
@@ -182,7 +182,7 @@ def plan_merge(
 
 
 def list_targets(plan: MergePlan) -> list[str]:
-    """List the local branches that could be merged into: the planned one, then the most recently changed."""
+    """List the local branches that could be the merge target: the planned one, then the most recently changed."""
     options = ("--sort=-committerdate", f"--count={_MAX_TARGETS}", "--format=%(refname:lstrip=2)")
     names = git.output(plan.source.path, "for-each-ref", *options, "refs/heads").split("\n")
     others = sorted(names, key=lambda name: name.startswith(worktrees.BRANCH_PREFIX))
@@ -210,7 +210,7 @@ def _find_source_checkout(folder: str, into: str) -> checkout.Checkout:
 def plan_commits(work_tree: checkout.Checkout, all_occupants: Sequence[FolderOccupant], onto: str = "") -> MergePlan:
     """Plan the merge of a checkout's head into its base, without looking at the checkout's files.
 
-    `onto` assumes that the base is at that commit.
+    If `onto` is given, plan as if the base branch were at that commit.
     """
     top, tip, target = work_tree.top, work_tree.head, work_tree.base
     if not (current := read_branch_tip(top, target)):

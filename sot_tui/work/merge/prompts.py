@@ -56,7 +56,10 @@ def ask_to_fix_defects(plan: MergePlan, defects: ResultDefects) -> str:
 
 
 def ask_to_fix_command(plan: MergePlan, command: str, output: Sequence[str]) -> str:
-    """Ask the agent to fix a command that failed on the merged result. `command` starts the sentence."""
+    """Return a prompt that asks the agent to fix a command that failed on the merged result.
+
+    `command` describes the command, and is used as the first words of the prompt.
+    """
     branch, target = plan.source.branch, plan.target
     if target == branch or not plan.behind:
         request = f"{command} fails on a clean checkout of {branch}. Please fix that and commit."

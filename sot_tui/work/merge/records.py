@@ -1,6 +1,6 @@
-"""The list of a repository's latest merges, for undoing one and for telling after a crash whether it landed.
+"""Records a repository's latest merges, to undo one or to find out after a crash whether it completed.
 
-A merge is recorded before its target moves, so a record alone proves nothing: the target's history decides.
+A merge is recorded before its target branch moves. So it only counts as done if the target contains its commit.
 """
 
 from __future__ import annotations
@@ -63,9 +63,10 @@ def list_refs_containing(folder: str, commit: str) -> list[str]:
 
 
 def find_landed_merge(home: CommHome, folder: str, merge_id: str) -> MergeRecord | None:
-    """Return the merge with this id if its target has it. Waits if a killed merge's git is still moving the target.
+    """Return the record of the merge with this id, or None unless its target branch contains the result.
 
-    `folder` is any checkout of the repository. Raises SotError if the answer is not known.
+    First waits for the git process of a killed merge, which may still be moving the target. `folder` is any checkout of
+    the repository. Raises SotError if the answer is not known.
     """
     common = git.common_git_folder(folder)
     attempts = [record for record in read_records(home, common) if record.id == merge_id]

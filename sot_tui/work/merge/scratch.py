@@ -53,7 +53,7 @@ _SESSION_PREFIXES = ("SOT_SESSION", "SOT_WORKSPACE", "SOT_COMM_SELF_FILE", "SOT_
 
 
 class ScratchWorktree:
-    """A reusable checkout for one repository's merges. Nothing in it is the user's, so anything may be deleted."""
+    """A reusable checkout for one repository's merges. It holds no user data, so anything in it may be deleted."""
 
     def __init__(self, context: MergeContext, plan: MergePlan) -> None:
         import hashlib  # noqa: PLC0415  (slow to import)
@@ -90,9 +90,10 @@ class ScratchWorktree:
         self.restore_files()
 
     def restore_files(self, *, keep_untracked: bool = False, is_outdated: bool = False) -> None:
-        """Make the files match HEAD. Only the folders that `sot-tui.made` names are kept, as a cache.
+        """Reset the files to HEAD. Folders listed in the `sot-tui.made` setting are kept, as a build cache.
 
-        `is_outdated` saves the test for changes, when there are known to be some.
+        `keep_untracked` keeps all untracked files. `is_outdated` means that files are known to differ, so the
+        comparison is skipped.
         """
         if os.path.lexists(f"{self.path}/.gitmodules") and not keep_untracked:
             self._empty_submodule_folders()
@@ -165,7 +166,7 @@ class ScratchWorktree:
         git.output(self._plan.source.path, "unpack-objects", "-q", stdin_data=pack.out)
 
     def _places(self) -> tuple[str, str]:
-        """Name both folders, so that git can never fall back to a repository of the user's."""
+        """Return the `--git-dir` and `--work-tree` options, so that git never falls back to a user's repository."""
         return f"--git-dir={self._git_folder}", f"--work-tree={self.path}"
 
     def _list_submodule_commits(self) -> dict[str, str]:

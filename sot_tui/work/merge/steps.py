@@ -1,7 +1,8 @@
-"""Executes a merge plan: builds and checks the result, moves the target to it, and cleans up.
+"""Executes a merge plan: builds and checks the merge commit, moves the target branch to it, and cleans up.
 
 Only the commit that the user was shown is merged, and only what they were shown is removed. The target moves to exactly
-the commit that was checked, and only from the commit that this was built on. Nothing is forced, reset or pushed.
+the commit that was checked, and only if it has not moved since that commit was built. Nothing is forced, reset or
+pushed.
 """
 
 from __future__ import annotations
@@ -61,10 +62,10 @@ def execute_plan(context: MergeContext, shown: MergePlan, options: MergeOptions)
 def rehearse_plan(
     context: MergeContext, shown: MergePlan, options: MergeOptions, onto: str = "", *, run_commands: bool = True
 ) -> MergeResult:
-    """Do everything that `execute_plan` does before the target moves, and change no branch or file of the user's.
+    """Dry-run a merge: build and check it like `execute_plan`, but change none of the user's branches or files.
 
-    `onto` is the result of an earlier rehearsal to build on. Without `run_commands`, the project's set-up and check are
-    left out, and so are hooks that may depend on the set-up.
+    `onto` is the commit from an earlier dry run to build on. Without `run_commands`, the project's set-up and check
+    commands are skipped, and so are hooks that may depend on the set-up.
     """
     try:
         with locking.lock_repository(context, shown.common, shown.target_folder):
@@ -100,7 +101,10 @@ def _raise_if_blocked(plan: MergePlan, options: MergeOptions) -> None:
 
 
 def _update_plan(context: MergeContext, shown: MergePlan, *, repair: bool) -> MergePlan:
-    """Plan again if the target has moved or was blocked. Refuse if that adds to what the user agreed to."""
+    """Return the plan, recomputed if the target branch has moved or was blocked, or if git's settings changed.
+
+    Raises MergeStoppedError if it has more commits or other project commands than the plan that the user confirmed.
+    """
     _raise_if_source_changed(shown)
     plan = shown
     if (
@@ -170,7 +174,10 @@ def _commit_uncommitted_files(context: MergeContext, plan: MergePlan, options: M
 
 
 def _inspect_target(context: MergeContext, plan: MergePlan, built: build.BuiltCommit) -> str:
-    """Raise unless the target can move to the built commit now. Return the folder that has it checked out, or ""."""
+    """Return the folder in which the target branch is checked out, or "" if there is none.
+
+    Raises MergeStoppedError if the branch cannot be moved to the built commit now.
+    """
     repo = plans.find_repository(plan.source.path)
     state = targets.inspect_target_checkout(repo, plan.target, built.changes, context.list_occupants())
     if state.blocker:
@@ -216,7 +223,7 @@ def _build_record(context: MergeContext, plan: MergePlan, options: MergeOptions,
 
 
 def _run_post_commit_hook(context: MergeContext, plan: MergePlan, folder: str) -> None:
-    """Announce a squash commit where git would have. As in git, the hook's failure changes nothing."""
+    """Run the `post-commit` hook in `folder` after a squash. As in git, a failure of the hook is ignored."""
     for hook in plan.hooks:
         if hook.name == "post-commit":
             with suppress(SotError, OSError):

@@ -23,7 +23,7 @@ _MAX_PATHSPECS = 100
 
 
 class TargetCheckout(NamedTuple):
-    """Where a branch is checked out, and whether it can be moved there now."""
+    """The folder in which a merge's target branch is checked out, and anything that blocks updating it."""
 
     folder: str = ""
     """Empty if the branch is not checked out."""
@@ -102,7 +102,7 @@ def _list_edited_files(top: str, names: Collection[str]) -> list[str]:
 
 
 def _list_occupied_paths(top: str, changes: Sequence[ChangedPath]) -> list[str]:
-    """List what lies on disk where a new file must go, or a folder above it."""
+    """List the existing paths that are in the way of a new file in `changes`, or of one of its parent folders."""
     occupied = set()
     for change in changes:
         if change.old_mode != ABSENT_MODE:

@@ -1,7 +1,7 @@
-"""Takes back a repository's last merge, as long as nothing is built on it and it has not been pushed.
+"""Undoes a repository's last merge, as long as nothing is built on it and it has not been pushed.
 
-The target returns to its earlier commit, and the merged branch and its worktree are recreated if they were removed. The
-undone result is saved under a ref, and uncommitted changes in the target's folder are kept.
+The target branch returns to its earlier commit, and the merged branch and its worktree are recreated if they were
+removed. The undone commit is saved under a ref, and uncommitted changes in the target's folder are kept.
 """
 
 from __future__ import annotations
@@ -42,7 +42,10 @@ class UndoPlan(NamedTuple):
 
 
 def plan_undo(home: CommHome, folder: str, all_occupants: Sequence[FolderOccupant]) -> UndoPlan:
-    """Find the last merge that is still in its target, in the repository of `folder`. Raises SotError if none is."""
+    """Plan to undo the last merge that its target branch still contains. Raises SotError if there is none.
+
+    `folder` is any checkout of the repository.
+    """
     try:
         repo = plans.find_repository(folder)
         top, common = repo.main.path, git.common_git_folder(folder)

@@ -35,7 +35,7 @@ def format_title(plan: MergePlan, options: MergeOptions, *, done: bool = False) 
 
 
 def find_obstacle(plan: MergePlan, options: MergeOptions) -> MergeResult | None:
-    """Return the failure that is certain before anything has run, or None if the merge can start."""
+    """Return the failure that the plan already shows to be certain, or None if the merge can start."""
 
     def failed(failure: MergeFailure, message: str, prompt: str = "") -> MergeResult:
         return MergeResult(ok=False, message=message, fix_prompt=prompt, failure=failure)
@@ -76,7 +76,7 @@ def _find_obstacle_in_target(plan: MergePlan, options: MergeOptions) -> MergeRes
 
 
 def _may_resolve_conflicts(plan: MergePlan, options: MergeOptions) -> bool:
-    """Return whether real git may succeed where the plan's plain merge of the two trees conflicts."""
+    """Return whether a rebase, rerere or a merge option might resolve the conflicts that the plan predicts."""
     return options.method == REBASE or plan.uses_rerere or bool(plan.merge_options) or "pull.twohead" in plan.config
 
 

@@ -71,9 +71,9 @@ def suggest_text(
 
 
 def read_template(folder: str, commit: str) -> str:
-    """Return the pull request template in a commit, from where GitHub looks for it, or an empty string.
+    """Return a commit's pull request template, searching the same paths as GitHub, or "" if there is none.
 
-    Of a folder of templates, one is used only if it is the only one.
+    A folder of templates is used only if it contains exactly one.
     """
     listed = git.output_entries(folder, "ls-tree", "-z", "--full-tree", commit)
     listed += git.output_entries(folder, "ls-tree", "-z", "-r", "--full-tree", commit, ".github", "docs")

@@ -51,7 +51,10 @@ class FeedbackPrompt(NamedTuple):
 
 
 def build_feedback_prompt(tracker: PullRequestTracker, folder: str, checkout: Checkout) -> FeedbackPrompt:
-    """Fetch the feedback that the user has not handled, or else all of it. Raises RefusedError if there is none."""
+    """Build a prompt from a pull request's unhandled feedback, or from all of it if everything has been handled.
+
+    Raises RefusedError if there is no open pull request or no feedback.
+    """
     layout = remotes.read_remote_layout(checkout.top)
     pull, reply = tracker.look_up(checkout, layout, with_text=True)
     tracker.link_folder(folder, checkout)

@@ -26,7 +26,7 @@ def list_remote_names(checkout: Checkout) -> list[str]:
 
 
 def describe_pushes(checkout: Checkout) -> str:
-    """Return a text that changes whenever the branch is pushed from this clone. It is empty if it never was."""
+    """Return a string that changes whenever this clone pushes the branch, or "" if it has never pushed it."""
     if not (checkout.branch and checkout.base):
         return ""
     upstream = _read_upstream_name(checkout)  # a single-branch clone records nothing else about a push
@@ -43,8 +43,9 @@ def list_former_tips(checkout: Checkout) -> list[str]:
 def find_pull_request(checkout: Checkout, pulls: Sequence[PullRequest]) -> PullRequest | None:
     """Return a checkout's pull request: an open one if there is one, otherwise the newest.
 
-    `pulls` must be from the clone's own repositories, newest first. One belongs to the checkout if it has the branch's
-    name and one of its commits, from before a rebase too; or, under any name, if it ends at the branch's own tip.
+    `pulls` must be from the clone's own repositories, newest first. A pull request matches if it has the branch's name
+    and contains one of the branch's commits, including those from before a rebase. It also matches under any name if
+    its head is the branch's own tip.
     """
     if not (pulls and checkout.branch and checkout.head and checkout.base):
         return None

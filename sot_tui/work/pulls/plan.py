@@ -44,7 +44,7 @@ PUSHING_STEPS = frozenset({PullRequestStep.OPEN, PullRequestStep.UPDATE, PullReq
 
 
 class PullRequestPlan(NamedTuple):
-    """Everything that is known about the next step before it runs. All of its strings are untrusted."""
+    """A plan to open, update, merge or clean up a branch's pull request. All of its strings are untrusted."""
 
     folder: str
     """The agent's folder, which may be below the checkout's top."""
@@ -86,7 +86,10 @@ def plan_pull_request(
     into: str = "",
     conversation: ConversationSummary = ConversationSummary(),  # noqa: B008  (immutable)
 ) -> PullRequestPlan:
-    """Plan the next step for the branch in `folder`. Raises SotError if GitHub or a remote cannot be asked."""
+    """Plan the next pull request step for the branch in `folder`.
+
+    Raises SotError if GitHub or a remote cannot be queried.
+    """
     checkout, tracker = _find_branch_checkout(folder, into), PullRequestTracker(home)
     plan = PullRequestPlan(folder, checkout, into, PullRequestStep.OPEN, None, into or checkout.base)
     try:
@@ -118,7 +121,10 @@ def plan_pull_request(
 
 
 def plan_clean_up(home: CommHome, plan: PullRequestPlan, occupants: Sequence[FolderOccupant]) -> PullRequestPlan:
-    """Plan the clean-up after `plan.pull` was merged. Fetches its base, and is blocked unless that holds the work."""
+    """Plan the clean-up after the pull request `plan.pull` was merged.
+
+    Fetches the base branch first. The plan is blocked if that branch does not contain the merged work.
+    """
     if (pull := plan.pull) is None:
         return plan
     plan = plan._replace(step=PullRequestStep.CLEAN_UP, base=pull.base or plan.base, push=None)
@@ -244,7 +250,10 @@ def _block_unsafe_push(plan: PullRequestPlan, push_plan: push.PushPlan) -> PullR
 
 
 def _plan_after_merge(plan: PullRequestPlan, merged: PullRequest, base_tip: str, fetch: str) -> PullRequestPlan | None:
-    """Plan for a branch that has changed since its pull request was merged. Returns None if it can open another."""
+    """Plan for a branch that has changed since its pull request was merged.
+
+    Returns None if a new pull request can be opened for the branch as it is.
+    """
     top, head = plan.checkout.top, plan.checkout.head
     if git.run(top, "cat-file", "-e", merged.head).ok and not push.list_commits(
         top, [f"{merged.head}...{head}"], [base_tip], "--cherry-pick", "--right-only", "--no-merges"

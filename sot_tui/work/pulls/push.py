@@ -38,7 +38,7 @@ class CommitSummary(NamedTuple):
 
 
 class ProjectCommits(NamedTuple):
-    """What the repository in which the pull request is opened has already."""
+    """The commits that a pull request's target repository already has: the tip of its base, and all other tips."""
 
     base_tip: str
     all_tips: set[str]
@@ -65,7 +65,7 @@ class PushPlan(NamedTuple):
 
 
 class PushRefusedError(RefusedError):
-    """A hook or the server refused a push. `output` has its words, which are untrusted."""
+    """A hook or the server rejected a push. `output` holds its message, which is untrusted."""
 
     def __init__(self, output: list[str]) -> None:
         words = [line for line in output if not line.startswith("[remote rejected]")] or output
@@ -91,9 +91,10 @@ def hide_credentials(text: str) -> str:
 def download_missing_commits(
     folder: str, url: str, remote_refs: dict[str, str], essential: Collection[str]
 ) -> set[str]:
-    """Fetch the remote's refs that the clone lacks, without storing any ref, and return the tips that it then has.
+    """Fetch the commits of `remote_refs` that the clone lacks, without updating any ref.
 
-    A tip that cannot be had only makes the plan list too many commits. A shallow clone fetches just `essential`.
+    Returns the ids of those remote tips that the clone has afterwards. A failed fetch is not an error: the push plan
+    merely lists too many commits. A shallow clone fetches only the refs in `essential`.
     """
     present = _filter_present_commits(folder, remote_refs.values())
     missing = sorted(
@@ -148,9 +149,10 @@ def plan_push(
 
 
 def _are_agents_own_commits(checkout: Checkout, remote_tip: str, base_tip: str) -> bool:
-    """Return whether the local branch once had the remote's tip, and all that would be lost was committed on it.
+    """Return whether a force push would replace only commits that were made on the local branch.
 
-    A commit is recognized by its author time and subject, which a rebase keeps. The author's name proves nothing.
+    The local branch must also have contained `remote_tip` at some point. Commits are matched by author time and
+    subject, which a rebase keeps. The author's name is not used, since it proves nothing.
     """
     top, reader = checkout.top, timed_process.GitReader(checkout.top)
     if list_commits(top, [remote_tip], matching.list_former_tips(checkout)):
@@ -165,9 +167,9 @@ def _are_agents_own_commits(checkout: Checkout, remote_tip: str, base_tip: str) 
 
 
 def execute_push(checkout: Checkout, plan: PushPlan, *, run_hooks: bool = True) -> None:
-    """Push the planned commit and set the branch's upstream. Raises PushRefusedError with the hook's or server's words.
+    """Push the planned commit and set the branch's upstream. Raises PushRefusedError if it is rejected.
 
-    The lease makes the push fail unless the remote branch is still where the plan saw it.
+    `--force-with-lease` makes the push fail if the remote branch has moved since the plan was made.
     """
     ref = f"refs/heads/{plan.branch}"
     force = [f"--force-with-lease={ref}:{plan.remote_tip}"] if plan.replaced else []

@@ -1,7 +1,7 @@
 """Asks GitHub about pull requests, with a single GraphQL request through `gh api`, and parses the reply.
 
-`gh pr list` would take one request for each page and knows nothing of review threads. Here no list is paged: what does
-not fit is reported in one sentence.
+`gh pr list` would take one request for each page and cannot return review threads. This query fetches only a single
+page of each list, and a one-sentence note tells the user what was left out.
 """
 
 from __future__ import annotations
@@ -104,7 +104,8 @@ def fetch_pull_requests(
 ) -> GitHubReply:
     """Fetch the pull requests with these branch names or numbers. Raises RefusedError with a one-line reason.
 
-    Unless exactly one branch is named, the most recently updated pull requests are added, which finds new ones early.
+    Unless exactly one branch is named, the most recently updated pull requests are fetched too, so that new ones are
+    noticed early.
     """
     only_branch = next(iter(branches)) if len(branches) == 1 else None
     by_alias = {} if only_branch else {f"branch{index}": name for index, name in enumerate(branches)}
@@ -240,7 +241,7 @@ def _tally_checks(rollup: Any, head: str) -> tuple[int, int, list[FeedbackItem]]
 
 
 def _latest_review_verdicts(node: Any) -> list[Any]:
-    """Return each reviewer's last approval, change request or dismissed review. A mere comment replaces none."""
+    """Return each reviewer's last approval, change request or dismissed review. Plain comments are ignored."""
     reviews = (review for review in _nodes(node, "reviews") if review.get("state") not in {"COMMENTED", "PENDING"})
     return list({_string(review, "author", "login"): review for review in reviews}.values())
 

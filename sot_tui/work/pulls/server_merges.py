@@ -1,7 +1,7 @@
-"""Records what GitHub has merged, so that a branch is recognized in its base even if the merge changed its lines.
+"""Records the merges made on GitHub, so that a branch counts as merged even if GitHub merged different content.
 
-That happens when a reviewer's suggestion or a conflict resolution was added on GitHub. Whether the base still holds the
-work is decided by `branches.landed`, as for any other merge.
+The content differs when a reviewer's suggestion or a conflict resolution was added on GitHub. As for any other merge,
+`branches.landed` decides whether the base branch still contains the work.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ _FETCH_TIMEOUT_S = 120
 
 
 def record_server_merge(checkout: Checkout, pull: PullRequest) -> None:
-    """Record that a merged pull request's commit on GitHub stands for the checkout's commit."""
+    """Record in a git ref that the pull request's merge commit contains the work up to the checkout's head."""
     if pull.merge_commit.isalnum():
         git.run(checkout.top, "update-ref", f"{SERVER_MERGE_REFS}/{pull.merge_commit}", checkout.head)
 

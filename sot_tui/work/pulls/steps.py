@@ -62,7 +62,7 @@ def execute_plan(
 ) -> MergeResult:
     """Carry out the plan that the user was shown, after checking that it is still accurate. Never raises.
 
-    `is_fresh` says that the plan was made just now, so that it is made again only after the project's check.
+    `is_fresh` means that the plan was just made, so it is only checked again after the project's check command.
     """
     result = _check_and_take_step(context, shown, options, is_fresh=is_fresh)
     if not shown.blocker:
@@ -99,7 +99,7 @@ def _check_and_take_step(
 
 
 def describe_outdated_plan(plan: PullRequestPlan) -> str:
-    """Return the refusal for a plan that is no longer what the user saw."""
+    """Return the error for a plan that has changed since the user saw it."""
     return f"{plan.checkout.branch} or its pull request has changed since you looked. Look again"
 
 

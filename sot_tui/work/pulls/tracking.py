@@ -29,7 +29,7 @@ _MAX_UNLINKED_PULLS = 100
 
 
 def seconds_until_next_poll(contents: CacheContents, address: GitHubRepository, now: float) -> float:
-    """Return how long automatic requests for a repository must still wait. Its clones share the allowance."""
+    """Return the seconds until the next automatic GitHub request for a repository. All its clones share the limit."""
     waits = (
         (RATE_LIMITED_INTERVAL_S if cached.error == gh.RATE_LIMITED else POLL_INTERVAL_S) - abs(now - cached.polled_at)
         for cached in contents.repositories.values()
@@ -84,7 +84,7 @@ class PullRequestTracker:
         return matching.find_pull_request(checkout, pulls), reply
 
     def refresh_now(self, folder: str, checkout: Checkout) -> PullRequestStatus:
-        """Look a checkout's pull request up now if it may have an open one. If that fails, return the cached one."""
+        """Return a checkout's pull request, asking GitHub now if it may be open. Falls back to the cache on failure."""
         if not _may_be_open(status := self.find_cached(checkout), checkout):
             return status
         try:
@@ -94,7 +94,7 @@ class PullRequestTracker:
         return self.link_folder(folder, checkout)
 
     def refresh_if_due(self, folder: str, checkout: Checkout, timeout: float = gh.TIMEOUT_S) -> PullRequestStatus:
-        """Like `refresh_now`, but as an automatic request: the cache answers if the last one was too recent."""
+        """Like `refresh_now`, but rate-limited: return the cached pull request if GitHub was asked too recently."""
         if not _may_be_open(status := self.find_cached(checkout), checkout):
             return status
         with suppress(SotError, OSError):  # the clone is not on GitHub, or the cache cannot be written
@@ -102,10 +102,11 @@ class PullRequestTracker:
         return self.link_folder(folder, checkout)
 
     def poll(self, git_dir: str, unlinked: Collection[Checkout] = (), timeout: float = gh.TIMEOUT_S) -> bool:
-        """Refresh a clone's open pull requests and look for those of `unlinked`, in one request.
+        """Refresh a clone's open pull requests, and look for new ones for the checkouts in `unlinked`.
 
-        Returns False if it is too early for that. A failed request is recorded in the cache. Without `unlinked`, git
-        is not run. Raises RefusedError if the clone is not on GitHub, and OSError if the cache cannot be written.
+        This takes one request. Returns False, without sending it, if the last one was too recent. A failed request is
+        recorded in the cache. Without `unlinked`, git is not run. Raises RefusedError if the clone is not on GitHub,
+        and OSError if the cache cannot be written.
         """
         layout = remotes.read_remote_layout(next(iter(unlinked)).top) if unlinked else None
         now = self._clock.now()
@@ -181,7 +182,10 @@ def _with_address(cached: CachedRepository, address: GitHubRepository) -> Cached
 
 
 def _carry_over_marks(pull: PullRequest, previous: PullRequest | None, now: float) -> PullRequest:
-    """Keep what the user has handled, and note the time if there is feedback that was not there before."""
+    """Return a freshly fetched pull request with the cached record of which feedback the user has handled.
+
+    `feedback_at` is set to `now` if there is new feedback.
+    """
     if previous is None:
         return pull._replace(feedback_at=now)
     if previous.state == MERGED != pull.state:  # a slower request has brought an older answer

@@ -40,7 +40,7 @@ def format_title(plan: PullRequestPlan) -> str:
 
 
 def format_button_label(plan: PullRequestPlan) -> str:
-    """Return the few words on the button that carries a plan out."""
+    """Return the label of the button that carries out a pull request plan."""
     return "Force push and open" if plan.step is PullRequestStep.OPEN and needs_force(plan) else _BUTTONS[plan.step]
 
 
@@ -50,7 +50,7 @@ def needs_force(plan: PullRequestPlan) -> bool:
 
 
 def build_fix_prompt(plan: PullRequestPlan) -> str:
-    """Return a prompt that asks the agent to remove the obstacle or commit its work, or an empty string."""
+    """Return a prompt that asks the agent to fix what blocks the pull request or to commit its work, or ""."""
     has_leftovers = plan.uncommitted.changed or plan.uncommitted.untracked
     request = f"Please commit your work on {plan.checkout.branch}, so that it can be pushed."
     return plan.fix_prompt or (request if has_leftovers else "")

@@ -1,4 +1,4 @@
-"""Recognizes lock files and generated files, which a code review folds at first."""
+"""Recognizes lock files and generated files, which a code review shows collapsed by default."""
 
 from __future__ import annotations
 
@@ -27,9 +27,9 @@ _ATTRIBUTES = ("linguist-generated", "gitlab-generated")
 
 
 def classify_generated_files(reader: GitReader, paths: Sequence[str]) -> dict[str, str]:
-    """Return `LOCK_FILE` or `GENERATED` for each path that is one. `.gitattributes` overrules a file's name.
+    """Map each lock file or generated file among the paths to `LOCK_FILE` or `GENERATED`.
 
-    Raises UnreadableError if git fails.
+    `.gitattributes` takes priority over a file's name. Raises UnreadableError if git fails.
     """
     if not paths:
         return {}

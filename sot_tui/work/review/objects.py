@@ -1,7 +1,7 @@
-"""Reads snapshots, diffs and file contents for code reviews, and keeps uncommitted work as git objects of our own.
+"""Reads snapshots, diffs and file contents for code reviews, and stores uncommitted work as git objects.
 
-The objects are in `tui/reviews/objects/`, so that a later review can compare with what the user saw. A read-only
-dashboard writes its objects to a temporary folder instead.
+The objects are kept outside the repository, in `tui/reviews/objects/`, so that a later review can compare with what the
+user saw. A read-only dashboard writes its objects to a temporary folder instead.
 """
 
 from __future__ import annotations

@@ -34,7 +34,7 @@ class StoredComments(NamedTuple):
 
 
 class _WorktreeStamp(NamedTuple):
-    """Tells one worktree from the next at the same path, by a file that git writes only when it creates one."""
+    """Distinguishes successive worktrees at the same path, by a file that git writes only when it creates one."""
 
     folder: str = ""
     marker: str = ""
@@ -42,7 +42,7 @@ class _WorktreeStamp(NamedTuple):
     modified_ns: str = ""
 
     def is_outdated(self) -> bool:
-        """Return whether the worktree is known to have been removed. An unreadable or unmounted one is not."""
+        """Return whether the worktree is known to have been removed. False if it is only unreadable or unmounted."""
         if not self.marker:
             return True
         try:

@@ -1,4 +1,4 @@
-"""The values that make up a code review. They travel between a dashboard and the engine that runs git."""
+"""The data types of a code review, which are sent between a dashboard and the engine that runs git."""
 
 from __future__ import annotations
 

@@ -1,7 +1,8 @@
 """Builds the three diffs of a code review: since the user last looked, since the base, and not committed.
 
-If the agent has merged or rebased since the last look, the version seen then is first merged with the newer base. The
-difference from that result is what the agent did, including anything that it dropped in a conflict (decision 0073).
+If the agent has merged or rebased since the user last looked, the version that the user saw is first merged with the
+newer base. Comparing with that merge shows only the agent's own changes, including anything that it dropped while
+resolving a conflict (decision 0073).
 """
 
 from __future__ import annotations
@@ -42,7 +43,10 @@ def build_diff(reader: GitReader, snapshot: GitSnapshot, diff_range: DiffRange, 
 
 
 def _fingerprint_change(file: ChangedFile) -> str:
-    """Hash both sides of a change: a file that stays the same while its base gains a fix now removes that fix."""
+    """Return a hash of a file's old and new versions, or "" if its contents were not read.
+
+    The old version counts too: if the base gains a fix and the file stays the same, the diff now removes that fix.
+    """
     is_read = any(file.blobs) and file.note != "submodule"
     return short_hash(repr((file.path, file.old_path, file.note, file.blobs))) if is_read else ""
 
