@@ -1,7 +1,7 @@
 """Classifies an agent's command-line arguments by whether they may be repeated when the agent is restarted.
 
-A prompt, or an option that selects a conversation, applies to one start only. Each agent's `options` lists them. An
-unlisted option is assumed to take one value.
+A prompt, or an option that selects a conversation, applies to one start only. The `options` field of each agent's
+definition lists such arguments. An option that the definition does not list is assumed to take one value.
 """
 
 from __future__ import annotations
@@ -106,8 +106,8 @@ def detect_interactive_agent(command: Sequence[str], tables: Mapping[str, AgentD
 def find_argument_error(table: AgentDefinition, argv: Sequence[str], *, from_user: bool) -> str | None:
     """Return an error message if an agent may not be started with these arguments, otherwise None.
 
-    Only the user may prompt an agent. Other callers may not pass anything that could be read as a prompt, which
-    includes a separate value after an option that might take none.
+    Only the user may prompt an agent, so unless `from_user` is set, anything that could be read as a prompt is an
+    error. That includes `--option value`: if the option takes no value, the agent would read `value` as a prompt.
     """
     if any("\0" in arg or arg.encode("utf-8", "replace").decode() != arg for arg in argv):
         return "an argument is not valid text"

@@ -60,7 +60,7 @@ def find_agent_by_app_name(app: str) -> AgentDefinition | None:
 
 
 def list_accounts(table: AgentDefinition, environ: Mapping[str, str]) -> dict[str, str]:
-    """Return the config folder of each additional account of an agent, by account name."""
+    """Return the config folders of the user's additional accounts (logins) for one agent, by account name."""
     from sot_tui.comm.names import is_file_safe_handle  # noqa: PLC0415  (capsules import this module but must not load comm)
 
     folder = expand_home(table.accounts, environ)

@@ -1,4 +1,4 @@
-"""The definition of Codex, which reports its state to the terminal but no message, and picks its conversation ids."""
+"""The definition of Codex. It reports its state to the terminal without any text, and picks its conversation ids."""
 
 from sot_tui.agents.definition import DAY_S, AgentDefinition, CliOptions, HookSpec
 
@@ -88,5 +88,8 @@ TABLE = AgentDefinition(
 
 
 def socket_from_argv(argv: list[str] | tuple[str, ...]) -> str:
-    """Return the Unix socket named in a Codex server or client command line. The shared server has none."""
+    """Return the Unix socket named in a Codex server or client command line.
+
+    The command line of the server that all Codex sessions share by default names no socket.
+    """
     return next((arg.removeprefix(_UNIX) for arg in argv if arg.startswith(f"{_UNIX}/")), "")

@@ -1,8 +1,9 @@
 """Tracks the current conversation of each agent terminal (row), and whether it can be resumed.
 
-The id is stored in `conversation.<agent>` in the row's folder. It is written at start, and replaced when a hook or the
-engine sees a newer one. The config folder that the running agent used is stored next to it, because a wrapper script
-may have changed it. The agent's own files are never modified.
+The conversation's id is stored in `conversation.<agent>` in the terminal's state folder. It is written when the agent
+starts, and replaced when a hook or the engine sees a newer id. The path of the config folder that the agent really used
+is stored next to it, because a wrapper script may have selected another folder. The agent's own files are never
+modified.
 """
 
 from __future__ import annotations
@@ -56,7 +57,7 @@ def read_conversation_id(home: CommHome, row_folder: str, agent: str) -> str | N
 def store_conversation_id(home: CommHome, row_folder: str, agent: str, conversation: str) -> None:
     """Store the conversation id of an agent terminal (row). Raises OSError.
 
-    The extra command-line arguments of the current run are associated with that conversation.
+    If the id has changed, the extra command-line arguments that the agent was started with are stored under it too.
     """
     if read_conversation_id(home, row_folder, agent) != conversation:
         _write_terminal_state_file(home, row_folder, f"{FILE}.{agent}", f"{conversation}\n")
@@ -71,7 +72,7 @@ def store_conversation_id(home: CommHome, row_folder: str, agent: str, conversat
 def store_extra_arguments(home: CommHome, row_folder: str, agent: str, conversation: str, argv: Sequence[str]) -> None:
     """Store the extra command-line arguments that an agent was started with. Raises OSError.
 
-    They apply to its current conversation and to any later ones in the same run.
+    They apply to its current conversation, and to any conversation that it opens before it exits.
     """
     name = f"{_ARGUMENTS}.{agent}"
     if argv or os.path.lexists(f"{row_folder}/{name}"):
@@ -82,7 +83,7 @@ def store_extra_arguments(home: CommHome, row_folder: str, agent: str, conversat
 def read_last_extra_arguments(home: CommHome, rows_folder: str, agent: str, conversation: str) -> tuple[str, ...]:
     """Return the extra command-line arguments with which a conversation last ran. Raises OSError.
 
-    It may have run in any agent terminal (row), even a removed one.
+    The state folders of all agent terminals (rows) are searched, even those of removed terminals.
     """
     from glob import escape, glob  # noqa: PLC0415  (slow to import, and hooks do not need it)
 
@@ -149,8 +150,8 @@ def set_config_folder(table: AgentDefinition, environ: dict[str, str], folder: s
 def find_legacy_conversation(table: AgentDefinition, folder: str, root: str, created: float) -> str:
     """Find the conversation of an agent terminal (row) saved in the old format 1, which recorded no id.
 
-    It is the newest conversation in the row's directory that was written after the row was created and began with that
-    format's first prompt. Returns "" if there is none.
+    The result is the newest conversation in the terminal's working directory that was written after the terminal was
+    created, and that began with the prompt that format 1 started agents with. Returns "" if there is none.
     """
     cwd_fields = [f'"cwd":{jsonline.encode(path).rstrip()}'.encode() for path in (root, os.path.realpath(root))]
     candidates = []

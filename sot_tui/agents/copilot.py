@@ -1,4 +1,4 @@
-"""The definition of GitHub Copilot CLI, which logs each session's events and reports progress to known terminals."""
+"""The definition of GitHub Copilot CLI. It logs session events, and reports progress to terminals it recognises."""
 
 from sot_tui.agents.definition import DAY_S, AgentDefinition, CliOptions, HookSpec
 

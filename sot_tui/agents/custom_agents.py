@@ -1,8 +1,8 @@
-"""Loads custom agents and overrides from `<config folder>/agents/NAME.toml`.
+"""Loads custom agents, and overrides of built-in agents, from `<config folder>/agents/NAME.toml`.
 
-The keys are fields of `AgentDefinition`, and only the engine reads the files. A file cannot enable hooks or mail
-notifications typed into the terminal, nor make its program count as an agent when a process's ancestors are searched
-for one. A file with an error is rejected entirely and its agent does not start, because a partial command line is never
+The keys are fields of `AgentDefinition`, and only the engine reads the files. A file cannot enable hooks, or the typing
+of mail notifications into the agent's terminal. The search for an agent among a process's ancestors also ignores these
+files. A file with an error is rejected entirely and its agent does not start, because a partial command line is never
 what the user intended.
 """
 

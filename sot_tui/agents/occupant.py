@@ -1,6 +1,6 @@
 """Describes an agent or shell that works in a folder, so that a git merge can avoid disturbing it.
 
-The `fleet` package lists them, and the `work` package uses the list.
+The `fleet` package, which tracks running agents, creates these records. The `work` package, which runs git, reads them.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The definition of opencode. Version 2 reports its state; for version 1 it is read from hints below the input box."""
+"""The definition of opencode. Version 2 reports its state; version 1's state is read from hints on its screen."""
 
 from sot_tui.agents.definition import AgentDefinition, CliOptions
 

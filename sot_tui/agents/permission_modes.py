@@ -1,9 +1,9 @@
 """Finds a conversation's last permission mode, so that resuming it does not change the mode.
 
 Codex, Copilot CLI and opencode restore the mode themselves. Claude Code records it only with a prompt and on a clean
-exit, and lets the settings override its default mode. Gemini CLI does not record it. So for these two, the process that
-hosts the terminal (the capsule) also stores the mode shown on screen, in `conversation-mode.<agent>` in the row's
-folder.
+exit, and lets the settings override its default mode. Gemini CLI does not record it. So for Claude Code and Gemini CLI,
+the process that hosts the terminal (the capsule) also stores the mode shown on screen, in `conversation-mode.<agent>`
+in the terminal's state folder.
 """
 
 from __future__ import annotations
@@ -45,7 +45,11 @@ def store_permission_mode(disk: Disk, row_folder: str, table: AgentDefinition, m
 def find_last_permission_mode(
     disk: Disk, table: AgentDefinition, transcripts: Sequence[str], row_folder: str = ""
 ) -> str | None:
-    """Return the last permission mode from the screen or the transcript. If unsure which is newer, use the stricter."""
+    """Return a conversation's last permission mode, or None if it is unknown.
+
+    The mode seen on screen wins if it was stored after the transcript was last written. Otherwise the stricter of that
+    mode and the transcript's mode is used.
+    """
     order = [mode for mode, _ in table.modes]
     shown = _read_stored_mode(disk, _mode_file_path(row_folder, table)) if row_folder else None
     recorded = _read_transcript_mode(table, transcripts[0]) if transcripts and table.mode_key else None
@@ -57,7 +61,8 @@ def find_last_permission_mode(
 def arguments_for_resume(table: AgentDefinition, argv: Sequence[str], mode: str | None) -> Argv:
     """Return the arguments that resume a conversation in its last permission mode.
 
-    The mode that skips all checks is restored only if the arguments allow it, so no file or screen text can enable it.
+    The mode that skips all permission checks is restored only if the agent's own arguments already allow it. So no file
+    or screen text can enable that mode.
     """
     others = arguments.strip_permission_mode(table, argv)
     if not table.modes:

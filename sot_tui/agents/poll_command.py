@@ -28,8 +28,8 @@ def is_poll_command(line: str, environ: Mapping[str, str]) -> bool:
 def safe_poll_commands(environ: Mapping[str, str], workspace: str) -> list[str]:
     """Return the spellings of `sot-tui poll` that are safe to run without asking the user.
 
-    An agent cannot hijack them with files in its workspace or a temp folder. Used for agents that cannot be made to run
-    `absolute_poll_command`.
+    A spelling is safe if an agent cannot make it run another program by writing to its workspace or a temp folder. Used
+    for agents that cannot be made to run `absolute_poll_command`.
     """
     writable = [os.path.realpath(folder) for folder in (workspace, "/tmp", environ.get("TMPDIR") or "/tmp")]  # noqa: S108
     own_path = program.stable_executable_path(environ)

@@ -1,4 +1,4 @@
-"""Each agent's options for loading hooks, skills and policies for one run, without installing anything."""
+"""The options that make each agent load sot-tui's hooks, skills and policies at start, without installing anything."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ Version = tuple[int, ...]
 
 
 class StartOptions(NamedTuple):
-    """The options that make an agent load our hooks, skills and policies for one run.
+    """The options that make an agent load our hooks, skills and policies until it exits.
 
     An empty field means that the agent has no such option.
     """

@@ -1,7 +1,7 @@
 """Collects a program's title, progress and status escape sequences, and derives the agent's state from them. No I/O.
 
-The process that hosts a terminal (the capsule) only collects the raw values, because it keeps running across upgrades
-and does not read the user's agent definitions.
+The process that hosts a terminal (the capsule) collects the raw values but does not interpret them, because it keeps
+running old code after an upgrade and does not read the user's agent definitions.
 """
 
 from __future__ import annotations
@@ -81,9 +81,9 @@ def interpret_terminal_status(signs: TerminalStatus, table: AgentDefinition = AN
 
 
 def terminal_status_from_screen(status: str, title: str = "") -> TerminalStatus:
-    """Build a terminal status from a screen's status string and title.
+    """Build a `TerminalStatus` from the OSC 7501 status payload and window title that came with a terminal's screen.
 
-    The result has no background tasks or times, and counts as viewed.
+    The result has no background tasks or timestamps, and is marked as already viewed by the user.
     """
     return TerminalStatus(report.apply_osc_status_report(NO_REPORT, status, 0.0), title, viewed=True)
 

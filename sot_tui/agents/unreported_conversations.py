@@ -1,7 +1,8 @@
-"""Finds the last conversation of a Gemini CLI, pi or opencode run. These agents do not report when they start one.
+"""Finds the last conversation of a Gemini CLI, pi or opencode process. These agents do not report new conversations.
 
-Each prints the id when it exits. After a crash or reboot, the conversation is taken to be the one in the agent's
-working directory that was written last while the agent ran. The agents' files are never modified.
+Each prints the conversation's id when it exits. After a crash or reboot there is no such output, so we take the
+conversation in the agent's working directory that was written last while the agent ran. The agents' files are never
+modified.
 """
 
 from __future__ import annotations
@@ -38,9 +39,9 @@ class _ConversationCandidate(NamedTuple):
 def find_last_conversation(
     table: AgentDefinition, environ: Mapping[str, str], folder: str, span: tuple[float, float], screen: Sequence[str]
 ) -> str | None:
-    """Return the id of an agent run's last conversation, "" if that conversation is empty, or None if none is found.
+    """Return the id of an exited agent's last conversation, "" if that conversation is empty, or None if none is found.
 
-    `span` is the run's start and end time, and `screen` is its final screen.
+    `span` holds the times at which the agent started and ended, and `screen` is its final screen.
     """
     began, ended = span[0] - _SLACK_SECS, span[1] + _SLACK_SECS
     stored = list(_READERS[table.key](table, environ, os.path.realpath(folder)))

@@ -68,8 +68,8 @@ def has_timestamp_format(text: object) -> bool:
 def is_live_timestamp(last_seen: object, now: float, secs: float) -> bool:
     """Return whether an agent's `last_seen` timestamp is recent enough for the agent to count as live.
 
-    This is the only liveness rule. Timestamps are compared as strings, so an impossible date compares like any other.
-    The daemon and the scripts do the same.
+    No other rule decides liveness. Timestamps are compared as strings, as the protocol's daemon and shell scripts do,
+    so an impossible date such as month 99 is not rejected.
     """
     return isinstance(last_seen, str) and has_timestamp_format(last_seen) and last_seen > format_timestamp(now - secs)
 
@@ -134,16 +134,17 @@ def format_duration(secs: float) -> str:
 
 
 def start_of_day_and_week(now: float) -> tuple[float, float]:
-    """Return the times of the last local midnight, and of the one that began Monday."""
+    """Return the timestamps at which the current day and the current week (from Monday) began, in local time."""
     day = time.localtime(now)
     today, monday = (time.mktime((*day[:2], day[2] - days_back, 0, 0, 0, 0, 0, -1)) for days_back in (0, day.tm_wday))
     return today, monday
 
 
 def read_env_seconds(environ: Mapping[str, str], name: str, default: float) -> float:
-    """Read a duration from an environment variable; `default` if it is unset or empty.
+    """Read a duration in seconds from an environment variable; `default` if it is unset or empty.
 
-    Raises UsageError unless it is a plain number from 0 to a day, because failing is better than an unintended wait.
+    Raises UsageError unless the value is a plain number from 0 to 86400 (a day), because failing is better than an
+    unintended wait.
     """
     text = environ.get(name, "")
     if not text:

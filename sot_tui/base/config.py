@@ -402,7 +402,7 @@ def quote_and_truncate(name: str) -> str:
 
 
 def read_toml(path: str, disk: Disk) -> tuple[dict[str, Any] | None, str]:
-    """Return a TOML file's contents and an error message. A missing file gives None and no message."""
+    """Return a TOML file's contents and "", or None and an error message. A missing file gives None and ""."""
     try:
         data = disk.read_up_to(path, MAX_FILE_BYTES)
     except FileNotFoundError:

@@ -268,11 +268,11 @@ def read_first_bytes(disk: Disk, path: str, count: int, flags: int = 0) -> bytes
 
 
 class _MountChangeCounter:
-    """Counts changes to this process's mounts.
+    """Counts changes to this process's mounts, by polling an open mountinfo file.
 
-    An open mountinfo file polls as POLLPRI once after each change. Polling costs a hundredth of reading it, which the
-    daemon would otherwise do for every message it files. A forked child would share the descriptor, so it opens its
-    own.
+    The file reports POLLPRI once after each change. Polling costs a hundredth of reading the file, which the daemon
+    would otherwise do for every message that it delivers. A forked child opens the file again, so that it does not
+    share its parent's descriptor.
     """
 
     _pid = 0

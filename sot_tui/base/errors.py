@@ -1,7 +1,7 @@
 """Exit codes, and the exception hierarchy, organised by how the caller should react.
 
-Expected outcomes (a held lock, a busy inbox, a refused filing) are return values. Exceptions are for unexpected
-failures. Each carries a one-sentence message that the dashboard, the log and stderr show unchanged.
+Expected outcomes (a held lock, a busy inbox, a refused message) are return values. Exceptions are for unexpected
+failures. Each exception carries a one-sentence message that the dashboard, the log and stderr show unchanged.
 """
 
 from __future__ import annotations

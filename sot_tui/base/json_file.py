@@ -28,7 +28,7 @@ class DamagedFileError(OSError):
 class JsonFile(NamedTuple):
     """A versioned JSON file, read through a `parse` function that gets the file's fields.
 
-    `parse` may index and convert freely: its lookup, type and value errors are reported as a damaged file.
+    `parse` need not validate the fields: if it raises a lookup, type or value error, the file is reported as damaged.
     """
 
     disk: Disk

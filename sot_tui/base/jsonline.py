@@ -1,12 +1,12 @@
 """JSON encoding, and decoding that is either strict or as lenient as jq.
 
-Only strict JSON counts as mail (FRM-14). jq also accepts NaN, out-of-range numbers, over 127 levels of nesting, a
-leading byte-order mark and invalid UTF-8. `decode` is strict and authoritative. `decode_like_jq` is for display, so
-that no line that the shell scripts would show is hidden.
+Only an inbox line that is strict JSON counts as mail (FRM-14), and `decode` decides that. The protocol's shell scripts
+use jq, which also accepts NaN, out-of-range numbers, over 127 levels of nesting, a leading byte-order mark and invalid
+UTF-8. `decode_like_jq` is for display, so that no line that those scripts would show is hidden.
 
 The strict decoder is built here because no JSON library rejects duplicate keys, and the standard one accepts a
-byte-order mark, NaN and lone surrogates. It must never accept input that another parser could read differently, and
-must raise only `StrictJsonError`.
+byte-order mark, NaN and lone surrogates. Our decoder must never accept input that another parser could read
+differently, and must raise only `StrictJsonError`.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Imports libraries without the dependencies that we rarely or never use.
 
-Those would occupy memory in the process behind every agent terminal, and slow the dashboard's startup. Call this only
-at startup, while the process has one thread. Afterwards imports and the libraries work normally: a skipped module is
-loaded on its first call (decisions 0054 and 0055).
+Those dependencies would occupy memory in every agent terminal's host process, and slow the dashboard's startup. Call
+these functions only at startup, while the process has one thread. Afterwards imports and the libraries work normally: a
+skipped module is loaded on its first call (decisions 0054 and 0055).
 """
 
 from __future__ import annotations
@@ -20,7 +20,10 @@ if TYPE_CHECKING:
 
 
 def import_terminal_libraries() -> None:
-    """Import pyte and ptyprocess without their 2 MB of dependencies. ptyprocess has a fallback for `which`."""
+    """Import pyte and ptyprocess without their 2 MB of dependencies.
+
+    The stub for `shutil` can omit `which`, because ptyprocess then uses its own implementation.
+    """
     _import_with_stubs(("pyte", "ptyprocess"), {"wcwidth": "wcwidth", "copy": "copy", "shutil": "copy"})
 
 
@@ -35,7 +38,8 @@ def import_dashboard_libraries() -> None:
 def _import_with_stubs(libraries: Iterable[str], used: Mapping[str, str]) -> None:
     """Import `libraries` while the modules in `used` are replaced by lazy stubs.
 
-    `used` maps a module to the names that its stub needs. A module with no names fails to import.
+    `used` maps a module to the space-separated names that its stub must provide. If there are none, importing that
+    module raises ImportError instead.
     """
     stubbed = {module: names.split() for module, names in used.items() if module not in sys.modules}
     for module, names in stubbed.items():

@@ -1,8 +1,9 @@
 """A stable name for this machine: the host name it had when sot-tui first ran on it (decision 0046).
 
 Agent terminals (rows), addresses (handles) and session identity files contain the host name, but a laptop may get a new
-one on every network. So the first name is stored with the machine id, and is ignored if the state folder is copied to
-another machine. This file's format number also versions the whole state folder.
+one on every network. So the first name is stored in a file. The machine id is stored with it, so that the name is
+ignored if the state folder is copied to another machine. That file's format number also versions the whole state
+folder.
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
 """The command-line parser that all commands use (decision 0043).
 
-A command's options are read from the `Usage:` paragraph of its help, so the two cannot disagree. An option takes a
-value if a placeholder follows it there. An unknown option is an error and is never passed on as text.
+A command's options are read from the `Usage:` paragraph of its help, so the parser and the help cannot disagree. An
+option takes a value if the help shows a placeholder after it. An unknown option is an error and is never passed on as
+text.
 """
 
 from __future__ import annotations

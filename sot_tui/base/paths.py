@@ -56,7 +56,7 @@ def tui_state_folder(environ: Mapping[str, str]) -> str:
 
 
 def events_log(environ: Mapping[str, str]) -> str:
-    """Return the path of the log of the engine's actions and decisions."""
+    """Return the path of the log in which the background engine records its actions and decisions."""
     return f"{tui_state_folder(environ)}/events.log"
 
 
@@ -69,12 +69,15 @@ def away_file(environ: Mapping[str, str]) -> str:
 
 
 def wakes_file(environ: Mapping[str, str]) -> str:
-    """Return the path of the file that records why agents are not being woken to read their messages."""
+    """Return the path of the file that records why agents are not being prompted (woken) to read their mail."""
     return f"{tui_state_folder(environ)}/wakes.json"
 
 
 def daemon_owner_lock(environ: Mapping[str, str]) -> str:
-    """Return the file whose POSIX lock proves the engine's pid. Open it only through `posix_lock`."""
+    """Return the path of the file that the engine locks so that other processes can verify its pid.
+
+    Open it only through `posix_lock`, because closing any descriptor of the file drops a POSIX lock.
+    """
     return f"{state_root(environ)}/daemon-owner.lock"
 
 
@@ -120,7 +123,7 @@ def row_config_folder(environ: Mapping[str, str], host: str) -> str:
 
 
 def row_folder(environ: Mapping[str, str], row_id: str) -> str:
-    """Return the folder that holds the data of each run of one agent terminal (row)."""
+    """Return the state folder of one agent terminal (row), which keeps data from every time that it was started."""
     return f"{state_root(environ)}/workspaces/{row_id}"
 
 
@@ -131,7 +134,8 @@ def capsule_socket_path(folder: str) -> str:
 def answer_socket_path(folder: str) -> str:
     """Return the path of the socket through which agents' requests are answered.
 
-    `folder` is the engine's state folder, or, for an agent's own server, the folder of its terminal (row).
+    `folder` is the engine's state folder. For an agent's private server, it is the state folder of the agent's
+    terminal.
     """
     return _socket_path(folder, "door", f"{folder}/door")
 
@@ -147,7 +151,7 @@ def _socket_path(folder: str, name: str, key: str) -> str:
 
 
 def short_socket_folder() -> str:
-    """Return the folder for sockets whose usual path is too long. It must not be used unless it is private."""
+    """Return the folder for sockets whose usual path is too long. Callers must check that it is private before use."""
     return f"/tmp/sot-{os.geteuid()}/lanes"  # noqa: S108  (short, and checked like the control socket's folder)
 
 

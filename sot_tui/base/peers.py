@@ -61,7 +61,7 @@ def require_same_user(connection: SocketLike) -> None:
 def is_other_user_on_loopback(caller: tuple[str, int], listener: tuple[str, int]) -> bool:
     """Return whether a loopback TCP client belongs to another user, according to Linux's socket table.
 
-    Root does not count as another user, because it may be forwarding the connection for anyone. macOS has no such
-    table, so there the answer is always False (docs/guide/security.md).
+    Root does not count as another user, because it may be forwarding the connection for anyone. On macOS, which has no
+    such table, the result is always False (docs/guide/security.md).
     """
     return not procfs.find_tcp_socket_owners(caller, listener) <= {0, os.geteuid()}

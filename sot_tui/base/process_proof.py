@@ -1,9 +1,10 @@
 """Identifies this process as a lock holder, and decides whether another holder is provably dead.
 
 A holder's record is `name:machine:boot:pidns:pid:start` (LCK-01). An unreadable field is written `-` and matches
-nothing (LCK-04). Only the machine a holder ran on can prove it dead: within one boot and pid namespace, the pid has
-vanished or has a new start time (PRF-01); or machine id and host name match but the boot differs (PRF-02). Elapsed time
-is not evidence, so a holder that is frozen or cannot be checked from here counts as alive (PRF-07).
+nothing (LCK-04). Only the machine that a holder ran on can prove it dead, in one of two ways. Within the same boot and
+pid namespace, the pid has vanished or has a new start time (PRF-01). Or the machine id and host name match, but the
+machine has rebooted since (PRF-02). Elapsed time is not evidence, so a holder that is frozen or cannot be checked from
+this machine counts as alive (PRF-07).
 """
 
 from __future__ import annotations
@@ -182,7 +183,8 @@ class LivenessVerdict(NamedTuple):
 def current_process_record(procs: ProcessInfo, *, fresh_reads: bool) -> ProcessRecord:
     """Return the record that identifies this process as a lock holder.
 
-    Machine, boot, namespace and start time are `-` if reads from the message folder may be stale (LCK-05).
+    Pass `fresh_reads=False` if reads from the message folder may be stale. Machine, boot, namespace and start time are
+    then written as `-`, so that no other process can prove this one dead (LCK-05).
     """
     name, pid = procs.host_name(), procs.pid()
     if not fresh_reads:

@@ -1,7 +1,8 @@
-"""Answers every question about other processes, from /proc on Linux and through psutil elsewhere.
+"""Looks up information about other processes, from /proc on Linux and through psutil elsewhere.
 
-A process that has exited gives an empty answer. An answer that the system withholds is `UNKNOWN`, and every safety
-check must refuse on it. Functions that never return `UNKNOWN` are for recognizing and displaying processes only.
+A process that has exited gives an empty result. If the system withholds the information, the result is `UNKNOWN`, and a
+safety check that gets `UNKNOWN` must refuse the action. Functions that never return `UNKNOWN` are only for recognizing
+and displaying processes, not for safety checks.
 """
 
 from __future__ import annotations
@@ -45,7 +46,10 @@ UNKNOWN: Final = Unknown.UNKNOWN
 
 
 def has_procfs() -> bool:
-    """Return whether this is Linux, which also has child subreapers and names the owners of locks and TCP sockets."""
+    """Return whether this is Linux.
+
+    Callers also use this to test for other Linux features: child subreapers, and known owners of locks and TCP sockets.
+    """
     return sys.platform == "linux"
 
 
@@ -201,8 +205,9 @@ def find_lock_holders(files: Mapping[str, os.stat_result], candidates: Iterable[
 def find_processes_in_folder(path: str) -> list[int] | Unknown:
     """Return the processes whose working directory is `path` or a folder below it.
 
-    Processes that always hide it are left out, or the answer would never be known: those of other accounts, system
-    services, and on Linux those that protect their memory, such as ssh-agent.
+    Processes that always hide their working directory are skipped, since otherwise the result would always be
+    `UNKNOWN`. These are other accounts' processes, system services, and on Linux those that protect their memory, such
+    as ssh-agent.
     """
     folder, pids, inside = os.path.realpath(path), all_pids(), []
     if pids is UNKNOWN or read_cwd(os.getpid()) is UNKNOWN:
@@ -233,10 +238,10 @@ def _is_system_service(pid: int) -> bool:
 
 
 def choose_connection_to_evict(holders: Sequence[int], newcomer: int) -> int | None:
-    """Choose a connection to evict from a full server, given each connection's pid; None to evict none.
+    """Choose a connection to evict from a full server. Returns its index in `holders`, or None to evict none.
 
-    Returns the index of the last connection of the busiest process, if that process holds over an eighth of them and at
-    least two more than the newcomer.
+    `holders` has the client pid of each connection. The process with the most connections loses its last one, but only
+    if it holds over an eighth of all connections, and at least two more than the process `newcomer` does.
     """
     busiest = max(set(holders), key=holders.count)
     if holders.count(busiest) <= max(len(holders) // 8, holders.count(newcomer) + 1):
@@ -250,7 +255,7 @@ def choose_connection_to_evict(holders: Sequence[int], newcomer: int) -> int | N
 def iter_ancestors(pid: int) -> Iterator[int]:
     """Yield a process's ancestors, nearest first, as far as they can be read.
 
-    Stops at an agent terminal's host process (capsule) that only adopted it as an orphan.
+    Stops before an agent terminal's host process (capsule) that is an ancestor only because it adopted an orphan.
     """
     status = read_status(pid)
     for _ in range(_MAX_ANCESTORS):
@@ -304,9 +309,10 @@ def find_row_id(pid: int) -> str | Unknown:
 
 
 def has_hidden_ancestor(pid: int) -> bool:
-    """Return whether an ancestor could be an agent or its terminal, but cannot be read.
+    """Return whether a process has an ancestor that cannot be inspected, and so could be an agent or its terminal.
 
-    macOS always hides the arguments of other accounts' processes, such as launchd and login. Those are neither.
+    Ancestors that belong to other accounts, such as launchd and login, do not count. macOS always hides their
+    arguments.
     """
     lineage = _read_lineage(pid)
     return lineage is UNKNOWN or any(
@@ -317,8 +323,9 @@ def has_hidden_ancestor(pid: int) -> bool:
 def may_have_detached_from_agent(pid: int) -> bool:
     """Return whether a process whose ancestors show no agent terminal could still have started in one.
 
-    On Linux each terminal's host process adopts its orphans, so the ancestors tell. macOS gives orphans to launchd.
-    There a process needs evidence of another origin: see decision 0068.
+    Always False on Linux, where a terminal's host process adopts its orphans and so remains their ancestor. macOS gives
+    orphans to launchd, so the result is True unless there is evidence that the process started elsewhere (decision
+    0068).
     """
     if has_procfs():
         return False

@@ -24,7 +24,10 @@ def resolve_as_stored(path: str) -> str:
 
 
 def _is_working_folder(path: str) -> bool:
-    """Return whether the kernel has already spelled this path, which spares hooks the folder listings."""
+    """Return whether `path` equals the working directory, and so is already spelled as it is on disk.
+
+    This shortcut saves hooks from listing each folder in the path.
+    """
     try:
         return path == os.getcwd()
     except OSError:

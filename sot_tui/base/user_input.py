@@ -25,7 +25,10 @@ _TILDE = r"^~[\w.-]*(?=/|\Z)"
 
 
 class RemoteEnvironment(dict[str, str]):
-    """The known variables of another machine. With these, this machine's disk and accounts are never consulted."""
+    """The known environment variables of another machine.
+
+    A parser that is given these never consults this machine's disk or user accounts.
+    """
 
 
 def strip_pasted_value(text: str) -> str:

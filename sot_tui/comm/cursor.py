@@ -1,9 +1,10 @@
 """The read cursor, which records how many lines of an inbox have been shown. No I/O.
 
 The format is `<count> <crc>-<len>`: the number of lines shown, and the cksum of the last one without its newline and
-NULs (FRM-06). A mismatch means that line was truncated away, so the reader rewinds by one and reports it (FRM-07). Two
-older formats are accepted: a bare count (FRM-08), and a timestamp, which covers the inbox up to the first line with a
-later ts (FRM-04). Only newline-terminated lines count (FRM-10). A cursor never skips a line that was not shown.
+NULs (FRM-06). If the inbox's line no longer has that cksum, the line that was shown has been removed, so the reader
+goes back one line and reports it (FRM-07). Two older formats are accepted: a bare count (FRM-08), and a timestamp,
+which marks everything before the first line with a later `ts` as shown (FRM-04). Only newline-terminated lines count
+(FRM-10). A cursor never skips a line that was not shown.
 """
 
 from __future__ import annotations

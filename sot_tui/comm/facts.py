@@ -85,8 +85,8 @@ def apply_status(
 ) -> dict[str, Any]:
     """Return a copy of an agent's registry entry, updated for one `sot-tui status` subcommand (verb).
 
-    Its state and timestamps are updated too. `text` is the verb's argument. None (no argument) differs from an empty
-    string. `origin` is who started the turn, for a prompt: anything but `user` counts as a machine.
+    The entry's state and timestamps are updated too. `text` is the verb's argument; None (no argument) differs from an
+    empty string. For the `prompt` verb, `origin` says who started the turn: any value but `user` means software did.
     """
     updated = dict(entry)
     match verb:
@@ -133,9 +133,9 @@ def truncate_text(text: str) -> str:
 
 
 def _set_question_or_waiting(entry: dict[str, Any], fact: str, text: str | None) -> None:
-    """Set a registry entry's `question` or `waiting` field.
+    """Set a registry entry's `question` or `waiting` field to `text`, and clear its `note`.
 
-    New text replaces the entry's note; without text, the previous text is reused.
+    If `text` is None, the note stays, and the field keeps its value or, if it has none, copies the note.
     """
     if text is None:
         entry[fact] = get_str(entry, fact if _is_status_field_set(entry, fact) else "note")

@@ -1,9 +1,9 @@
 """The comm home (the folder of the registry and inboxes): its location, layout and creation.
 
-Apart from `bin/` and `VERSION`, folders are created 0700 and files 0600 (LAY-18); a join tightens older ones through
-`ensure_comm_home` (LAY-19). That function also creates a missing registry by hard-linking a flushed empty one into
-place,
-which cannot overwrite an existing registry, even a damaged one (WRI-08).
+Apart from `bin/` and `VERSION`, folders are created 0700 and files 0600 (LAY-18). When an agent joins,
+`ensure_comm_home` tightens any looser permissions that an older version left (LAY-19). That function also creates a
+missing registry by hard-linking a flushed empty one into place, which cannot overwrite an existing registry, even a
+damaged one (WRI-08).
 """
 
 from __future__ import annotations

@@ -1,11 +1,14 @@
 """Inboxes: append messages durably, read new ones, and count unread ones.
 
+A line reported as `filed` (delivered) must never be lost, and a partial line must never be shown.
+
 A writer has the inbox open only while it holds the lock (RT1-02). It first truncates any partial line that a dead
-writer left (RT1-04), and returns only after flushing its own line (RT1-03). If the append fails, it restores the length
-that it had found by seeking (RT1-05). On a machine that may append, readers take the lock shared (RDR-01). If it is
-busy they must retry, never skip (RDR-04); on any other error they report it and read without the lock (RDR-08). The new
-cursor is computed from the bytes already read (RDR-03). A line reported as `filed` must never be lost, and a partial
-line must never be shown.
+writer left (RT1-04), and returns only after flushing its own line (RT1-03). If the append fails, it truncates the file
+to its earlier length, measured by seeking (RT1-05).
+
+On a machine that may append, readers take the lock shared (RDR-01). If it is busy they must retry, never skip (RDR-04);
+on any other lock error they report it and read without the lock (RDR-08). The new read cursor is computed from the
+bytes already read (RDR-03).
 """
 
 from __future__ import annotations
@@ -52,11 +55,11 @@ class AppendFailed(NamedTuple):
 def append_lines(
     home: CommHome, handle: str, lines: bytes, manager: str | None = None, wait_s: float | None = None
 ) -> MessagesAppended | AppendFailed:
-    """Append one or more lines to the inbox of `handle`. Either all of them are stored or none is.
+    """Append one or more lines to the inbox of the address `handle`. Either all of them are stored or none is.
 
-    Each line must end in its only newline. `manager` identifies this machine's lock manager, and is looked up from the
-    mount by default. The caller must have checked that it matches the hub's record. `wait_s` is the lock timeout,
-    `$SOT_INBOX_LOCK_WAIT_SECS` by default.
+    Each line must end in its only newline. `manager` names this machine's file locking system, and is looked up from
+    the mount by default. The caller must have checked that the `inbox-lock-manager` file names the same one. `wait_s`
+    is the lock timeout, `$SOT_INBOX_LOCK_WAIT_SECS` by default.
     """
     timeout = inbox_lock.timeout_from_env(inbox_lock.WRITE_TIMEOUT_VARIABLE) if wait_s is None else wait_s
     held = _acquire_write_lock(
@@ -239,7 +242,7 @@ class ReadPositionNotSaved(NamedTuple):
 
 
 def write_cursor(home: CommHome, handle: str, batch: UnreadMessageBatch) -> ReadPositionSaved | ReadPositionNotSaved:
-    """Advance the read cursor past `batch`, using the batch's own bytes. An empty batch changes nothing."""
+    """Advance the read cursor past `batch`, without reading the inbox again. An empty batch changes nothing."""
     if not batch.lines:
         return ReadPositionSaved()
     cursor_text = cursor.format_cursor(batch.start + len(batch.lines), batch.lines[-1])
@@ -256,14 +259,14 @@ def write_cursor(home: CommHome, handle: str, batch: UnreadMessageBatch) -> Read
 def count_unread(
     home: CommHome, handle: str, manager: str | None = None, wait_s: float | None = None, limit: int | None = None
 ) -> UnreadCount | InboxBusy | InboxReadFailed:
-    """Count the unread messages of `handle`, under the shared lock.
+    """Count the unread messages of the address `handle`, under the shared lock.
 
-    `manager` is the lock manager that a writer on this machine would use, or "" if this machine may not append. It is
-    looked up by default. `wait_s` is the lock timeout, `$SOT_INBOX_READ_WAIT_SECS` by default; 0 means one attempt.
-    Counting stops at `limit` messages.
+    `manager` names the file locking system that a writer on this machine would use, or is "" if this machine may not
+    append. It is looked up by default. `wait_s` is the lock timeout, `$SOT_INBOX_READ_WAIT_SECS` by default; 0 means
+    one attempt. Counting stops at `limit` messages.
 
-    Only the byte offsets are found under the lock. The lines between them are complete and flushed, so they stay valid
-    after it is released. No writer waits while they are parsed, and they are streamed one at a time (decision 0020).
+    The lock is held only to find where the unread lines start and end. Those lines are complete and flushed, so they
+    can be parsed afterwards, one at a time, without making a writer wait (decision 0020).
     """
     scan = _scan_inbox(home, handle, manager, wait_s, batch=False, use_cache=limit is None)
     if scan is None:

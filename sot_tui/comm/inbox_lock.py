@@ -1,9 +1,11 @@
 """The inbox lock: a flock on `inbox/<handle>.lock`, acquired with a timeout.
 
-Every wait has a deadline (WAI-01). With `nfs4 ...` we poll at 15-25 ms intervals, because a blocked NFSv4 client can
-keep sleeping after the lock is free (WAI-02, WAI-03). With `local ...` or `none@...` a release wakes the waiter, so we
-block (WAI-04), in a thread that is abandoned at the deadline and releases a late grant at once. Lock files are opened
-read-write, since NFS needs read access for a shared lock (RDR-02), and are never unlinked.
+Every wait has a deadline (WAI-01). How we wait depends on the file locking system (lock manager). With `nfs4 ...` we
+poll at 15-25 ms intervals, because a blocked NFSv4 client can keep sleeping after the lock is free (WAI-02, WAI-03).
+With `local ...` or `none@...` a release wakes the waiter, so we block in a thread (WAI-04). That thread is abandoned at
+the deadline, and releases the lock at once if it gets it later.
+
+Lock files are opened read-write, since NFS needs read access for a shared lock (RDR-02), and are never unlinked.
 """
 
 from __future__ import annotations
@@ -174,7 +176,7 @@ class _LockWaiterThread:
         return held
 
     def _cancel_wait(self) -> HeldInboxLock | None:
-        """Stop waiting and return the lock if it was already granted. The thread releases any later grant."""
+        """Stop waiting, and return the lock if the thread has it. A lock that the thread gets later is released."""
         with self._mutex:
             if not self._ended.is_set():
                 self._cancelled = True

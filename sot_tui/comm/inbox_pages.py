@@ -97,9 +97,9 @@ def peek_inbox(
 def search_inbox_backwards(
     home: CommHome, handle: str, end: int | None, max_bytes: int, predicate: Callable[[bytes], bool]
 ) -> InboxMatches | InboxReadFailed:
-    """Search about `max_bytes` of complete lines that end at byte `end` (None: the end of the inbox).
+    """Search the last part of an inbox before byte `end` (None: the inbox's end), about `max_bytes` of complete lines.
 
-    A longer line is searched in full, so every call makes progress towards the start.
+    A line longer than `max_bytes` is searched in full, so every call makes progress towards the start.
     """
     disk = home.disk
     cursor_data = inbox.read_cursor(home, handle)
@@ -180,7 +180,10 @@ def _drop_partial_first_line(start: int, part: bytes) -> tuple[int, bytes]:
 
 
 def _find_line_offsets(home: CommHome, descriptor: int, first: int, before: int) -> tuple[int, int, int]:
-    """Return the byte offsets of lines `first` and `before` (or the end of the file), and the total line count."""
+    """Return the byte offsets of the lines numbered `first` and `before`, and the inbox's total line count.
+
+    A line number past the last line gives the offset of the end of the file.
+    """
     start, end = (0 if first <= 1 else -1), -1
     counted, size = 0, home.disk.size(descriptor)
     for offset in range(0, size, _COUNT_BLOCK_BYTES):

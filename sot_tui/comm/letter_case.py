@@ -26,7 +26,10 @@ def format_shared_inbox_error(handle: str, other: str) -> str:
 
 
 def _disk_ignores_case(home: CommHome) -> bool:
-    """Ask the disk for the inbox folder in capitals. If it gives no answer, assume the case that could mix up mail."""
+    """Return whether the disk ignores letter case, by looking up the inbox folder's name in capitals.
+
+    Returns True if the lookup fails, because a wrong False could let two addresses share one inbox.
+    """
     folder, name = os.path.split(home.inboxes)
     try:
         return home.disk.exists(f"{folder}/{name.upper()}")

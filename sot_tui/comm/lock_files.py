@@ -1,7 +1,7 @@
 """File operations for the registry lock and its reclaim markers.
 
-A reclaim marker is a file by which a process claims the right to remove a dead process's lock. Both are created by hard
-link (TAK-02), and read in a way that bypasses NFS caches (RCL-02).
+A reclaim marker is a file by which a process claims the right to remove a dead process's lock. Lock files and markers
+are created by hard link (TAK-02), and read in a way that bypasses NFS caches (RCL-02).
 """
 
 from __future__ import annotations
@@ -199,7 +199,10 @@ _identity_cache: dict[CommHome, LockIdentity] = {}
 
 
 def own_lock_identity(home: CommHome) -> LockIdentity:
-    """Return this process's identity for locking `home`. It depends on the mount, so it is cached for only a second."""
+    """Return this process's identity as a holder of the registry lock in `home`.
+
+    The identity depends on how `home` is mounted, which can change, so it is cached for only a second.
+    """
     now = home.clock.monotonic()
     cached = _identity_cache.get(home)
     if cached is not None and now < cached.expires_at and cached.record.pid == str(home.procs.pid()):

@@ -1,4 +1,4 @@
-"""Error messages and recovery advice for the registry lock. FLD-01 to FLD-11 fix their wording."""
+"""Error messages and recovery advice for the registry lock, worded as protocol rules FLD-01 to FLD-11 require."""
 
 from __future__ import annotations
 

@@ -1,9 +1,11 @@
-"""Finds the mount that holds a folder, and its guarantees: fresh (uncached) reads and a shared lock manager.
+"""Finds the mount that holds a folder, and what it guarantees about uncached reads and file locks.
 
-Proving a process dead needs fresh reads from the topmost mount that holds the comm home (PRF-04). Writers with
-different lock managers do not exclude each other, so the folder's hub records which one it uses (RT1-06) and each
-writer checks its own against line 1 of that record (RT1-11). A mount that cannot be read, or whose type is not listed
-here, is assumed to guarantee nothing. A record that another machine wrote is never replaced.
+A lock holder can be proved dead only if the topmost mount that holds the message folder (comm home) never gives stale
+reads (PRF-04). A mount that cannot be read, or whose type is not listed here, is assumed to guarantee nothing.
+
+Writers that use different file locking systems (lock managers) do not exclude each other. So the main machine (hub)
+names its lock manager in the file `inbox-lock-manager` (RT1-06), and each writer compares its own with line 1 of that
+file (RT1-11). If another machine wrote the file, it is never replaced.
 """
 
 from __future__ import annotations
@@ -212,11 +214,11 @@ class LockManagerCheck(NamedTuple):
 
 
 def record_lock_manager(home: CommHome, *, named_hub: bool) -> LockManagerCheck:
-    """Write this machine's lock manager to `inbox-lock-manager` if it is the hub. Called when the engine starts.
+    """Record this machine's file locking system in `inbox-lock-manager`, if this is the main machine (hub).
 
-    `named_hub` is true if there is no topology, or it names this machine as the hub. Having the message folder on a
-    local disk also makes a daemon the hub (RT1-12). All others are guests and write nothing (RT1-13). The inbox folder
-    must exist.
+    Called when the engine starts; the inbox folder must exist. `named_hub` is true if there is no list of machines
+    (topology), or if the list names this machine as the hub. A machine that has the message folder on a local disk also
+    counts as the hub (RT1-12). Other machines write nothing (RT1-13).
     """
     own_manager = identify_lock_manager(home)
     if not (named_hub or is_on_local_disk(home)):

@@ -1,8 +1,9 @@
 """Questions and answers between agents, sent as ordinary messages (decision 0050).
 
-A frame has five fixed keys (FRM-01), so the id and choices go at the start of the body. A question is open while it is
-in an inbox and the recipient has not recorded an answer to it. Reading takes no lock and moves no cursor. A file that
-cannot be read raises UnreadableError, and is never taken to mean "unanswered".
+A message has five fixed JSON keys (FRM-01), so a question's id and choices go at the start of the message text. A
+question is open while it is in an inbox and the recipient has not recorded an answer to it. Reading questions takes no
+lock and marks nothing as read. A file that cannot be read raises UnreadableError, and is never taken to mean
+"unanswered".
 """
 
 from __future__ import annotations

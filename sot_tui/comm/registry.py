@@ -1,9 +1,9 @@
 """Reads the registry of sessions, and updates it atomically.
 
 A failed read never means that an entry is missing (WRI-11). A failed or empty read gets three retries within roughly
-200 ms (WRI-13); only the open decides that there is no file (WRI-14). Every write takes the lock, reads the file again,
-and renames a flushed temp file (WRI-01, WRI-02). This module never creates, truncates or repairs a registry, and no
-other module renames one.
+200 ms (WRI-13). The file counts as missing only if opening it says so (WRI-14). Every write takes the lock, reads the
+file again, and renames a flushed temp file over it (WRI-01, WRI-02). This module never creates, truncates or repairs a
+registry, and no other module replaces one.
 """
 
 from __future__ import annotations
@@ -203,8 +203,8 @@ def belongs_to_host(entry: Mapping[str, Any], host: str) -> bool:
 def remove_row_entries(registry: Registry, row: str, handle: str, own_host: str | None) -> bool:
     """Remove the registry entries of an agent terminal (row) that has ended. Return whether there were any.
 
-    These are the entries that name the row, and the entry of `handle` unless it names another row. Only entries of
-    `own_host` are removed, or those of any host if it is None.
+    An entry is removed if its `workspace_id` is `row`, or if it has no `workspace_id` and its address is `handle`.
+    Unless `own_host` is None, the entries of other hosts are kept.
     """
     removed = [
         name

@@ -2,7 +2,7 @@
 
 A readable registry is a single JSON document whose `agents` is an object (WRI-09). Whatever a writer does not touch is
 written back verbatim: unknown keys, other programs' entries, their order, numbers that do not fit a float, and lone
-surrogates. So a writer cannot lose or alter another program's data, and pays only for the entry that it changes.
+surrogates. So a writer cannot lose or alter another program's data, and serializes only the entry that it changes.
 Nesting deeper than the daemon's own reader allows is rejected here too, so anything that was read can be written again.
 """
 

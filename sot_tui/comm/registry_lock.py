@@ -1,9 +1,9 @@
 """The registry lock: acquiring it, releasing it, and reclaiming it from a dead holder.
 
-The lock file contains a single line, its holder's record (LCK-01). Taking it by hard link means that it appears
-complete and overwrites nothing (TAK-02). We evict only a holder that this machine proves dead, after placing a marker,
-waiting a second and reading again (RCL-02), never on a timeout (PRF-07). Every failure message says who holds the lock,
-why it was not reclaimed, and what to do (`lock_messages`).
+The lock file contains a single line that identifies its holder (LCK-01). It is created by hard link, so it appears
+complete and overwrites nothing (TAK-02). Another process's lock is removed only if this machine proves that process
+dead, never on a timeout (PRF-07). Before removing it, we create a reclaim marker file, wait a second and read the lock
+again (RCL-02). Every failure message says who holds the lock, why it was not removed, and what to do (`lock_messages`).
 """
 
 from __future__ import annotations
@@ -166,7 +166,7 @@ def acquire(home: CommHome, wait: RegistryTimeout) -> HeldRegistryLock | LockNot
 def pop_evicted_lock_holders(thread: int = 0) -> list[ProcessRecord]:
     """Return and forget the dead processes whose registry locks `thread` has removed (0: any thread of this process).
 
-    Writers clear a dead holder's lock automatically, so this is how the user finds out that one of ours did.
+    A registry update removes a dead holder's lock automatically. Callers use this list to tell the user that it did.
     """
     entries = [entry for entry in tuple(_unreported_reclaims) if thread in {0, entry[0]}]
     for entry in entries:

@@ -1,1 +1,1 @@
-"""Answer channels: the hooks, servers and files through which agents are answered or notified without keystrokes."""
+"""The hooks, servers and files through which sot-tui answers or notifies an agent without typing into its terminal."""

@@ -1,7 +1,8 @@
 """Maps the options of Claude Code's permission dialogs to hook decisions, in the dialog's order. No I/O.
 
-A hook's input does not include the dialog's options. They are read from the screen if possible, and predicted
-otherwise. A predicted option is a Yes only if every variant of that dialog has a Yes at that position (decision 0062).
+A hook's input does not include the dialog's options, so they are read from the screen if possible, and predicted
+otherwise. A prediction offers "Yes" at a position only if every variant of the dialog has a "Yes" at that position
+(decision 0062).
 """
 
 from __future__ import annotations
@@ -120,7 +121,7 @@ def _choice_for_label(label: str, event: Mapping[str, Any], dialog: DialogContex
 def _extract_command_prefix_rule(label: str, event: Mapping[str, Any]) -> list[Any]:
     """Extract the allowed command prefix (`python3 *`) from the label of a permission option.
 
-    It may be broader than the rule that the request suggested.
+    The prefix in the label may allow more commands than the rule suggested in the hook's input.
     """
     match = _PREFIX_LABEL.fullmatch(label)
     if not match or not f"{string_or_empty(get_nested_value(event, 'tool_input', 'command'))} ".startswith(
@@ -131,7 +132,10 @@ def _extract_command_prefix_rule(label: str, event: Mapping[str, Any]) -> list[A
 
 
 def _lasting_permission_changes(event: Mapping[str, Any], dialog: DialogContext) -> list[Any]:
-    """Return the permission changes that "don't ask again" applies. They can differ from the request's suggestions."""
+    """Return the permission changes that Claude Code makes when the user picks "don't ask again".
+
+    They can differ from the changes suggested in the hook's input.
+    """
     tool, suggestions = string_or_empty(event.get("tool_name")), list_or_empty(event.get("permission_suggestions"))
     if tool not in EDIT_TOOLS:
         return [change for change in suggestions if get_nested_value(change, "type") != "setMode"]

@@ -1,6 +1,6 @@
 """Classifies the answers to an agent's dialog by their effect, such as granting a lasting permission. No I/O.
 
-The dashboard and the phone both use this, so that they apply the same precautions.
+The dashboard and the phone interface share this module, so that both treat the same answers as risky.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ _ONCE = re.compile(
 
 
 def classify_option_label(label: str) -> str:
-    """Classify a dialog option by its label alone. A Yes with unrecognised conditions is a lasting permission."""
+    """Classify a dialog option by its label alone. A "Yes" with unrecognised wording counts as a lasting permission."""
     if _DENY.match(label):
         return DENY
     if _MODE.search(label):

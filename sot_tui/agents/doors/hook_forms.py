@@ -90,7 +90,8 @@ def _format_hook_output(agent: str, decision: Mapping[str, object]) -> Mapping[s
 def _permission_choices(agent: str, event: Mapping[str, Any], dialog: DialogContext) -> list[PermissionChoice]:
     """Return the options for an agent's permission request.
 
-    Codex and Copilot show no dialog while a hook waits. In their own dialogs, only the first option is always a Yes.
+    Codex and Copilot show no dialog while a hook waits, so their options cannot be read from the screen. They get one
+    "Yes", placed first, because that is the only position at which their own dialogs always have one.
     """
     if agent == claude.TABLE.key:
         return claude_choices.build_permission_choices(event, dialog)
@@ -122,7 +123,8 @@ def _build_file_edit_form(
 ) -> RequestForm:
     """Build the form for a file edit, with a diff if possible.
 
-    Without a diff, the form shows the tool's input and has no `action`, so that it is never treated as harmless.
+    Without a diff, the form shows the tool's raw input. Its `action` field is then left empty, so that the request is
+    never treated as harmless.
     """
     try:
         diff, notes = file_edits.preview_edit_as_diff(tool, tool_input, file), []

@@ -1,7 +1,8 @@
 """Notifies an agent session of mail by touching an empty file that the agent watches (its mail signal file).
 
-The file carries no data: touching it makes the session's hook check for mail. It is created when the hook requests the
-watch, so its existence also proves that the session can be notified this way. Hooks put flag files next to it.
+The file carries no data: touching it makes the agent run our hook, which checks for mail. The hook creates the file
+when it asks the agent to watch it, so an existing file also proves that the session can be notified this way. Hooks
+keep per-session flags as empty files in the same folder.
 """
 
 from __future__ import annotations
@@ -39,7 +40,10 @@ class MailSignalFile(NamedTuple):
         return os.path.exists(self.path)
 
     def create(self, agent_pid: int) -> str:
-        """Create the signal file, and return the previous session id of the agent's process, if any. Raises OSError."""
+        """Create the signal file, and record that the process `agent_pid` now runs this session. Raises OSError.
+
+        Returns the session id that was recorded for that process before, or "" if there was none.
+        """
         (directory, session), disk, previous = os.path.split(self.path), self.home.disk, b""
         paths.make_folder(disk, directory)
         self._touch(self.path)

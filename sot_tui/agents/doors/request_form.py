@@ -88,7 +88,8 @@ def build_permission_form(
 ) -> RequestForm:
     """Build the form for a permission request.
 
-    `options` maps each option's label to the reply that it sends. Pressing 0 refuses, and sends `refusal("")`.
+    `options` maps each option's label to the reply that it sends. `refusal` builds the reply that refuses the request,
+    given the user's reason. If the user presses 0, the reason is empty.
     """
     replies = list(options.values())
     first = next((value for value in fields.values() if isinstance(value, str) and value), "")
@@ -112,7 +113,7 @@ def build_question_form(
 ) -> RequestForm:
     """Build the form for the next unanswered question. The agent gets one reply, after the last question.
 
-    Without a `refusal`, answer 0 tells the agent that the remaining questions were declined.
+    If the user presses 0, `refusal` is sent. Without one, the agent is told that the remaining questions were declined.
     """
     current = all_questions[len(answers)]
     offered, question = (

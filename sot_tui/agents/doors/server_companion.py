@@ -1,11 +1,12 @@
 """A helper process for one terminal's private Codex server. It adds our skills and lets the agent read its mail.
 
-Usage: `python -m sot_tui.agents.doors.server_companion SOCKET PARENT`. It exits with its parent, the terminal client.
-Until then it holds open the pipe that keeps the server alive, because npm's launcher closes the client's end.
+Usage: `python -m sot_tui.agents.doors.server_companion SOCKET PARENT`. It exits with its parent, Codex's terminal
+client. Until then it holds open the pipe that keeps the server alive (see `own_server`), because npm's launcher closes
+the client's copy of that pipe.
 
-Codex accepts neither rules nor skills on its command line, and its sandbox blocks `sot-tui poll`. So this process
-approves that command, as a rule would. It answers no other request, and not even that one if the user has a rule for
-it.
+Codex accepts neither approval rules nor skills on its command line, and its sandbox blocks `sot-tui poll`. So this
+process approves requests to run that command, unless the user has a rule of their own for it. It answers no other
+request.
 """
 
 from __future__ import annotations
@@ -35,7 +36,10 @@ _YEAR_SECS = 365 * 86400.0
 
 
 def start_codex_server_helper(socket: str, pipe: int) -> None:
-    """Run this module in the background for the server at `socket`, holding `pipe` open while this process lives."""
+    """Start this module as a background process for the Codex server at `socket`.
+
+    The new process inherits the descriptor `pipe`, and keeps it open until the calling process exits.
+    """
     import subprocess  # noqa: PLC0415  (the helper process does not need it)
 
     argv, devnull = (sys.executable, "-P", "-m", __name__, socket, str(os.getpid())), subprocess.DEVNULL

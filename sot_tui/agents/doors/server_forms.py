@@ -1,7 +1,7 @@
 """Converts the requests of a Codex server to forms that the user can answer. No I/O.
 
-Options are in the same order as in Codex's own dialog, so a digit means the same in both. Any option that its dialog
-lacks is a refusal, and comes last.
+Options are in the same order as in Codex's own dialog, so a digit picks the same option in the form and in Codex. The
+only options that a form adds are refusals, and they come last.
 """
 
 from __future__ import annotations
@@ -57,8 +57,8 @@ def form_from_codex_request(
 ) -> RequestForm | None:
     """Build the form for a Codex server's request, or return None if the request is not meant for the user.
 
-    An edit needs its item's `changes` and its thread's `folder`. A change may hold the text that it would overwrite
-    under `replaces`.
+    For a file edit, the caller must supply `changes` (the file changes) and `folder` (the thread's working directory).
+    A change that overwrites a file may hold that file's current text under the key `replaces`.
     """
     fields = {
         name: value
@@ -118,7 +118,7 @@ def _build_command_approval_form(fields: Mapping[str, Any], decisions: Sequence[
 
 
 def _is_omitted_from_codex_dialog(decision: object) -> bool:
-    """Return whether Codex's own dialog omits this approval option, as it does for a rule with a line break."""
+    """Return whether Codex's own dialog omits this option, as it omits "don't ask again" for a multi-line command."""
     argv = list_or_empty(get_nested_value(decision, "acceptWithExecpolicyAmendment", "execpolicy_amendment"))
     return any(char in string_or_empty(arg) for arg in argv for char in "\r\n")
 

@@ -21,7 +21,7 @@ _EVALUATED = r"(?s).*&& eval ('(?:[^']|'\"'\"')*'|\S+)"
 
 
 class BackgroundCommandFinder:
-    """Finds the background commands of Claude Code sessions, caching the result between inspections."""
+    """Finds the background commands of Claude Code sessions, caching the result between scans."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
@@ -33,9 +33,9 @@ class BackgroundCommandFinder:
         self._current = {pid: cached for pid, cached in self._current.items() if pid in pids}
 
     def find_commands(self, pid: int, turn_ended: float) -> tuple[BackgroundTask, ...]:
-        """Return a session's background commands.
+        """Return the background commands of the Claude Code process `pid`.
 
-        A command's start time is taken to be the first end of a turn at which it was still running.
+        A newly found command gets `turn_ended`, the time at which the session's last turn ended, as its start time.
         """
         ended, due, parts = self._current.get(pid, (0.0, 0.0, ()))
         if ended != turn_ended or self._clock.monotonic() >= due:

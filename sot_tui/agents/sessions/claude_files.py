@@ -1,10 +1,10 @@
 """Reads Claude Code's sessions from `sessions/<pid>.json`, which is removed on exit but left behind by a kill.
 
-The file does not exist until the trust prompt is answered. The keys and the socket that it names are private to the
-agent, and are never read or used.
+The file does not exist until the user answers Claude Code's "trust this folder" prompt. The secret keys and the socket
+that the file names are private to the agent, and are never read or used.
 
-The file reports `idle` however a turn ended, so the outcome comes from the transcript. Usage figures come from the data
-that our status line command stores.
+The file says `idle` after every turn, successful or not, so the outcome comes from the transcript. Usage figures come
+from the data that Claude Code passes to our status line command, which stores it.
 """
 
 from __future__ import annotations
@@ -158,7 +158,7 @@ def _apply_transcript_summary(session: Session, summary: ConversationSummary, st
 def _was_dialog_opened_by_user(
     files: CachedFileReader, folder: str, session: Session, summary: ConversationSummary | None, started_at: float
 ) -> bool:
-    """Return whether the user opened the current dialog, by a slash command or by a key while idle."""
+    """Return whether the user opened the current dialog, with a slash command or a key pressed between turns."""
     opened = session.report.since
     typed = files.read(f"{folder}/history.jsonl", _parse_slash_command_times, end=True).get(session.id, 0.0)
     if abs(opened - typed) < _MENU_SECS and typed and not (summary and summary.since > typed):
@@ -260,7 +260,8 @@ def _is_same_pid_namespace(domain: str, procs: ProcessInfo) -> bool:
 def _is_same_process(start: str | None, written: str) -> bool:
     """Return whether a running process may be the one that wrote a session file, judging by their start times.
 
-    On Linux both are clock ticks. On macOS ours is in epoch seconds, and the file has a date as `ps` prints it.
+    `start` comes from the system and `written` from the file. On Linux both are clock ticks. On macOS `start` is in
+    epoch seconds, and `written` is a date as `ps` prints it.
     """
     if start is None or not start.isdecimal():
         return start is not None

@@ -1,7 +1,7 @@
-"""Reads Codex sessions from files: the lock held while a thread is open, and the tail of the thread's log.
+"""Reads Codex sessions (threads) from files: the lock held while a thread is open, and the tail of the thread's log.
 
-The log does not record permission requests, so a tool call without a result is either running or awaiting approval.
-`codex_server` has better information about sessions on the shared server.
+The log does not record permission requests, so a tool call without a result is either running or awaiting approval. For
+sessions on Codex's shared server, the `codex_server` module can tell which.
 """
 
 from __future__ import annotations
@@ -49,7 +49,10 @@ class CodexThreadReader:
         return not self._thread_ids.issuperset(self._list_thread_ids())
 
     def read_sessions(self, codex_pids: Iterable[int] = ()) -> Iterator[Session]:
-        """Yield a session for each open thread, except sub-agent threads. macOS finds only those of `codex_pids`."""
+        """Yield a session for each open thread, except sub-agent threads.
+
+        On macOS, a thread is found only if one of the processes in `codex_pids` has it open.
+        """
         previous_logs, self.logs = self.logs, {}
         headers, self._headers = self._headers, {}
         held = list(self._find_open_threads(codex_pids))

@@ -36,7 +36,8 @@ class PlanFinder:
     def find_plans_awaiting_approval(self, sessions: Iterable[Session]) -> list[ProposedPlan]:
         """Return the plans for which Codex may still be asking "Implement this plan?".
 
-        For an agent in one of our terminals, the caller has to confirm this on its screen.
+        The log does not show whether the user has declined. So for an agent in a sot-tui terminal, the caller must
+        check that the question is still on the screen.
         """
         self._files.start_scan()
         plans = []
@@ -58,9 +59,9 @@ class PlanFinder:
 
 
 def parse_last_plan(log: bytes) -> tuple[str]:
-    """Return the plan in a log's last turn, or "".
+    """Return the plan in a log's last turn, or "", as a tuple of one item.
 
-    It is wrapped in a tuple because `CachedFileReader` treats an empty result as a torn read.
+    A bare "" would not do: `CachedFileReader` takes an empty result for a half-written file and keeps the previous one.
     """
     for record in records_newest_first(log):
         payload = record.get("payload")

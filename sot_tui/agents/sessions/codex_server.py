@@ -1,9 +1,9 @@
-"""Connects to a Codex server as an extra client, to list its threads and their pending requests.
+"""Connects to a Codex server as an extra client, to list its threads (conversations) and their pending requests.
 
-The server is either shared or private to one terminal. Its socket can run any command, so this client sends only the
-calls in this module and `codex_turns`: list, read, answer an open request, queue a notification, and start a turn with
-the user's prompt. It subscribes to a thread only while that is blocked, because a thread with a subscriber is never
-closed.
+The server is either shared or private to one terminal. Any client can make it run arbitrary commands, so this client
+sends only the calls in this module and `codex_turns`: list, read, answer an open request, queue a notification, and
+start a turn with the user's prompt. It subscribes to a thread only while the thread waits for the user, because Codex
+never closes a thread that has a subscriber.
 """
 
 from __future__ import annotations
@@ -203,7 +203,10 @@ class CodexClient:
 
 
 def _add_overwritten_file_text(change: Any) -> Any:
-    """Add the current text of the file that a change would overwrite, which Codex reports as a new file."""
+    """Add to a change the current text of the file that it would overwrite.
+
+    Codex reports an overwrite as a new file, so the old text would not be shown otherwise.
+    """
     path = server_forms.path_written_by_change(change)
     if not path:
         return change

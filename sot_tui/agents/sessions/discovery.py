@@ -150,7 +150,10 @@ class SessionScanner:
         return session._replace(worktree=worktree) if worktree else session
 
     def _add_session_location(self, session: Session) -> Session:
-        """Add to a session where it runs (terminal, tmux pane or our own row) and how it can be notified of mail."""
+        """Add to a session where it runs and how it can be notified of mail.
+
+        It runs in a sot-tui terminal, a tmux pane or some other terminal.
+        """
         _, terminal, pane, socket, row = self._locations[session.id, session.pid]
         has_signal_file = (
             not session.door
@@ -240,7 +243,8 @@ class SessionScanner:
     def _has_more_threads_than_terminals(self, key: tuple[str, str | int], threads: list[str], terminals: int) -> bool:
         """Return whether a folder or process has more open Codex threads than terminals to show them.
 
-        This is only true for `THREAD_CLOSE_SECS` after the threads or the number of terminals changed.
+        Codex may be about to close the extra threads. So the result is True only during the first `THREAD_CLOSE_SECS`
+        after the threads or the number of terminals changed.
         """
         now, signature = self._home.clock.monotonic(), (frozenset(threads), terminals)
         if self._doubts.get(key, (None,))[0] != signature:
@@ -324,9 +328,10 @@ class SessionScanner:
         return {os.path.realpath(folder) for folder in set(folders) if folder.startswith("/") and folder.isprintable()}
 
     def _identify_agent(self, pid: int) -> tuple[str, str] | None:
-        """Return a process's agent key and config folder, or None.
+        """Return the agent key and config folder of a process, or None if it is not an agent.
 
-        Agents without session files (Gemini CLI, pi, opencode) are recorded separately, and also return None.
+        An agent without session files (Gemini CLI, pi, opencode) also gives None, but its process is remembered so that
+        its session can be inferred.
         """
         program = catalog.program_name_from_argv(processes.read_cmdline(pid))
         self._unannounced.pop(pid, None)
@@ -343,9 +348,10 @@ class SessionScanner:
 
 
 def _find_private_codex_servers(pids: Iterable[int]) -> dict[str, int]:
-    """Map the socket that each agent terminal chose for its own Codex server to that server's pid.
+    """Return the pid of each private Codex server among `pids`, by the path of its socket.
 
-    npm's launcher has the same arguments as the server that it starts, so a child takes its parent's place.
+    npm's launcher has the same arguments as the server that it starts. If two processes name one socket, the child
+    wins.
     """
     servers: dict[str, int] = {}
     for pid in pids:
@@ -359,7 +365,7 @@ def _find_private_codex_servers(pids: Iterable[int]) -> dict[str, int]:
 def _all_clients_show_thread(clients: list[int], thread: str) -> bool:
     """Return whether these Codex clients all show the same thread.
 
-    All but at most one, the thread's creator, must have its id on their command line.
+    Each client must have the thread's id on its command line, except for one, which may have created the thread.
     """
     return sum(thread not in processes.read_cmdline(pid) for pid in clients) <= 1
 

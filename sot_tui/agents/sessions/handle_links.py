@@ -1,8 +1,9 @@
-"""Records which session and process use each mail address (handle), in one small file per handle.
+"""Records which session and process use each mail address (handle), in one small file per address.
 
-The files are under the state root: the registry may only hold the protocol's facts, so joins and hooks store the link
-separately. It is used to list a joined session once, to detect that a handle's process has exited, to distinguish a
-question in a dialog from one that ended a turn, and to route mail notifications. Write errors are ignored.
+The agent registry may only hold the fields that the protocol defines, so `sot-tui join` and the hooks write these links
+under the state root instead. A link is used to list a registered session only once, to detect that the process behind
+an address has exited, to tell a question in a dialog from one that ended a turn, and to route mail notifications. Write
+errors are ignored.
 """
 
 from __future__ import annotations
@@ -57,8 +58,9 @@ def link_handle_to_session(
 ) -> None:
     """Record that the agent that started this process uses a mail address (handle).
 
-    If `asked` or `worktree` is None, the stored value is kept. Terminals that we do not manage share one file that
-    names their handle (the identity file), so only a join may take a handle from an agent that is still running.
+    If `asked` or `worktree` is None, the stored value is kept. An address that another running agent uses is taken over
+    only if `joins` is set. The reason is that terminals outside sot-tui share one identity file, so several agents can
+    read the same address from it.
     """
     if not joins and is_used_by_other_agent(home, environ, handle):
         return
@@ -88,7 +90,7 @@ def link_handle_to_session(
 def is_used_by_other_agent(home: CommHome, environ: Mapping[str, str], handle: str) -> bool:
     """Return whether an address (handle) belongs to a running agent other than the one that started this process.
 
-    Always False in one of our terminals (a terminal).
+    Always False if this process runs in a terminal that sot-tui manages.
     """
     stored = (
         {}
@@ -137,7 +139,7 @@ def read_handle_links(
 ) -> dict[str, HandleLink]:
     """Read which session and process use each of the given addresses (handles).
 
-    No hook runs in a container, so there the conversation id stored for the terminal (row) is used.
+    An agent in a container runs no hooks. Its session is taken from the conversation id stored for its terminal (row).
     """
     links, directory, domain = {}, handle_links_folder(environ), ""
     with suppress(OSError):

@@ -1,8 +1,8 @@
 """Infers the sessions of Gemini CLI, pi and opencode, which write no file that links a conversation to a process.
 
-A conversation belongs to the process that runs in its folder. If there are several, it belongs to the one with its id
-on the command line, or to the only one running when it was written or created. If that is ambiguous, no session is
-reported.
+A conversation belongs to the agent process that runs in its folder. If several processes do, it belongs to the one with
+the conversation's id on its command line, or else to the only one that was running when it was last written, or else to
+the one that started just before it was created. If that leaves a doubt, no session is reported.
 """
 
 from __future__ import annotations
@@ -65,7 +65,10 @@ class StoredConversation(NamedTuple):
 def inspect_process(
     home: CommHome, environ: Mapping[str, str], table: AgentDefinition, pid: int
 ) -> InteractiveAgentProcess | None:
-    """Inspect an agent's process. Returns None if it has another HOME, is headless, or is a child of the same agent."""
+    """Describe a running Gemini CLI, pi or opencode process.
+
+    Returns None if its HOME differs from this process's, if it is not interactive, or if its parent is the same agent.
+    """
     argv, variables = processes.read_cmdline(pid), processes.read_env_vars(pid, _VARIABLES) or {}
     parent = next(processes.iter_ancestors(pid), 0)
     if variables.get("HOME") != paths.home_folder(environ) or not processes.read_stdin_terminal(pid):

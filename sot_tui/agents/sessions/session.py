@@ -116,7 +116,10 @@ class CachedFileReader:
         return value
 
     def modified_at(self, path: str) -> float:
-        """Return a file's modification time, or 0 unless its beginning has been read since `start_scan`."""
+        """Return a file's modification time from the cache.
+
+        Returns 0 unless `read` was called for the file, without `end`, since the last `start_scan`.
+        """
         cached = self._current.get((path, False))
         return parse_timestamp(cached[0][2], 10**9) if cached else 0.0
 

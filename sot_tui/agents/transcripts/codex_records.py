@@ -1,6 +1,7 @@
 """Parses Codex transcripts (`sessions/YYYY/MM/DD/rollout-<time>-<id>.jsonl`).
 
-Each message is logged twice, for the model and for the screen. The first copy is read, as its format is more stable.
+Codex logs each message twice: as the model sees it and as the screen shows it. The model's copy is read, because its
+format is more stable.
 """
 
 from __future__ import annotations

@@ -1,1 +1,1 @@
-"""Plain values about git, for the layers that may not import the code that runs it."""
+"""Data types that describe git state, for the layers that may not import the code that runs git."""

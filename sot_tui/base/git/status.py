@@ -1,4 +1,4 @@
-"""The git status of an agent's folder as plain values, shared by the code that runs git and the code that shows it."""
+"""Data types for the git status of an agent's folder, shared by the code that runs git and the display code."""
 
 from __future__ import annotations
 

@@ -32,7 +32,7 @@ if TYPE_CHECKING:
         def list_pids(self) -> list[int]: ...
 
         def read_status(self, pid: int) -> ProcessStatus:
-            """A zombie counts as exited."""
+            """Return a process's parent, name and state. A zombie counts as exited."""
 
         def read_owner(self, pid: int) -> int:
             """Return the effective user id."""

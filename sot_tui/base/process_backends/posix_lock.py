@@ -1,4 +1,4 @@
-"""A lock file whose holder the kernel names on both Linux and macOS, which is not true of flock(2).
+"""POSIX file locks, used because both Linux and macOS report their holder's pid. That is not true of flock(2).
 
 A process loses a POSIX lock as soon as it closes any descriptor of the file. So only this module may open such a file,
 and it never opens one that this process has locked.
@@ -58,7 +58,10 @@ def find_holder(path: str) -> int | None:
 
 
 def _query_conflicting_lock(descriptor: int) -> tuple[int, int]:
-    """Return the type and owner of a lock that would block a reader. Each kernel orders `struct flock` differently."""
+    """Return the type and owner of a lock that would block a reader.
+
+    Linux and macOS lay out `struct flock` differently.
+    """
     if os.uname().sysname == "Darwin":
         request = struct.pack("qqihh", 0, 0, 0, fcntl.F_RDLCK, os.SEEK_SET)
         _, _, pid, lock_type, _ = struct.unpack("qqihh", fcntl.fcntl(descriptor, fcntl.F_GETLK, request))

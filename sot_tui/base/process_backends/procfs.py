@@ -141,7 +141,10 @@ def read_pid_namespace() -> str:
 
 
 def read_start_tick(pid: int, root: str = ROOT) -> str:
-    """Return a process's start time, even a zombie's. Raises OSError if other processes could read another value."""
+    """Return a process's start time in clock ticks, even if it is a zombie.
+
+    Raises OSError if the value is unreliable, as when a time namespace shifts it or /proc is another pid namespace's.
+    """
     _require_own_pid_namespace(root)
     with open(f"{root}/{pid}/stat", "rb") as file:
         fields = file.read().rpartition(b")")[2].split()

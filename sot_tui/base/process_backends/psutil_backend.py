@@ -1,6 +1,6 @@
 """Reads process information through psutil. macOS uses this backend, and the tests also run it on Linux.
 
-Importing psutil takes longer than the rest of a hook, so import this module only to use it.
+Importing psutil takes longer than everything else that an agent's hook does, so import this module only when needed.
 """
 
 from __future__ import annotations
@@ -80,7 +80,7 @@ def read_controlling_terminal(pid: int) -> str:
 
 
 def read_stdin_terminal(pid: int) -> str:
-    """Return the controlling terminal instead, because psutil does not list open devices."""
+    """Return a process's controlling terminal in place of its stdin, because psutil does not list open devices."""
     return read_controlling_terminal(pid)
 
 
@@ -100,7 +100,10 @@ def has_file_open(pid: int, path: str) -> bool:
 
 
 def find_lock_holders(files: Mapping[str, os.stat_result], candidates: Iterable[int]) -> dict[str, int]:
-    """Count the candidate that has a lock file open as its holder, because macOS does not name a flock's owner."""
+    """Map each path in `files` to the pid in `candidates` that has the file open.
+
+    macOS does not report who holds a flock, so having the file open counts as holding its lock.
+    """
     holders: dict[str, int] = {}
     for pid in candidates:
         with suppress(OSError):
@@ -109,7 +112,7 @@ def find_lock_holders(files: Mapping[str, os.stat_result], candidates: Iterable[
 
 
 def _select_open_files(pid: int, files: Mapping[str, os.stat_result]) -> list[str]:
-    """Return those of `files` that a process has open. Inodes are compared, because one file has many spellings."""
+    """Return those of `files` that a process has open. Inodes are compared, because several paths can name one file."""
     with _raising_os_errors():
         open_files = psutil.Process(pid).open_files()
     inodes = set()

@@ -72,12 +72,18 @@ class TranscriptReader:
         raise NotImplementedError
 
     def next_page_to_search(self, position: int | None, direction: int, query: str) -> TranscriptPage:
-        """Return the page after `position` or, for direction -1, before it. Entries without `query` may be left out."""
+        """Return the page after `position` or, if `direction` is -1, before it.
+
+        A subclass may leave out the entries that do not contain `query`.
+        """
         del query
         return self.page_before(position) if direction < 0 or position is None else self.page_after(position)
 
     def position_of_line(self, line: int) -> int:
-        """Return the position at which a line of the log starts, counting from 1. The start, if it has no lines."""
+        """Return the position at which a line of the log starts, counting from 1.
+
+        A transcript that is not stored as lines, such as a database, returns the position of its start.
+        """
         del line
         return 0
 

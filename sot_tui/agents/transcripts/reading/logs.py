@@ -150,9 +150,9 @@ class OpencodeTranscript(TranscriptReader):
         return TranscriptPage(entries, position, max(numbers) + 1 if has_more else max(end, position), has_more)
 
     def _query_page(self, clause: str, position: int) -> tuple[list[TranscriptEntry], list[int], int]:
-        """Return a page's entries, their sequence numbers, and the next position to read.
+        """Return a page's entries, their sequence numbers, and the position at which the next page starts.
 
-        If the last answer is incomplete, the next position is that answer's, so that it is read again.
+        If the agent is still writing the last answer, the next page starts at that answer, so that it is read again.
         """
         import sqlite3  # noqa: PLC0415  (only this agent needs it)
         from urllib.parse import quote  # noqa: PLC0415  (as above)

@@ -54,7 +54,10 @@ def _apply_response_item(summary: ConversationSummary, kind: str, item: object, 
 
 
 def _update_usage(usage: SessionUsage, record: dict[str, Any]) -> SessionUsage:
-    """Update the usage figures from a record. A token count may lack context or plan data, or cover only one model."""
+    """Update the usage figures from a log record.
+
+    Figures that the record lacks keep their values. Rate limits that apply to only one model are ignored.
+    """
     now, payload = parse_timestamp(record.get("timestamp")), record.get("payload")
     if record.get("type") == "turn_context":
         return usage._replace(model=get_nested_text(payload, "model"), at=now if usage.context is None else usage.at)

@@ -64,9 +64,10 @@ class ConversationSummary(NamedTuple):
         return self.turn in {ERROR, INTERRUPTED} or (self.turn == DONE and bool(self.answer))
 
     def apply_to_session(self, session: Session, started_at: float) -> Session:
-        """Copy the conversation's title, current activity and last answer to a session.
+        """Return `session` with the conversation's title, current activity and last answer filled in.
 
-        A turn that predates the session's process counts as neither running nor new.
+        A turn from before `started_at`, when the agent's process started, is shown as neither running nor newly
+        finished.
         """
         is_current = self.since >= int(started_at) or not self.since
         return session._replace(
@@ -84,7 +85,10 @@ class ConversationSummary(NamedTuple):
         return self._replace(turn=WORKING, since=now, calls=(), last_step="", answer="", error="", limit_resets=0.0)
 
     def ensure_turn_started(self, now: float) -> ConversationSummary:
-        """Start a turn unless one is running. The turn's first record may not have been read."""
+        """Start a turn unless one is running.
+
+        Needed because only part of a log is read, so a turn's start can be missed.
+        """
         return self if self.turn == WORKING else self.begin_turn(now)
 
     def with_prompt(self, prompt: str) -> ConversationSummary:
@@ -119,7 +123,8 @@ class ConversationSummary(NamedTuple):
     def to_status_report(self, *, hides_approvals: bool) -> StatusReport:
         """Derive the agent's status from the transcript alone.
 
-        Set `hides_approvals` if the log omits permission requests, so that an open call may be waiting for one.
+        Set `hides_approvals` if the log omits permission requests. A tool call without a result may then be awaiting
+        approval instead of running.
         """
         if asking := next((call for call in self.calls if call.question or call.needs_approval), None):
             kind = "question" if asking.question else "permission"
