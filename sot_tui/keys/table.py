@@ -133,7 +133,7 @@ _ACTIONS = (
         writes=True,
     ),
     UserAction(
-        KeyContext.AGENTS, "merge_queue", ("L",), "", "Show the merge queue: follow, cancel, hand back or undo."
+        KeyContext.AGENTS, "merge_queue", ("L",), "", "Show the merge queue: follow, cancel, ask for a fix or undo."
     ),
     UserAction(KeyContext.AGENTS, "new_agent", ("n",), "new agent", "Start an agent.", writes=True),
     UserAction(
@@ -188,7 +188,7 @@ _ACTIONS = (
     UserAction(KeyContext.AGENTS, "history", ("h",), "history", "Search all conversations, and resume or fork one."),
     UserAction(KeyContext.AGENTS, "finished_work", ("W",), "", "Show the work that was finished today and this week."),
     UserAction(
-        KeyContext.AGENTS, "mark", ("plus",), "mark", "Mark or unmark it, for the wall or for one prompt to several."
+        KeyContext.AGENTS, "mark", ("plus",), "mark", "Mark or unmark it, to merge or prompt several, or for the wall."
     ),
     UserAction(
         KeyContext.AGENTS, "rename", ("N",), "rename", "Give it a name and a note that only you see.", writes=True

@@ -2,6 +2,7 @@
 
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.fleet.merges import MergeState
+from sot_tui.work import changes
 from tests.screens.mailing import lines_of
 from tests.screens.real import joined
 
@@ -50,7 +51,7 @@ async def test_ten_branches_when_two_conflict_and_one_fails_in_combination_then_
         await sees(opened, "7 merged, 3 not merged · L shows why")
         assert "not merged" in opened.line_of("b5")
         await opened.pilot.press("L", "r", "r", "r")
-        await sees(opened, "7 merged, 3 handed back")
+        await sees(opened, "7 merged, 3 asked to fix")
 
     prompts = {name: lines[0]["msg"] for name in work if (lines := lines_of(comm_home, name))}
     assert list(prompts) == ["b1", "b5", "b7"]
@@ -115,3 +116,42 @@ async def test_dialog_when_leftovers_are_committed_and_rebased_onto_another_targ
         await opened.until(lambda: states(opened) == [MergeState.UNDONE])
     assert project.tip("release") == before
     assert landed in project.git("rev-list", "--all")
+
+
+async def test_queue_when_uncommitted_work_conflicts_then_the_plan_says_so_and_undo_withdraws_the_failure(
+    project, comm_home
+):
+    project.save(project.work, {"shop.py": "0\n"})
+    project.write(project.agent("a"), {"shop.py": "a\n"})
+    project.git("reset", "-q", "main", at=project.tree("a"))
+    project.agent("b", {"shop.py": "b\n"})
+    async with joined(comm_home, (120, 50), reads_git=True) as opened:
+        for name in "ab":
+            opened.nav.select(name)
+            await opened.pilot.press("plus")
+        await opened.pilot.press("M")
+        await sees(opened, "1 branch into main", "Uncommitted ● leave out", "Conflicts None", "Cancel Merge")
+        await opened.pilot.press("S")
+        await sees(opened, "uncommitted work committed and merged", "Conflicts Will conflict after a: shop.py")
+        assert "Already merged" not in opened.screen_text()
+        assert "None" not in opened.screen_text()
+        await opened.pilot.press("ctrl+s")
+        await sees(opened, "1 merged, 1 not merged", "r sends this prompt")
+        await opened.pilot.press("up", "backspace")
+        await sees(opened, "by you", "Cancel Undo")
+        await opened.pilot.press("right", "enter")
+        await sees(opened, "1 undone", "Try again: it failed before the merge of wt/a was undone")
+        assert not any(merge.has_fix_prompt for merge in opened.fleet.merges.values())
+        await opened.pilot.press("escape")
+        await opened.until(lambda: opened.app.screen is opened.nav and "conflicts with main" not in opened.line_of("b"))
+
+
+async def test_plan_when_uncommitted_work_is_too_large_to_try_then_conflicts_are_not_known(project, comm_home):
+    with (project.agent("a") / "large").open("wb") as file:
+        file.truncate(changes.MAX_FILE_BYTES + 1)
+    project.agent("b")
+    async with joined(comm_home, (120, 50)) as opened:
+        await mark_and_plan(opened, "ab")
+        await opened.pilot.press("S")
+        await sees(opened, "Conflicts are not known, because a was not tried")
+        assert "None" not in opened.screen_text()

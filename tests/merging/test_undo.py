@@ -1,6 +1,7 @@
 """`sot-tui merge --undo`, in real repositories."""
 
 import os
+import re
 
 import pytest
 
@@ -70,3 +71,11 @@ def test_undo_when_killed_with_its_git_then_the_next_one_repairs_the_files(proje
     assert project.git("status", "-s")
     undo(project)
     assert (project.tip("main"), project.git("status", "-s")) == (old, "")
+
+
+def test_undo_when_described_then_the_time_is_local_and_it_says_how_to_resume_the_agent(project):
+    project.agent("a")
+    project.merge("a")
+    times = [re.search(r"Merged \S+ (\d\d):\d\d by ", undo(project, "--dry-run", TZ=tz)) for tz in ("UTC0", "EAT-3")]
+    assert (int(times[1][1]) - int(times[0][1])) % 24 == 3
+    assert "are back. An ended agent can be resumed from the history" in undo(project)

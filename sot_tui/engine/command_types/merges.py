@@ -80,6 +80,8 @@ class MergePreview:
     unsent_comments: int = 0
     warning: str = ""
     """A conflict that only arises after the branches before it in the queue have landed."""
+    warning_if_committed: str = ""
+    """The same, if the uncommitted work of every agent in the queue is committed first."""
 
 
 @frozen

@@ -4,20 +4,19 @@ from __future__ import annotations
 
 import os
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
 from dataclasses import replace
 from itertools import product
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.base.errors import SotError
+from sot_tui.base.errors import SotError, UnreadableError
 from sot_tui.engine.command_types.merges import MergeDescription, MergePreview, MergeUndoPreview, ShownMerge
-from sot_tui.work import gh, git
+from sot_tui.work import changes, gh, git
 from sot_tui.work.merge import dry_run, messages, plan as plans, undo, wording
 from sot_tui.work.review.store import ReviewStore
 from sot_tui.work.worktrees import join_truncated
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterable, Sequence
 
     from sot_tui.agents.occupant import FolderOccupant
     from sot_tui.comm.home import CommHome
@@ -60,8 +59,7 @@ def preview_merges(
                 planned[agent] = plan
         planned = planned if into else _order_stacked_branches(planned)
         previews = pool.map(_build_preview, planned, planned.values())
-        warnings = _predict_conflicts_in_queue(planned) if len(planned) > 1 else {}
-        return [*(replace(preview, warning=warnings.get(preview.agent, "")) for preview in previews), *unplanned]
+        return [*_add_queue_warnings(previews, planned), *unplanned]
 
 
 def _order_stacked_branches(planned: dict[AgentFolder, MergePlan]) -> dict[AgentFolder, MergePlan]:
@@ -85,27 +83,62 @@ def _order_stacked_branches(planned: dict[AgentFolder, MergePlan]) -> dict[Agent
     return ordered
 
 
-def _predict_conflicts_in_queue(planned: dict[AgentFolder, MergePlan]) -> dict[str, str]:
-    """Simulate merging the branches in order, without changing any ref. Return a warning for each conflict."""
+def _add_queue_warnings(previews: Iterable[MergePreview], planned: dict[AgentFolder, MergePlan]) -> list[MergePreview]:
+    """Add the conflicts within the queue, both with the uncommitted work left out and with it committed."""
+    if len(planned) < 2:
+        return list(previews)
+    warnings = if_committed = _predict_conflicts_in_queue(planned, commits_first=False)
+    if any(plan.uncommitted_files for plan in planned.values()):
+        if_committed = _predict_conflicts_in_queue(planned, commits_first=True)
+    return [
+        replace(item, warning=warnings.get(item.agent, ""), warning_if_committed=if_committed.get(item.agent, ""))
+        for item in previews
+    ]
+
+
+def _predict_conflicts_in_queue(planned: dict[AgentFolder, MergePlan], *, commits_first: bool) -> dict[str, str]:
+    """Simulate merging the branches in order, without changing any ref.
+
+    Return a warning for each branch that conflicts, or that could not be tried on all the work before it.
+    """
     tips: dict[tuple[str, str], str] = {}
     changed_by: dict[tuple[str, str], str] = {}
+    untried: dict[tuple[str, str], str] = {}
     warnings: dict[str, str] = {}
     for agent, plan in planned.items():
-        if not plan.subjects or not plan.result.tree:
+        commits = commits_first and bool(plan.uncommitted_files)
+        will_run = not plan.working_agent if commits else plan.subjects and plan.result.tree
+        if not will_run:
             continue
-        target, head = (plan.common, plan.target), plan.source.head
-        with suppress(SotError):  # the merge itself reports a failing git
+        target = (plan.common, plan.target)
+        try:
+            head = _make_trial_commit(plan) if commits else plan.source.head
             onto = tips.get(target, plan.commits.start)
             result = dry_run.try_merge(plan.checkout, onto, head, list(plan.commits.earlier_tips))
-            if result.tree:
-                commit = ("commit-tree", "-m", "Trial merge", "-p", onto, "-p", head, result.tree)
-                tips[target] = git.output(plan.checkout, *_TRIAL_IDENTITY, *commit)
-                changed_by |= {(plan.common, change.name): agent.name for change in plan.changes}
-            else:
+            if not result.tree:
                 names = (changed_by.get((plan.common, path), "the others") for path in result.conflicts)
                 culprits = join_truncated(list(dict.fromkeys(names)), 3) or "the others"
-                warnings[agent.key] = f"Will conflict after {culprits}: {join_truncated(result.conflicts, 3)}"
+                cause = f"after {culprits}" if target in tips else f"with {plan.target}"
+                warnings[agent.key] = f"Will conflict {cause}: {join_truncated(result.conflicts, 3)}"
+                continue
+            commit = ("commit-tree", "-m", "Trial merge", "-p", onto, "-p", head, result.tree)
+            tips[target] = git.output(plan.checkout, *_TRIAL_IDENTITY, *commit)
+            paths = [change.name for change in plan.changes] + list(plan.uncommitted_files if commits else ())
+            changed_by |= {(plan.common, path): agent.name for path in paths}
+        except SotError as error:
+            untried.setdefault(target, f"Conflicts are not known, because {agent.name} was not tried: {error.message}")
+        if target in untried:
+            warnings[agent.key] = untried[target]
     return warnings
+
+
+def _make_trial_commit(plan: MergePlan) -> str:
+    """Return a commit of a worktree's files that is on no branch. Raises SotError if they cannot all be read."""
+    snapshot = changes.read_changes(plan.source.path, store=f"{plan.common}/objects")
+    if not snapshot.tree or snapshot.omitted:
+        raise UnreadableError("some of its uncommitted files are too large or cannot be read")
+    commit = ("commit-tree", "-m", "Trial commit", "-p", plan.source.head, snapshot.tree)
+    return git.output(plan.checkout, *_TRIAL_IDENTITY, *commit)
 
 
 def summarize_plan(plan: MergePlan, agent: str, name: str) -> ShownMerge:

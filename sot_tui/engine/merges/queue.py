@@ -106,11 +106,22 @@ class MergeQueue:
         await self._save()
 
     async def record_undo(self, commit: str, message: str) -> None:
-        """Mark the merge that landed this commit as undone."""
+        """Mark the merge that landed this commit as undone, and the failures on top of it as outdated."""
         for job in list(self._jobs.values()):
             if job.progress.commit == commit and job.progress.state is MergeState.MERGED:
                 self._set_state(job.id, MergeState.UNDONE, message)
+                self._withdraw_failures_after(job.progress)
                 await self._save()
+
+    def _withdraw_failures_after(self, undone: MergeProgress) -> None:
+        """Replace the reason and drop the prompt of each merge that failed on a target which is now gone."""
+        text = f"Try again: it failed before the merge of {undone.branch} was undone"
+        for job in list(self._jobs.values()):
+            merge = job.progress
+            has_same_target = (merge.repository, merge.target) == (undone.repository, undone.target)
+            if merge.state is MergeState.FAILED and has_same_target and merge.since >= undone.since:
+                self._update_job(job.id, progress=merge._replace(has_fix_prompt=False), fix_prompt="")
+                self._set_state(job.id, MergeState.FAILED, text)
 
     def get_job(self, job_id: str) -> MergeJob:
         """Return a listed merge. Raises RefusedError if there is none with this id."""

@@ -56,7 +56,7 @@ class MergeForm(Vertical):
                 ("Message", self._message),
                 ("Into", self._target),
                 ("Then", self._clean_up),
-                ("Leftovers", self._leftovers),
+                ("Uncommitted", self._leftovers),
             )
         }
 

@@ -24,7 +24,7 @@ _RESULT_SECS = 15.0
 _COUNT_LABELS = {
     MergeState.MERGED: "merged",
     MergeState.FAILED: "not merged",
-    MergeState.HANDED_BACK: "handed back",
+    MergeState.HANDED_BACK: "asked to fix",
     MergeState.RUNNING: "running",
     MergeState.WAITING: "waiting",
     MergeState.CANCELLED: "cancelled",

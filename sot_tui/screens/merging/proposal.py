@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import MergeDescription, MergePreview, ShownMerge
 
 VERBS = {MERGE: "Merge", SQUASH: "Squash", REBASE: "Rebase", PULL_REQUEST: "Pull request"}
-LABEL_CELLS = 11
+LABEL_CELLS = 12
 _MAX_FACT_LINES = 12
 _COMMAND_LABELS = ("Set-up", "Check")
 _LINES = Content("\n")
@@ -166,8 +166,18 @@ class MergeProposal:
             if not self.is_single:
                 heading = show.sanitize(f"{merge.preview.name}: {merge.description.title}")
                 lines += [Content(""), show.titled_divider_line(show.fit_to_width(heading, width - 4).rstrip(), width)]
-            lines += render_facts([fact for fact in merge.description.facts if fact not in commands])
+            lines += render_facts([fact for fact in self._list_facts(merge) if fact not in commands])
         return _LINES.join(lines)
+
+    def _queue_warning(self, preview: MergePreview) -> str:
+        return preview.warning_if_committed if self.commits_leftovers else preview.warning
+
+    def _list_facts(self, merge: PlannedMerge) -> list[tuple[str, str]]:
+        """Return a plan's facts, with its conflicts at its place in the queue instead of those of the branch alone."""
+        facts = list(merge.description.facts)
+        if warning := self._queue_warning(merge.preview):
+            return [("Conflicts", warning), *(fact for fact in facts if fact[0] != "Conflicts")]
+        return facts
 
     def _render_overview(self, width: int) -> list[Content]:
         merges = {merge.preview.agent: merge for merge in self.merges}
@@ -181,7 +191,7 @@ class MergeProposal:
             else:
                 position += 1
                 blocker = merge.description.blocker
-                problem = f"Will be skipped: {blocker}" if blocker else preview.warning
+                problem = f"Will be skipped: {blocker}" if blocker else self._queue_warning(preview)
                 number, text, style = str(position), problem or _summarize(merge), "$error" if problem else ""
             label = show.fit_to_width(f"{number:>2}  {show.sanitize(preview.name)}", name_cells)
             lines.append(show.hanging_indent(label, text, width, name_cells + 2, 3, "b").stylize_before(style))
@@ -192,7 +202,8 @@ def _summarize(merge: PlannedMerge) -> str:
     facts, description = dict(merge.description.facts), merge.description
     is_left_out = merge.shown.uncommitted and not description.commits_leftovers
     parts = (
-        facts.get("Adds", "Already merged"),
+        facts.get("Adds", "" if description.commits_leftovers else "Already merged"),
+        "uncommitted work committed and merged" if description.commits_leftovers else "",
         "uncommitted work left out" if is_left_out else "",
         "then removed" if description.removes_worktree else "kept",
     )

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 
+from sot_tui.base.clock import format_time, parse_timestamp
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git, ignored_files, project, remove_worktree, worktree_hooks, worktrees
@@ -25,6 +26,7 @@ if TYPE_CHECKING:
 
 UNDONE_REFS = "refs/sot-tui/undone"
 """The ref prefix under which the results of undone merges are saved."""
+_RESUME_HINT = "An ended agent can be resumed from the history"
 
 
 class UndoPlan(NamedTuple):
@@ -92,11 +94,14 @@ def describe_undo(plan: UndoPlan) -> list[tuple[str, str]]:
     """Return everything that the undo will do, as (label, text) pairs."""
     record = plan.record
     restored = f"Branch {record.branch}" + f" and {record.folder}" * plan.restores_worktree
+    merged_at = format_time(parse_timestamp(record.at) or 0) or record.at
+    requester = "you" if record.requester.startswith("the user") else record.requester
     details = [
-        ("Merged", f"{record.at}, asked by {record.requester}"),
+        ("Merged", f"{merged_at} by {requester}"),
         ("Moves", f"{record.target} from {record.new[:12]} back to {record.old[:12]}"),
         ("Updates", plan.target_folder + ", after undoing an interrupted merge" * plan.interrupted),
         ("Restores", restored if plan.restores_branch else ""),
+        ("", _RESUME_HINT if plan.restores_worktree else ""),
         ("Saves", f"The undone commit, under {UNDONE_REFS}/{record.target}"),
     ]
     return [(label, text) for label, text in details if text]
@@ -140,7 +145,7 @@ def _take_back(plan: UndoPlan) -> MergeResult:
             message += f". The undone work is in {UNDONE_REFS}/{record.target}/{record.new}"
         if plan.restores_worktree:
             _recreate_worktree(top, record)
-            message += f". Its branch and {record.folder} are back"
+            message += f". Its branch and {record.folder} are back. {_RESUME_HINT}"
         elif plan.restores_branch:
             message += ". Its branch is back"
     except (SotError, OSError) as error:

@@ -136,6 +136,8 @@ def _describe_merge(plan: MergePlan, options: MergeOptions) -> list[tuple[str, s
     conflicts = "None" if plan.result.tree else join_truncated(plan.result.conflicts) or "In renamed folders"
     if not plan.result.tree and _may_resolve_conflicts(plan, options):
         conflicts += ", unless git resolves them"
+    if plan.result.tree and plan.will_commit(options):
+        conflicts += ", not counting the uncommitted files"
     files = f"{_pluralize(len(plan.uncommitted_files), 'file')} first: {join_truncated(plan.uncommitted_files)}"
     return [
         ("Set-up", plan.settings.setup if check or hooks else ""),  # the commands come first, to be always visible
