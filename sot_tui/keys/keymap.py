@@ -7,8 +7,8 @@ action that it is bound to, so rebinding also reaches the keys that text fields 
 from __future__ import annotations
 
 from functools import cache
-from typing import TYPE_CHECKING
 
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.keys import names, table
 from sot_tui.keys.table import KeyContext
 

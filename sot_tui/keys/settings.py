@@ -9,10 +9,9 @@ from __future__ import annotations
 
 from contextlib import suppress
 from itertools import combinations
-from typing import TYPE_CHECKING
 
 from sot_tui.base import config
-from sot_tui.base.light_typing import NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.keys import names, table
 from sot_tui.keys.keymap import Keymap, get_default_keys, list_active_actions
 from sot_tui.keys.table import KeyContext

@@ -49,7 +49,7 @@ async def test_comment_when_the_window_closes_or_the_send_fails_then_it_is_kept(
         await opened.pilot.press("j", "c", "ctrl+s")
         await opened.until(lambda: "Your comments are kept" in opened.app.window_state.last_outcome.sentence)
         await sees(opened, "line 20 · Not sent yet")
-        await opened.app.screen.comments.flush()
+        await opened.app.screen.comments.save_pending_comments()
         await opened.pilot.press("M")
         await sees(opened, "Merge work into main", "1 comment of yours not sent yet")
     assert kept.with_name("1.json").read_text() == "{"

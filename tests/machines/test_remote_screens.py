@@ -93,7 +93,7 @@ async def test_history_of_another_machine_is_searched_previewed_and_resumed_ther
 
         atlas.cut()
         await sees(opened, "atlas offline")
-        opened.nav.action_conversations()
+        opened.nav.action_history()
         await sees(opened, "Conversations on atlas  not available")
 
 

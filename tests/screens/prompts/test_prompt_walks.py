@@ -97,7 +97,7 @@ def test_queue_when_its_agent_is_removed_then_its_drafts_can_go_to_another_agent
     terminal.press("Enter")
     assert agents.prompts(1) == ["left over edited"]
     terminal.shows("your prompt")
-    assert not terminal.says("draft")
+    assert "draft" not in terminal.text().split("\n")[0]  # the top bar; a toast below may still mention the draft
     assert not terminal.says("not sent")
 
 

@@ -5,7 +5,15 @@ import asyncio
 import pytest
 
 from bench.shared.transcripts import write
-from sot_tui.engine.client import CreateRow, FolderSuggestions, ListFolders, ResumeRow, StartRowResult
+from sot_tui.engine.client import (
+    CreateRow,
+    FindResumeFolders,
+    FolderSuggestions,
+    ListFolders,
+    ResumeFolders,
+    ResumeRow,
+    StartRowResult,
+)
 from sot_tui.screens import key_queue
 from tests.screens.list.scenes import cockpit
 from tests.screens.terminal.test_key_order import burst, typed
@@ -24,6 +32,7 @@ async def test_keys_when_typed_behind_a_start_then_the_agent_gets_them(comm_home
             return StartRowResult(good=True, sentence="", row="a")
 
         one.engine.answers |= {CreateRow: started, ResumeRow: started, ListFolders: FolderSuggestions(project="/src/a")}
+        one.engine.answers[FindResumeFolders] = ResumeFolders()
         await burst(one, keys)
         await one.until(lambda: shown in one.screen_text())
         await burst(one, "\r\rjk")

@@ -32,6 +32,7 @@ def test_settings_when_there_is_no_file_then_every_default_and_no_warning() -> N
         path(),
         {key.name: key.default for key in KEYS},
         dict.fromkeys((key.name for key in KEYS), SettingSource.DEFAULT),
+        key_bindings={},
     )
     assert not Path(path()).parent.exists()
 

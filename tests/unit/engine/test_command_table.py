@@ -31,6 +31,9 @@ def example(kind):
         return kind(
             **{f.name: example(json_values.get_field_types(kind)[f.name]) for f in fields(kind) if f.default is MISSING}
         )
+    if hasattr(kind, "_fields"):
+        types = json_values.get_field_types(kind)
+        return kind(*(example(types[name]) for name in kind._fields if name not in kind._field_defaults))
     if get_origin(kind) is tuple:
         return ()
     return next(iter(kind)) if issubclass(kind, Enum) else kind()
