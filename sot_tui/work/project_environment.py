@@ -9,8 +9,8 @@ import base64
 import json
 import os
 import zlib
-from typing import TYPE_CHECKING
 
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work import git
 
 if TYPE_CHECKING:
