@@ -108,20 +108,20 @@ def _make_thread_job(
     loop = asyncio.get_running_loop()
     future: asyncio.Future[T] = loop.create_future()
 
-    def end(resolve: Callable[[], None]) -> None:
+    def resolve_future(resolve: Callable[[], None]) -> None:
         on_done()
         if not future.done():
             resolve()
 
-    def work() -> None:
+    def run_job() -> None:
         try:
             resolve = partial(future.set_result, function())
         except BaseException as error:  # noqa: BLE001  (re-raised in the caller)
             resolve = partial(future.set_exception, error)
         with suppress(RuntimeError):  # the loop is closed, so nobody is waiting
-            loop.call_soon_threadsafe(end, resolve)
+            loop.call_soon_threadsafe(resolve_future, resolve)
 
-    return work, future
+    return run_job, future
 
 
 def _run_worker(jobs: queue.SimpleQueue[Callable[[], None] | None]) -> None:

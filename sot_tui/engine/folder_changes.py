@@ -107,12 +107,12 @@ async def watch_folders(
     for folder in folders:
         spellings.setdefault(real_paths.resolve_as_stored(folder), []).append(folder)
 
-    def respell(path: str) -> list[str]:
+    def to_watched_paths(path: str) -> list[str]:
         parent, name = os.path.split(path)
         return [*spellings.get(path, ()), *(f"{folder}/{name}" for folder in spellings.get(parent, ()))] or [path]
 
     def is_wanted(change: Change, path: str) -> bool:
-        return watch_filter is None or any(watch_filter(change, spelled) for spelled in respell(path))
+        return watch_filter is None or any(watch_filter(change, spelled) for spelled in to_watched_paths(path))
 
     stop = _BlockingStopEvent(folders, secs, step_ms)
     changes = awatch(
@@ -130,6 +130,6 @@ async def watch_folders(
             async for batch in changes:
                 if batch:
                     stop.last_change = time.monotonic()
-                yield {spelled for _, path in batch for spelled in respell(path)}
+                yield {spelled for _, path in batch for spelled in to_watched_paths(path)}
     finally:
         stop.set()

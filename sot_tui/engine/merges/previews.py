@@ -39,7 +39,7 @@ def preview_merges(
 ) -> list[MergePreview]:
     """Plan each agent's merge, and return the plans in merge order: as given, but a stacked branch after its parent."""
 
-    def plan_or_explain(agent: AgentFolder) -> MergePlan | str:
+    def get_plan_or_error(agent: AgentFolder) -> MergePlan | str:
         try:
             if agent.folder:
                 return plans.plan_merge(home, agent.folder, occupants, into)
@@ -50,7 +50,7 @@ def preview_merges(
     planned: dict[AgentFolder, MergePlan] = {}
     unplanned: list[MergePreview] = []
     with ThreadPoolExecutor(_PLANNING_THREADS) as pool:
-        for agent, plan in zip(agents, pool.map(plan_or_explain, agents), strict=True):
+        for agent, plan in zip(agents, pool.map(get_plan_or_error, agents), strict=True):
             if isinstance(plan, str):
                 unplanned.append(_preview_without_plan(agent, plan))
             elif twins := [other for other, item in planned.items() if item.source.path == plan.source.path]:
@@ -67,11 +67,11 @@ def _order_stacked_branches(planned: dict[AgentFolder, MergePlan]) -> dict[Agent
     owners = {(plan.common, plan.source.branch): agent for agent, plan in planned.items()}
     ordered: dict[AgentFolder, MergePlan] = {}
 
-    def place(agent: AgentFolder, descendants: frozenset[AgentFolder]) -> MergePlan:
+    def add_after_base_branch(agent: AgentFolder, descendants: frozenset[AgentFolder]) -> MergePlan:
         if agent not in ordered:
             plan = planned[agent]
             if (owner := owners.get((plan.common, plan.target))) and owner not in descendants:
-                base = place(owner, descendants | {agent})
+                base = add_after_base_branch(owner, descendants | {agent})
                 plan = plan._replace(
                     target=base.target, target_folder=base.target_folder, target_blocker=base.target_blocker
                 )
@@ -79,7 +79,7 @@ def _order_stacked_branches(planned: dict[AgentFolder, MergePlan]) -> dict[Agent
         return ordered[agent]
 
     for agent in planned:
-        place(agent, frozenset())
+        add_after_base_branch(agent, frozenset())
     return ordered
 
 
