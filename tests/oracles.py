@@ -37,6 +37,12 @@ class ScreenCapture(NamedTuple):
     """Column and row. A cursor past the last column is reported in the last column."""
 
 
+def file_version(path: str | os.PathLike[str]) -> tuple[int, ...]:
+    """Return what changes when a file is written or replaced. The access time, which any reader moves, is left out."""
+    status = os.stat(path)
+    return status.st_dev, status.st_ino, status.st_mode, status.st_size, status.st_mtime_ns
+
+
 def text(shown: ScreenCapture) -> list[str]:
     """Return each row's text, without trailing spaces or trailing empty rows."""
     rows = ["".join([cell.data for cell in row]).rstrip(" ") for row in shown.rows]

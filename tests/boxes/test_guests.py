@@ -14,6 +14,7 @@ import pytest
 
 from sot_tui.base.clock import format_timestamp
 from tests.boxes.rig import until, until_filed
+from tests.oracles import file_version
 
 if TYPE_CHECKING:
     import subprocess
@@ -84,11 +85,11 @@ def words_of(box: Box, handle: str) -> list[str]:
 def test_record_when_the_hub_starts_then_it_is_the_hubs_own_and_a_guest_leaves_it(sharing: Sharing) -> None:
     machine = sharing.machine(sharing.hub)
     assert sharing.record.read_text(encoding="ascii") == f"none@{machine}\n{machine}\n"
-    before = sharing.record.stat()
+    before = file_version(sharing.record)
     sharing.wing.signal(sharing.daemons["wing"], signal.SIGKILL)
     sharing.daemons["wing"].wait()
     sharing.wing.daemon()
-    assert sharing.record.stat() == before
+    assert file_version(sharing.record) == before
 
 
 def test_send_when_on_the_guest_then_the_hub_files_it_once(sharing: Sharing) -> None:

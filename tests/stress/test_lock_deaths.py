@@ -23,6 +23,7 @@ from sot_tui.base.process_proof import ProcessRecord, SystemProcessInfo, current
 from sot_tui.comm.lock_files import LockFileState
 from sot_tui.comm.lock_inspection import inspect_lock
 from tests.actors import NAMESPACE, Actor, make_reclaimable_home
+from tests.oracles import file_version
 from tests.stress.deaths import CROWD
 
 if TYPE_CHECKING:
@@ -123,7 +124,7 @@ def check_stamps(path: str) -> None:
 
 def check_untouched(home: CommHome, why: str, before: tuple[str, ...] = ()) -> None:
     """Nobody takes or clears the lock, whoever asks and however long; the lock is the same file afterwards."""
-    stood = os.stat(home.lock), home.disk.read(home.lock)
+    stood = file_version(home.lock), home.disk.read(home.lock)
     with Actor(home, before, SOT_LOCK_WAIT_SECS="1") as writer:
         for wait in ("HEARTBEAT", "RULED"):
             answer = writer.asks(do="write", wait=wait, name="x")
@@ -132,7 +133,7 @@ def check_untouched(home: CommHome, why: str, before: tuple[str, ...] = ()) -> N
         refused = writer.asks(do="clear")
         assert refused["cleared"] == "LockNotCleared"
         assert why in refused["said"]
-    assert (os.stat(home.lock), home.disk.read(home.lock)) == stood
+    assert (file_version(home.lock), home.disk.read(home.lock)) == stood
     assert "x" not in json.loads(home.disk.read(home.registry))["agents"]
 
 

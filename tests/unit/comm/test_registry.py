@@ -20,6 +20,7 @@ from sot_tui.comm.registry import Registry, RegistryReadFailed, RegistryWriteFai
 from sot_tui.comm.registry_lock import HeldRegistryLock, RegistryTimeout, acquire, release
 from tests.faults.disks import Counting, Failing, Step
 from tests.golden.tables import rows
+from tests.oracles import file_version
 from tests.seams import EPOCH, JumpingClock, Machine
 
 if TYPE_CHECKING:
@@ -166,10 +167,10 @@ def test_replace_when_the_change_says_so_then_the_new_whole_stands_there(home: C
 
 
 def test_replace_when_there_is_nothing_to_write_then_the_file_stays_the_same_file(home: CommHome) -> None:
-    before = os.stat(home.registry)
+    before = file_version(home.registry)
     written = update(home, lambda _: False, RegistryTimeout.RULED)
     assert isinstance(written, RegistryWritten)
-    assert os.stat(home.registry) == before
+    assert file_version(home.registry) == before
     assert ".registry.lock" not in os.listdir(home.path)
 
 
@@ -320,9 +321,9 @@ def test_live_when_the_variable_sets_another_life_then_it_counts(monkeypatch: py
 def test_touch_when_the_handle_has_an_entry_then_stamps_it_alone(home: CommHome) -> None:
     registry.update_last_seen(home, "a-box")
     assert book(home)["agents"]["a-box"] == {"host": "box", "last_seen": format_timestamp(EPOCH)}
-    before = os.stat(home.registry)
+    before = file_version(home.registry)
     registry.update_last_seen(home, "nobody")
-    assert os.stat(home.registry) == before
+    assert file_version(home.registry) == before
 
 
 @pytest.mark.parametrize("data", [b"", b"junk", None, b'{"agents":{"a-box":7}}'])
