@@ -208,7 +208,7 @@ class LocalGitHub:
 
         if variables["owner"] != PROJECT:
             raise GraphQLError("NOT_FOUND", f"Could not resolve to a Repository with the name '{variables['owner']}'.")
-        sizes = variables["items"], variables["replies"]
+        sizes = variables.get("items", 100), variables.get("replies", 100)
         fields = {name: page(value) for name, value in variables.items() if name.startswith("branch")}
         for alias, number in re.findall(r"(\w+): pullRequest\(number: (\d+)\)", query):
             fields[alias] = self._describe(self.pulls[int(number) - 1], *sizes)

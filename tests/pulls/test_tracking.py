@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -124,6 +125,20 @@ def test_github_when_many_ask_then_it_gets_one_request_a_minute_and_none_for_unp
     assert tracker_at(60).poll(f"{shop.work}/.git", [checkout.find_checkout(str(tree)) for tree in trees])
     assert [describe(tree, 60)[:10] for tree in trees] == ["PR #1 open", "PR #2 open"]
     assert len(github.exchanges) == 2
+
+
+def test_pull_request_when_only_a_wrapper_of_gh_knows_the_repository_then_it_is_shown(shop, github, monkeypatch):
+    tree = push(shop, "a")
+    github.report_check(github.open_pull("wt/a"), "lint", "FAILURE")
+    shop.git("remote", "set-url", "origin", str(github.repository()))
+    assert not describe(tree)
+    assert not github.exchanges
+    (wrapper := tree.parent / "wrappers/gh").parent.mkdir()
+    wrapper.write_text(f'#!/bin/sh\nGH_REPO={HOST}/acme/shop exec {shutil.which("gh")} "$@"\n')
+    wrapper.chmod(0o755)
+    monkeypatch.setenv("PATH", str(wrapper.parent), prepend=os.pathsep)
+    assert not describe(tree, 59)
+    assert describe(tree, 60).startswith("PR #1 open, checks failed: lint")
 
 
 def test_gh_when_it_fails_then_the_last_answer_stays_with_its_age_and_one_line(shop, github, monkeypatch):

@@ -45,7 +45,7 @@ def find_pull_request(checkout: Checkout, pulls: Sequence[PullRequest]) -> PullR
 
     `pulls` must be from the clone's own repositories, newest first. A pull request matches if it has the branch's name
     and contains one of the branch's commits, including those from before a rebase. It also matches under any name if
-    its head is the branch's own tip.
+    its head is the branch's own tip. An open one whose commits are unknown matches by name alone.
     """
     if not (pulls and checkout.branch and checkout.head and checkout.base):
         return None
@@ -58,7 +58,7 @@ def find_pull_request(checkout: Checkout, pulls: Sequence[PullRequest]) -> PullR
         pull
         for pull in candidates
         if not own.isdisjoint((pull.head, *pull.commits))
-        or (pull.branch in names and holds_commit(pull, checkout.head))
+        or (pull.branch in names and (holds_commit(pull, checkout.head) or (pull.is_open and not pull.head)))
     ]
     return min(matches, key=lambda pull: (not pull.is_open, pull.branch not in names), default=None)
 

@@ -36,6 +36,7 @@ MAX_THREAD_COMMENTS = 20
 UNREADABLE = "gh's answer could not be read"
 _PASSED, _RUNNING = {"SUCCESS", "NEUTRAL", "SKIPPED"}, {"", "PENDING", "EXPECTED"}
 _MERGE_METHODS = {"squash": "squashMergeAllowed", "merge": "mergeCommitAllowed", "rebase": "rebaseMergeAllowed"}
+_LIST_FIELDS = "number,url,state,isDraft,headRefName,headRefOid,statusCheckRollup"
 _ORDER = "first: $limit, orderBy: {field: UPDATED_AT, direction: DESC}"
 _PAGE = "{ pageInfo { hasNextPage } nodes { ...pull } }"
 _FRAGMENT = """
@@ -125,6 +126,24 @@ def fetch_pull_requests(
     except (ValueError, LookupError, TypeError, AttributeError, RecursionError):
         pass
     raise RefusedError(UNREADABLE if result.ok else result.error)
+
+
+def list_open_pull_requests(folder: str, branch: str, timeout: float) -> tuple[PullRequest, ...]:
+    """Return a branch's open pull requests in whichever repository gh chooses for the folder.
+
+    They have checks but no reviews. Raises RefusedError if gh knows no repository for the folder or gives no answer.
+    """
+    result = gh.run(folder, "pr", "list", f"--head={branch}", f"--json={_LIST_FIELDS}", timeout=timeout)
+    try:
+        return tuple(_parse_pull_request(_as_graphql_node(item))[0] for item in json.loads(result.out))
+    except (ValueError, LookupError, TypeError, AttributeError, RecursionError):
+        raise RefusedError(UNREADABLE if result.ok else result.error) from None
+
+
+def _as_graphql_node(item: Any) -> Any:
+    """Restore the nesting of a pull request's checks, which `gh pr list` flattens."""
+    commit = {"statusCheckRollup": {"contexts": {"nodes": item.get("statusCheckRollup")}}}
+    return item | {"statusCheckRollup": {"nodes": [{"commit": commit}]}}
 
 
 def build_query(branch_variables: Collection[str], numbers: Collection[int]) -> str:

@@ -112,6 +112,12 @@ def read_remote_layout(folder: str) -> RemoteLayout:
     return RemoteLayout(tuple(remotes), project, url, settings)
 
 
+def has_github_remote(folder: str) -> bool:
+    """Return whether the clone fetches from a GitHub repository."""
+    urls = re.findall(r"(?m)^\S+\t(.*?) \(fetch\)", git.output(folder, "remote", "-v"))
+    return any(_parse_github_url(folder, url) for url in urls)
+
+
 def _parse_github_url(folder: str, url: str) -> GitHubRepository | None:
     if not (match := _URL.fullmatch(url)):
         return None

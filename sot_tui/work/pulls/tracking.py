@@ -12,7 +12,7 @@ from contextlib import suppress
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.github.cache import CachedRepository, FolderLink, PullRequestCache
-from sot_tui.github.values import MERGED, NO_PULL_REQUEST, PullRequestStatus
+from sot_tui.github.values import MERGED, NO_PULL_REQUEST, GitHubRepository, PullRequestStatus
 from sot_tui.work import gh
 from sot_tui.work.pulls import matching, query, remotes
 
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.github.cache import CacheContents
-    from sot_tui.github.values import GitHubRepository, PullRequest
+    from sot_tui.github.values import PullRequest
     from sot_tui.work.checkout import Checkout
 
 POLL_INTERVAL_S, RATE_LIMITED_INTERVAL_S = 60, 900
@@ -95,11 +95,41 @@ class PullRequestTracker:
 
     def refresh_if_due(self, folder: str, checkout: Checkout, timeout: float = gh.TIMEOUT_S) -> PullRequestStatus:
         """Like `refresh_now`, but rate-limited: return the cached pull request if GitHub was asked too recently."""
-        if not _may_be_open(status := self.find_cached(checkout), checkout):
+        status = self.find_cached(checkout)
+        if not (gh.is_installed() and checkout.branch and checkout.base):
             return status
-        with suppress(SotError, OSError):  # the clone is not on GitHub, or the cache cannot be written
-            self.poll(checkout.common, [checkout], timeout)
+        with suppress(SotError, OSError):  # gh knows no repository either, or the cache cannot be written
+            if not remotes.has_github_remote(checkout.top):
+                self._poll_without_remote(checkout, timeout)
+            elif _may_be_open(status, checkout):
+                self.poll(checkout.common, [checkout], timeout)
         return self.link_folder(folder, checkout)
+
+    def _poll_without_remote(self, checkout: Checkout, timeout: float) -> None:
+        """Ask gh about a clone with no remote on a known GitHub host. A wrapper script may tell gh where it is."""
+        if self._claim_poll(checkout.common, GitHubRepository()) is None:
+            return
+        pulls = query.list_open_pull_requests(checkout.top, checkout.branch, timeout)
+        with self.cache.editing() as contents:
+            cached = contents.repositories.get(checkout.common, CachedRepository())
+            others = (pull for pull in cached.pulls if pull.branch != checkout.branch)
+            contents.repositories[checkout.common] = cached._replace(
+                pulls=(*pulls, *others), fetched_at=self._clock.now(), error=""
+            )
+
+    def _claim_poll(self, git_dir: str, address: GitHubRepository | None) -> CacheContents | None:
+        """Record that a request is sent now and return the cache's contents, or None if the last was too recent.
+
+        If `address` is None, the cached one is used.
+        """
+        now = self._clock.now()
+        with self.cache.editing() as contents:
+            cached = contents.repositories.get(git_dir, CachedRepository())
+            cached = contents.repositories[git_dir] = _with_address(cached, address or cached.address)
+            if seconds_until_next_poll(contents, cached.address, now):
+                return None
+            contents.repositories[git_dir] = cached._replace(polled_at=now)
+        return contents
 
     def poll(self, git_dir: str, unlinked: Collection[Checkout] = (), timeout: float = gh.TIMEOUT_S) -> bool:
         """Refresh a clone's open pull requests, and look for new ones for the checkouts in `unlinked`.
@@ -109,19 +139,14 @@ class PullRequestTracker:
         and OSError if the cache cannot be written.
         """
         layout = remotes.read_remote_layout(next(iter(unlinked)).top) if unlinked else None
-        now = self._clock.now()
-        with self.cache.editing() as contents:
-            cached = contents.repositories.get(git_dir, CachedRepository())
-            address = layout.project if layout else cached.address
-            cached = contents.repositories[git_dir] = _with_address(cached, address)
-            if seconds_until_next_poll(contents, address, now):
-                return False
-            cached = contents.repositories[git_dir] = cached._replace(polled_at=now)
+        if (contents := self._claim_poll(git_dir, layout.project if layout else None)) is None:
+            return False
+        cached = contents.repositories[git_dir]
         linked = {link.number for link in contents.links.values() if link.git_dir == git_dir}
         numbers = {pull.number for pull in cached.pulls if pull.is_open and pull.number in linked}
         branches = list(dict.fromkeys(name for checkout in unlinked for name in matching.list_remote_names(checkout)))
         try:
-            reply = query.fetch_pull_requests(address, branches, numbers, timeout=timeout)
+            reply = query.fetch_pull_requests(cached.address, branches, numbers, timeout=timeout)
         except RefusedError as error:
             with self.cache.editing() as contents:
                 contents.repositories[git_dir] = contents.repositories.get(git_dir, cached)._replace(
@@ -129,7 +154,7 @@ class PullRequestTracker:
                 )
         else:
             owners = layout.push_owners if layout else {pull.head_owner.lower() for pull in cached.pulls}
-            self._store_reply(git_dir, address, reply, owners, numbers)
+            self._store_reply(git_dir, cached.address, reply, owners, numbers)
         return True
 
     def store_own_change(self, folder: str, checkout: Checkout, project: GitHubRepository, pull: PullRequest) -> None:
