@@ -110,8 +110,7 @@ def update(
     """Update the registry under its lock.
 
     `change` modifies the current registry in place, and returns False if there is nothing to write. Raises UsageError
-    if
-    `SOT_LOCK_WAIT_SECS` is invalid.
+    if `SOT_LOCK_WAIT_SECS` is invalid.
     """
     lock = acquire(home, wait)
     if isinstance(lock, LockNotAcquired):

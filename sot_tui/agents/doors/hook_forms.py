@@ -105,7 +105,7 @@ def _permission_choices(agent: str, event: Mapping[str, Any], dialog: DialogCont
 def _build_permission_form(
     agent: str, event: Mapping[str, Any], subject: str, fields: Mapping[str, Any], dialog: DialogContext
 ) -> RequestForm:
-    def refuse(reason: str) -> FormReply:
+    def build_refusal_reply(reason: str) -> FormReply:
         if not reason and agent == claude.TABLE.key:
             return FormReply(_format_hook_output(agent, claude_choices.build_deny_decision(event)))
         message = f"{REFUSED} They say: {reason}" if reason else REFUSED
@@ -113,7 +113,7 @@ def _build_permission_form(
 
     choices = _permission_choices(agent, event, dialog)
     options = {choice.label: _format_hook_output(agent, choice.decision) for choice in choices}
-    form = request_form.build_permission_form(subject, fields, options, refuse)
+    form = request_form.build_permission_form(subject, fields, options, build_refusal_reply)
     form = form._replace(effects=tuple(choice.effect for choice in choices), folder=string_or_empty(event.get("cwd")))
     return form if choices else form.without_answers()
 
@@ -159,7 +159,7 @@ def _build_plan_approval_form(
 def _build_question_form(agent: str, event: Mapping[str, Any], tool_input: Mapping[str, Any]) -> RequestForm | None:
     questions = list_or_empty(tool_input.get("questions"))
 
-    def finish(answers: Sequence[list[str]]) -> FormReply:
+    def build_reply_from_answers(answers: Sequence[list[str]]) -> FormReply:
         pairs = zip(questions, answers, strict=True)
         by_question = {
             string_or_empty(get_nested_value(question, "question")): ", ".join(labels) for question, labels in pairs
@@ -171,7 +171,7 @@ def _build_question_form(agent: str, event: Mapping[str, Any], tool_input: Mappi
     refusal = FormReply(
         _format_hook_output(agent, {**claude_choices.build_deny_decision(event), "message": request_form.DECLINED})
     )
-    return request_form.build_question_form(questions, finish, refusal=refusal) if questions else None
+    return request_form.build_question_form(questions, build_reply_from_answers, refusal=refusal) if questions else None
 
 
 def _build_mcp_input_form(event: Mapping[str, Any]) -> RequestForm:

@@ -123,7 +123,7 @@ def build_question_form(
     labels = [string_or_empty(get_nested_value(option, "label")) for option in offered]
     position = f" ({len(answers) + 1} of {len(all_questions)})" if len(all_questions) > 1 else ""
 
-    def after(chosen: Sequence[int], free_text: str) -> RequestForm | FormReply:
+    def answer_current_question(chosen: Sequence[int], free_text: str) -> RequestForm | FormReply:
         so_far = [*answers, [labels[number] for number in chosen] or [free_text]]
         return (
             finish(so_far)
@@ -153,7 +153,7 @@ def build_question_form(
         lines,
         tuple(options),
         OWN_WORDS,
-        after,
+        answer_current_question,
         several=get_nested_value(current, "multiSelect") is True,
         effects=(CHOICE,) * len(offered),
         refusal=refusal or finish([*answers, *([DECLINED] for _ in all_questions[len(answers) :])]),

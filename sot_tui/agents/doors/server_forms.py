@@ -245,7 +245,7 @@ def _build_question_form(questions: Sequence[Any]) -> RequestForm | None:
             request_form.QUESTION, title, ["The answer is a secret."], FormReply({"answers": {}})
         )
 
-    def finish(answers: Sequence[list[str]]) -> FormReply:
+    def build_reply_from_answers(answers: Sequence[list[str]]) -> FormReply:
         pairs = zip(questions, answers, strict=True)
         return FormReply(
             {
@@ -255,7 +255,7 @@ def _build_question_form(questions: Sequence[Any]) -> RequestForm | None:
             }
         )
 
-    return request_form.build_question_form(list(map(_add_none_of_the_above, questions)), finish)
+    return request_form.build_question_form(list(map(_add_none_of_the_above, questions)), build_reply_from_answers)
 
 
 def _add_none_of_the_above(question: Any) -> Any:
