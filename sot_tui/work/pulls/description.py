@@ -30,6 +30,8 @@ class ConversationSummary(NamedTuple):
 
     title: str = ""
     last_answer: str = ""
+    title_is_prompt: bool = False
+    """The agent gave the conversation no title, so `title` is the start of the first prompt."""
 
 
 class PullRequestText(NamedTuple):
@@ -43,14 +45,16 @@ def summarize_conversation(session: Session | None) -> ConversationSummary:
     """Read a session's title and the whole of its last answer from its transcript."""
     if session is None:
         return ConversationSummary()
-    answers = []
+    answers, prompts = [], []
     if session.transcript and logs.has_transcript_reader(session.agent):
         try:
             page = logs.open_transcript(session.agent, session.transcript, session.id).page_before(None)
             answers = [entry.text for entry in page.entries if entry.kind == entries.ANSWER]
+            prompts = [" ".join(entry.text.split()) for entry in page.entries if entry.kind == entries.PROMPT]
         except OSError:
             pass  # the commits' messages are used instead
-    return ConversationSummary(session.title, answers[-1] if answers else "")
+    is_prompt = session.title.endswith("…") or session.title in prompts
+    return ConversationSummary(session.title, answers[-1] if answers else "", is_prompt)
 
 
 def suggest_text(
@@ -59,7 +63,8 @@ def suggest_text(
     """Suggest a title and body. Without a conversation they come from the commits, skipping ones such as "wip"."""
     telling = [commit for commit in commits if not _PLACEHOLDER_SUBJECT.fullmatch(commit.subject)]
     from_branch = re.sub(r"[-_]+", " ", branch.rpartition("/")[2]).capitalize()
-    title = conversation.title or (telling[0].subject if telling else from_branch)
+    has_own_title = conversation.title and not conversation.title_is_prompt
+    title = telling[0].subject if telling and not has_own_title else conversation.title or from_branch
     if conversation.last_answer:
         summary = conversation.last_answer
     elif len(telling) == 1:
