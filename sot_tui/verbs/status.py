@@ -48,7 +48,7 @@ _VERBS = "|".join(verb.value for verb in StatusVerb)
 
 def main(argv: list[str]) -> int:
     """Write the status to the registry. Exit codes: 0, 1 (update discarded), 2 (usage)."""
-    _, operands, error = options.parse_args(argv, USAGE, join_arguments_after(argv))
+    _, operands, error = options.parse_args(argv, USAGE, text_after(argv))
     if error:
         print_stderr(f"comm-status.sh: {error}")
         return ExitCode.USAGE
@@ -72,7 +72,7 @@ def main(argv: list[str]) -> int:
     )
 
 
-def join_arguments_after(_argv: list[str]) -> int:
+def text_after(_argv: list[str]) -> int:
     """Return how many arguments precede the status text: one, the name of the status or event."""
     return 1
 
