@@ -107,7 +107,7 @@ class _BrowserAuthenticator:
         from aiohttp import web  # noqa: PLC0415  (the extra may be missing)
 
         @web.middleware
-        async def let_in(request: web.Request, handler: Handler) -> web.StreamResponse:
+        async def authenticate_request(request: web.Request, handler: Handler) -> web.StreamResponse:
             if self._is_same_origin(request) and not _is_from_another_os_user(request):
                 credentials = request.path[: len(self.path)] + request.cookies.get("sot-pass", "")
                 if hmac.compare_digest(credentials.encode(errors="replace"), (self.path + self._cookie).encode()):
@@ -127,7 +127,7 @@ class _BrowserAuthenticator:
                     return redirect
             return web.Response(status=403, text="This page is opened once, by the address that sot-tui web printed.\n")
 
-        return let_in
+        return authenticate_request
 
     async def add_security_headers(self, _: web.Request, response: web.StreamResponse) -> None:
         """Add headers that forbid external resources and framing, and keep the secret path out of referrers."""

@@ -89,7 +89,7 @@ class ConflictForecaster:
         }
         forecasts, merger = dict.fromkeys(by_top, ConflictForecast()), _TrialMerger(self._results)
 
-        def record(top: str, branch: str, result: _TrialResult, *, is_base: bool) -> None:
+        def record_conflict(top: str, branch: str, result: _TrialResult, *, is_base: bool) -> None:
             conflict = PredictedConflict(branch, is_base, result.paths[:MAX_LISTED_PATHS], len(result.paths))
             conflicts = forecasts[top].conflicts + (conflict,) * bool(result.paths)
             forecasts[top] = ConflictForecast(conflicts, forecasts[top].error or result.error)
@@ -100,7 +100,7 @@ class ConflictForecaster:
                 if snapshot.base_commit and top not in busy:
                     result = merger.merge_with_base(snapshot, paths[top])
                     with_base[top] = result.paths
-                    record(top, snapshot.base, result, is_base=True)
+                    record_conflict(top, snapshot.base, result, is_base=True)
             for (top, one), (other_top, other) in combinations(sorted(by_top.items()), 2):
                 if (
                     (top not in busy or other_top not in busy)
@@ -112,8 +112,8 @@ class ConflictForecaster:
                         result = _keep_own_conflicts(
                             result, paths[top], paths[other_top], with_base[top] + with_base[other_top]
                         )
-                    record(top, _display_name(other), result, is_base=False)
-                    record(other_top, _display_name(one), result, is_base=False)
+                    record_conflict(top, _display_name(other), result, is_base=False)
+                    record_conflict(other_top, _display_name(one), result, is_base=False)
         finally:
             merger.close()
         self._results = merger.used_results

@@ -236,7 +236,7 @@ def _find_arrivals(
     )
     copy_patches: dict[str, patches.Patch] = {}
 
-    def find_copy(old: str, new: str, work_paths: set[str]) -> str:
+    def find_equivalent_commit(old: str, new: str, work_paths: set[str]) -> str:
         """Return the target's newest commit that makes all the edits between two commits of the branch, or ""."""
         candidates = [copy for copy in copies if work_paths and work_paths <= copy_paths[copy]]
         if not candidates:
@@ -248,13 +248,13 @@ def _find_arrivals(
 
     rebased: list[str] = []
     for commit in commits if is_whole_branch else ():
-        if not (copy := find_copy("", commit, patches.read_changed_paths(reader, [("", commit)])[0])):
+        if not (copy := find_equivalent_commit("", commit, patches.read_changed_paths(reader, [("", commit)])[0])):
             break
         rebased.append(copy)
     for index, commit in reversed(list(enumerate(commits))):
         earlier = [copy for copy, squashed in squashes.items() if squashed in commits[:index]]
         claimed = next((copy for copy, squashed in squashes.items() if squashed == commit), "")
-        if copy := find_copy(fork, commit, changed[commit]) or claimed:
+        if copy := find_equivalent_commit(fork, commit, changed[commit]) or claimed:
             yield _Arrival(commit, (copy, *earlier))
         elif index < len(rebased):
             yield _Arrival(commit, tuple(rebased[index::-1]))

@@ -277,11 +277,13 @@ def _build_clean_environment(scratch: str, checkouts: tuple[str, ...]) -> dict[s
     }
     projects = [top for top in checkouts if not f"{paths.home_folder(environ)}/".startswith(f"{top}/")]
 
-    def move_into_scratch(entry: str) -> str:
+    def redirect_path_to_scratch(entry: str) -> str:
         return next((scratch + entry.removeprefix(top) for top in projects if f"{entry}/".startswith(f"{top}/")), entry)
 
     search_paths = {name: value for name, value in environ.items() if name.endswith("PATH")}
-    return environ | {name: ":".join(map(move_into_scratch, value.split(":"))) for name, value in search_paths.items()}
+    return environ | {
+        name: ":".join(map(redirect_path_to_scratch, value.split(":"))) for name, value in search_paths.items()
+    }
 
 
 def _delete_orphaned_scratch_worktrees(root: str) -> None:

@@ -37,30 +37,36 @@ def format_title(plan: MergePlan, options: MergeOptions, *, done: bool = False) 
 def find_obstacle(plan: MergePlan, options: MergeOptions) -> MergeResult | None:
     """Return the failure that the plan already shows to be certain, or None if the merge can start."""
 
-    def failed(failure: MergeFailure, message: str, prompt: str = "") -> MergeResult:
+    def build_failure(failure: MergeFailure, message: str, prompt: str = "") -> MergeResult:
         return MergeResult(ok=False, message=message, fix_prompt=prompt, failure=failure)
 
     if options.method == PULL_REQUEST:
-        return failed(MergeFailure.BLOCKED, "A pull request is not a local merge. Use sot-tui merge --pr")
+        return build_failure(MergeFailure.BLOCKED, "A pull request is not a local merge. Use sot-tui merge --pr")
     commits_first = plan.will_commit(options)
     if commits_first and plan.working_agent:
-        return failed(MergeFailure.BLOCKED, f"{plan.working_agent} is still working. Commit when its turn has ended")
+        return build_failure(
+            MergeFailure.BLOCKED, f"{plan.working_agent} is still working. Commit when its turn has ended"
+        )
     if plan.commits.reverted:
         message = (
             f"{plan.target} has reverted {_pluralize(plan.commits.reverted, 'commit')} of {plan.source.branch}, which "
             f"git would not merge again. Merge {plan.target} into the branch and revert the revert there"
         )
-        return failed(MergeFailure.CONFLICT, message, prompts.ask_to_restore_reverted_work(plan))
+        return build_failure(MergeFailure.CONFLICT, message, prompts.ask_to_restore_reverted_work(plan))
     if not has_work(plan, options):
         message = f"There is nothing to merge until the work in {plan.source.branch} is committed"
-        return failed(MergeFailure.BLOCKED, message, prompts.ask_to_commit(plan)) if plan.uncommitted_files else None
+        return (
+            build_failure(MergeFailure.BLOCKED, message, prompts.ask_to_commit(plan))
+            if plan.uncommitted_files
+            else None
+        )
     if not commits_first:  # otherwise the new commit may be the fix
         if not plan.result.tree and not _may_resolve_conflicts(plan, options):
             prompt = prompts.ask_to_resolve_conflicts(plan, plan.result.conflicts, options.method)
-            return failed(MergeFailure.CONFLICT, describe_conflict(plan, ()), prompt)
+            return build_failure(MergeFailure.CONFLICT, describe_conflict(plan, ()), prompt)
         if any(plan.defects):
             prompt = prompts.ask_to_fix_defects(plan, plan.defects)
-            return failed(MergeFailure.UNFIT, describe_defects(plan, plan.defects), prompt)
+            return build_failure(MergeFailure.UNFIT, describe_defects(plan, plan.defects), prompt)
     return _find_obstacle_in_target(plan, options)
 
 
