@@ -89,15 +89,15 @@ async def confirm_hook_setup(app: App[object], window_state: WindowState) -> Non
         _report_outcome(window_state, CommandOutcome(is_done, done if is_done else problem))
         return
 
-    async def apply() -> None:
+    async def install_hooks() -> None:
         _report_outcome(window_state, await window_state.client.run_command(ApplyHookSetup(preview.summary)), "hooks")
 
-    def answered(yes: int | None) -> None:
+    def install_hooks_if_confirmed(yes: int | None) -> None:
         if yes:
-            app.run_worker(apply(), exit_on_error=False)
+            app.run_worker(install_hooks(), exit_on_error=False)
 
     question = f"Set up your other terminals{_name_machine(window_state, 'on')}?"
-    app.push_screen(ConfirmDialog(window_state, question, preview.summary, "Set up"), answered)
+    app.push_screen(ConfirmDialog(window_state, question, preview.summary, "Set up"), install_hooks_if_confirmed)
 
 
 class PushSetupDialog(ConfirmDialog):
@@ -143,13 +143,13 @@ async def confirm_push_setup(app: App[object], window_state: WindowState) -> Non
         return
     dialog = PushSetupDialog(window_state, preview)
 
-    async def save() -> None:
+    async def apply_push_setup() -> None:
         window_state.show_success("Sending a test push …")
         command = ApplyPushSetup(dialog.address, preview.agents_without_hooks)
         _report_outcome(window_state, await window_state.client.run_command(command), "pushes")
 
-    def answered(yes: int | None) -> None:
+    def apply_push_setup_if_confirmed(yes: int | None) -> None:
         if yes:
-            app.run_worker(save(), exit_on_error=False)
+            app.run_worker(apply_push_setup(), exit_on_error=False)
 
-    app.push_screen(dialog, answered)
+    app.push_screen(dialog, apply_push_setup_if_confirmed)

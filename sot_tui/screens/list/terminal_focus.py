@@ -129,14 +129,14 @@ class TerminalFocus:
         """Show several terminals side by side, and enter the one that the user picks."""
         from sot_tui.screens.terminal.wall import WallScreen  # noqa: PLC0415  (not in the first frame)
 
-        def enter_picked(picked: tuple[str, list[str]] | None) -> None:
+        def enter_picked_terminal(picked: tuple[str, list[str]] | None) -> None:
             if picked and self._window_state.find_entry(picked[0]):
                 self._selection.select(picked[0])
                 self.enter_terminal(origin=ReturnTarget(wall=tuple(picked[1])))
 
         self.focus_list()
         self._screen.app.push_screen(
-            WallScreen(self._window_state, self._selection.identity, list(previous)), enter_picked
+            WallScreen(self._window_state, self._selection.identity, list(previous)), enter_picked_terminal
         )
 
     def pane_updated(self) -> None:

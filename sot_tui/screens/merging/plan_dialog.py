@@ -127,13 +127,13 @@ class MergeDialog(Dialog[bool]):
         self._handle_choice_changed()
 
     def action_target(self) -> None:
-        def plan_again(branch: str | None) -> None:
+        def replan_for_chosen_branch(branch: str | None) -> None:
             if branch:
                 self._into = branch
                 self.action_reload()
 
         branches = dict.fromkeys(branch for preview in self._proposal.previews for branch in preview.branches)
-        self.app.push_screen(TargetPicker(self.window_state, list(branches)), plan_again)
+        self.app.push_screen(TargetPicker(self.window_state, list(branches)), replan_for_chosen_branch)
 
     def action_previous_button(self) -> None:
         """Focus the previous button."""

@@ -155,18 +155,18 @@ class MergeProposal:
     def render_plan(self, width: int) -> Content:
         """Return the plan. For several agents: the commands, a line for each agent, then each agent's details."""
 
-        def render_facts(facts: list[tuple[str, str]]) -> list[Content]:
+        def render_labelled_details(facts: list[tuple[str, str]]) -> list[Content]:
             return [show.hanging_indent(*fact, width, LABEL_CELLS, _MAX_FACT_LINES) for fact in facts]
 
         if self.method == PULL_REQUEST:
             return show.safe_content("The next step shows what will be pushed, and lets you edit the text.", "$second")
         merges, commands = self.merges, self._command_facts
-        lines = render_facts(commands) + ([] if self.is_single else self._render_overview(width))
+        lines = render_labelled_details(commands) + ([] if self.is_single else self._render_overview(width))
         for merge in merges:
             if not self.is_single:
                 heading = show.sanitize(f"{merge.preview.name}: {merge.description.title}")
                 lines += [Content(""), show.titled_divider_line(show.fit_to_width(heading, width - 4).rstrip(), width)]
-            lines += render_facts([fact for fact in self._list_facts(merge) if fact not in commands])
+            lines += render_labelled_details([fact for fact in self._list_facts(merge) if fact not in commands])
         return _LINES.join(lines)
 
     def _queue_warning(self, preview: MergePreview) -> str:
