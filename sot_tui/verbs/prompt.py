@@ -39,9 +39,14 @@ The exit code is 0 if the prompt was delivered or queued, and 1 if it was neithe
 _MAX_FILE_BYTES = 1 << 20
 
 
+def text_after(_argv: list[str]) -> int:
+    """Return how many arguments precede the prompt: one, the agent. `cli` looks this function up by its name."""
+    return 1
+
+
 def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     """Send or queue the prompt. Exit codes: 0, 1 (refused), 2 (usage)."""
-    args = options.parse_args(argv, USAGE, text_after=1)
+    args = options.parse_args(argv, USAGE, text_after(argv))
     text, path, resumes = " ".join(args.positionals[1:]), args.values.get("--file", ""), args.has("--resume")
     if args.error or not args.positionals or [bool(text.strip()), bool(path), resumes].count(True) != 1:
         return report_usage_error(

@@ -45,6 +45,13 @@ def test_text_when_it_only_resembles_an_option_then_it_is_sent(box, start):
     assert sent(box) == ["- first item", "-1", "-x is wrong", "--help", "try --help --"]
 
 
+def test_help_option_when_inside_a_status_or_prompt_then_it_is_part_of_the_text(box):
+    assert box.run("status", "working", "document", "--help")[0] == 0
+    assert "document --help" in str(box.book())
+    code, out, _ = box.run("prompt", "@nobody", "document", "--help")
+    assert (code, out) == (1, b""), "a prompt that was not sent must not pass for sent"
+
+
 @pytest.mark.parametrize("verb", ["ask", "answer", "find"])
 def test_text_when_options_may_follow_it_then_it_may_still_start_with_a_dash(verb):
     usage, words = import_module(cli.subcommand_module_name(verb)).USAGE, ["- first item", "-1", "-x is wrong", "->"]
