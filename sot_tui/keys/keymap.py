@@ -9,8 +9,8 @@ from __future__ import annotations
 from functools import cache
 
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.keys import names, table
-from sot_tui.keys.table import KeyContext
+from sot_tui.keys import contexts, names, table
+from sot_tui.keys.contexts import KeyContext
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -29,9 +29,9 @@ def list_active_actions(context: KeyContext) -> tuple[UserAction, ...]:
     """Return all actions whose keys work in a context. If two have the same key, it triggers the earlier one."""
     own = table.actions_for_context(context)
     lists = table.actions_for_context(KeyContext.LISTS)
-    if context in table.DIALOGS | table.TYPING:
+    if context in contexts.DIALOGS | contexts.TYPING:
         palette = table.find_action(KeyContext.EVERYWHERE, "command_palette")
-        return (*own, *(lists if context in table.DIALOGS_WITH_LIST else ()), palette)
+        return (*own, *(lists if context in contexts.DIALOGS_WITH_LIST else ()), palette)
     beside = table.actions_for_context(KeyContext.AGENTS) if context is KeyContext.TERMINAL else ()
     return tuple(dict.fromkeys((*own, *beside, *lists, *table.actions_for_context(KeyContext.EVERYWHERE))))
 

@@ -12,9 +12,9 @@ from itertools import combinations
 
 from sot_tui.base import config
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.keys import names, table
+from sot_tui.keys import contexts, names, table
+from sot_tui.keys.contexts import KeyContext
 from sot_tui.keys.keymap import Keymap, get_default_keys, list_active_actions
-from sot_tui.keys.table import KeyContext
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -137,7 +137,7 @@ def _assign_keys(actions: list[UserAction], keys: tuple[str, ...]) -> dict[UserA
     """
     assigned = {}
     for action in actions:
-        usable = tuple(key for key in keys if not (action.where in table.WITH_TEXT_FIELD and names.edits_text(key)))
+        usable = tuple(key for key in keys if not (action.where in contexts.WITH_TEXT_FIELD and names.edits_text(key)))
         if usable or not keys:
             assigned[action] = usable
     if not assigned:

@@ -2,58 +2,13 @@
 
 Key bindings, the line of key hints, the help and the command palette are all built from this table, so they cannot
 disagree. Each action is implemented on its screen as `action_<name>`. It runs only if `BaseScreen.refusal_reason` is
-empty; otherwise that reason is shown. Users write action and context names in their settings, so never change one.
+empty; otherwise that reason is shown. Users write action names in their settings, so never change one.
 """
 
 from __future__ import annotations
 
-from enum import Enum
-
 from sot_tui.base.light_typing import NamedTuple
-
-
-class KeyContext(Enum):
-    """A screen, dialog or input mode that has its own key bindings."""
-
-    EVERYWHERE = "everywhere"
-    LISTS = "in a list"
-    AGENTS = "in the list of agents"
-    TERMINAL = "while you read a terminal or a conversation"
-    WALL = "on the wall"
-    CHANGES = "in an agent's changes"
-    COMMENT = "while you write a comment"
-    PROMPT = "while you write a prompt"
-    QUEUE = "in an agent's queue"
-    EDIT_PROMPT = "while you edit a queued prompt"
-    PICK_AGENT = "while you choose an agent for a draft"
-    MESSAGES = "in messages"
-    COMPOSE = "while you write a message"
-    DRAFTS = "in drafts"
-    CONFIRM = "when you are asked to confirm"
-    NEW_AGENT = "when you start an agent"
-    MERGE = "when you merge"
-    PICK_TARGET = "while you choose a branch to merge into"
-    MERGE_QUEUE = "in the merge queue"
-    PULL_REQUEST = "at a pull request"
-    PULL_REQUEST_TEXT = "while you edit a pull request's text"
-    FEEDBACK = "at a pull request's feedback"
-    CLEAR_LOCK = "when you clear a lock"
-    LOCKS = "in the list of locks"
-    EVENTS = "in the event log"
-    HISTORY = "in conversations and finished work"
-    REMOTE_TERMINAL = "at a terminal on another machine"
-    QUESTION = "at a long question"
-    ANSWER = "while you write an answer"
-    DETAILS = "in the details"
-    RENAME = "while you edit a name or note"
-    THEME = "while you choose a theme"
-    ACCOUNT = "while you choose an account"
-    MACHINES = "in the list of machines"
-    ADD_MACHINE = "while you name a machine to add"
-    HELP = "in the help"
-    FILTER = "while you type a filter"
-    SEARCH = "while you search a terminal, a conversation or a diff"
-    MESSAGE_SEARCH = "while you search messages"
+from sot_tui.keys.contexts import KeyContext
 
 
 class UserAction(NamedTuple):
@@ -590,63 +545,6 @@ TABLE = tuple(
     for action in _ACTIONS
 )
 """Every action, in key line order: the most used come first."""
-
-DIALOGS = frozenset(
-    {
-        KeyContext.COMPOSE,
-        KeyContext.CONFIRM,
-        KeyContext.NEW_AGENT,
-        KeyContext.MERGE,
-        KeyContext.PICK_TARGET,
-        KeyContext.MERGE_QUEUE,
-        KeyContext.PULL_REQUEST,
-        KeyContext.FEEDBACK,
-        KeyContext.CLEAR_LOCK,
-        KeyContext.HELP,
-        KeyContext.ANSWER,
-        KeyContext.DETAILS,
-        KeyContext.RENAME,
-        KeyContext.THEME,
-        KeyContext.ACCOUNT,
-        KeyContext.MACHINES,
-        KeyContext.ADD_MACHINE,
-        KeyContext.QUEUE,
-        KeyContext.PICK_AGENT,
-    }
-)
-"""The modal contexts. Of the global keys, only the palette's works in them."""
-TYPING = frozenset(
-    {
-        KeyContext.FILTER,
-        KeyContext.SEARCH,
-        KeyContext.MESSAGE_SEARCH,
-        KeyContext.COMMENT,
-        KeyContext.PROMPT,
-        KeyContext.EDIT_PROMPT,
-        KeyContext.PULL_REQUEST_TEXT,
-    }
-)
-"""Contexts in which a text field has focus: keys insert text, except those that end the input."""
-WITH_TEXT_FIELD = TYPING | {
-    KeyContext.COMPOSE,
-    KeyContext.NEW_AGENT,
-    KeyContext.ANSWER,
-    KeyContext.RENAME,
-    KeyContext.ADD_MACHINE,
-    KeyContext.PICK_TARGET,
-}
-"""Contexts in which a key that types or edits text cannot be bound."""
-DIALOGS_WITH_LIST = frozenset(
-    {
-        KeyContext.MERGE_QUEUE,
-        KeyContext.THEME,
-        KeyContext.ACCOUNT,
-        KeyContext.MACHINES,
-        KeyContext.QUEUE,
-        KeyContext.PICK_AGENT,
-    }
-)
-"""Dialogs in which the keys of `KeyContext.LISTS` work."""
 
 _BY_NAME = {(action.where, action.name): action for action in TABLE}
 

@@ -7,18 +7,10 @@ import sys
 from textual.binding import Binding
 from textual.events import Key
 
+from sot_tui.keys.contexts import DIALOGS, TYPING, KeyContext
 from sot_tui.keys.keymap import Keymap, get_default_keys, list_active_actions
 from sot_tui.keys.names import format_key
-from sot_tui.keys.table import (
-    DIALOGS,
-    KEYS_WITHOUT_FN,
-    TABLE,
-    TYPING,
-    KeyContext,
-    UserAction,
-    actions_for_context,
-    find_action,
-)
+from sot_tui.keys.table import KEYS_WITHOUT_FN, TABLE, UserAction, actions_for_context, find_action
 
 __all__ = ["DIALOGS", "TABLE", "TYPING", "KeyContext", "UserAction", "actions_for_context", "find_action", "format_key"]
 
@@ -89,6 +81,23 @@ def format_keys(action: UserAction) -> str:
     if action.takes_key:  # the first key is not one of the numbered answers; the action's text explains it
         return "1-9" if keys == action.keys else " ".join(map(format_key, keys[1:]))
     return " ".join(map(format_key, keys))
+
+
+def format_main_and_other_keys(action: UserAction, max_cells: int) -> tuple[str, str]:
+    """Split an action's keys for the help: those for its key column, and those to mention in its description.
+
+    The latter are the substitutes for keys that need fn on a laptop, and any keys that do not fit in `max_cells`.
+    """
+    keys = _keymap.get_keys(action)
+    if action.takes_key:
+        if keys == action.keys or not keys:
+            return format_keys(action), ""
+        return f"{format_key(keys[1])} …", f"{' '.join(map(format_key, keys[2:]))}; {format_key(keys[0])} stands for 0"
+    substitutes = {KEYS_WITHOUT_FN.get(key) for key in keys}
+    main = [key for key in keys if key not in substitutes]
+    while main[1:] and len(" ".join(map(format_key, main))) > max_cells:
+        main.pop()
+    return " ".join(map(format_key, main)), " ".join(format_key(key) for key in keys if key not in main)
 
 
 def format_primary_key(action: UserAction) -> str:

@@ -155,7 +155,9 @@ class HelpScreen(Dialog[None]):
         return Content("\n").join(lines)
 
     def _format_action_entry(self, action: actions.UserAction) -> Content:
-        entry = self._format_entry(actions.format_keys(action) or "no key", action.help, "b $accent")
+        keys, other_keys = actions.format_main_and_other_keys(action, _KEY_CELLS - 2)
+        description = f"{action.help} Also {other_keys}." if other_keys else action.help
+        entry = self._format_entry(keys or "no key", description, "b $accent")
         if not action.takes_key and action.where is not KeyContext.LISTS:
             self._click_actions[entry.plain.partition("\n")[0]] = actions.qualified_action_string(action)
         return entry

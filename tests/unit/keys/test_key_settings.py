@@ -3,10 +3,11 @@
 import pytest
 
 from sot_tui.base.config import load_config
+from sot_tui.keys.contexts import KeyContext
 from sot_tui.keys.keymap import get_default_keys
 from sot_tui.keys.names import parse_key
 from sot_tui.keys.settings import get_section_name, load_keymap
-from sot_tui.keys.table import TABLE, KeyContext
+from sot_tui.keys.table import TABLE
 
 
 @pytest.fixture
