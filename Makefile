@@ -66,8 +66,7 @@ check: $(STAMP) ## check lint, format, types, portability, import layers and cyc
 	$(BIN)/python tools/clauses.py
 	$(BIN)/deptry .
 
-bench: $(STAMP) ## run the benchmarks and write docs/internals/benchmarks.md (a quarter of an hour)
-	-@$(BIN)/python -m pip install --quiet --disable-pip-version-check --group peers
+bench: $(STAMP) ## run the benchmarks and write docs/internals/benchmarks.md (about ten minutes)
 	-@$(BIN)/python tools/live.py --pinned --install-only
 	@$(BIN)/python -m bench --write
 
@@ -76,6 +75,7 @@ mutants: $(STAMP) ## run mutation tests on the critical packages and list the su
 
 torture: $(STAMP) ## run the long stress tests (hours), or one PART=mail|lock|disk|daemon|bytes|install|walks|soak
 	-@$(BIN)/python -m pip install --quiet --disable-pip-version-check --only-binary :all: --group fuzz
+	-@$(BIN)/python -m pip install --quiet --disable-pip-version-check --group peers
 	$(BIN)/python -m pytest -rP -m "$(or $(PART),torture)"
 
 live: $(STAMP) ## install the newest agents and test them against a fake API (ARGS=--pinned: the versions CI uses)

@@ -2,7 +2,7 @@
 
 With `--write`, each part's rows replace their old ones in docs/internals/benchmarks.md as soon as they are measured.
 `--quick` takes three rounds of each, to see that all of them work. A figure that fails loses no other one: its row says
-why it is missing, and the exit code is 1 at the end.
+why it is missing, and the exit code is 1 at the end. Each part has its own process, so a crash loses only that part.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ import os
 import pkgutil
 import platform
 import signal
+import subprocess
 import sys
 import tempfile
 import time
@@ -29,7 +30,8 @@ if TYPE_CHECKING:
     from bench.shared.measure import Figure
 
 _T = TypeVar("_T")
-_PARTS = sorted({module.name for module in pkgutil.iter_modules([str(Path(__file__).parent)])} - {"__main__", "shared"})
+_MODULES = {module.name for module in pkgutil.iter_modules([str(Path(__file__).parent)])} - {"__main__", "shared"}
+_PARTS = list(dict.fromkeys([*table.HEADLINES.values(), *sorted(_MODULES)]))
 _DOCUMENT = Path(__file__).parent.parent / "docs" / "internals" / "benchmarks.md"
 _QUICK_ROUNDS = 3
 _LATEST_SECS = 150
@@ -46,23 +48,30 @@ def main() -> int:
     if unknown := set(names) - set(_PARTS):
         print(f"no such part: {', '.join(sorted(unknown))}; there are {', '.join(_PARTS)}")
         return 2
-    machine, is_whole = _machine(), True
-    with tempfile.TemporaryDirectory(prefix="bench-", dir=os.environ.get("TMPDIR", "/tmp")) as folder:
-        print(f"{machine}, in {folder}")
-        print(table.printed(table.TITLES))
-        for name in names:
-            began, load, rows = time.time(), os.getloadavg()[0], []
-            for row in _rows(name, Path(folder, name)):
-                print(table.printed(row), flush=True)
-                rows.append(row)
-                is_whole &= not table.is_missing(row)
-            when = time.strftime("%Y-%m-%d %H:%M", time.localtime(began))
-            took = f"{time.time() - began:.0f} s, load {load:.1f} to {os.getloadavg()[0]:.1f}"
-            print(f"{name}: {when}, {took}", flush=True)
-            if "--write" in sys.argv:
-                old = _DOCUMENT.read_text(encoding="utf-8") if _DOCUMENT.exists() else ""
-                _DOCUMENT.write_text(table.document(old, _PARTS, name, (when, took, machine), rows), encoding="utf-8")
-    return 0 if is_whole else 1
+    if len(names) == 1:
+        return _measure_part(names[0])
+    print(_machine(), table.printed(table.TITLES), sep="\n", flush=True)
+    began, flags = time.time(), [word for word in sys.argv[1:] if word.startswith("-")]
+    failed = [name for name in names if subprocess.call([sys.executable, "-m", "bench", name, *flags])]
+    print(f"{len(names)} parts in {time.time() - began:.0f} s; incomplete: {', '.join(failed) or 'none'}")
+    return 1 if failed else 0
+
+
+def _measure_part(name: str) -> int:
+    """Print a part's rows, write them if asked to, and return the exit code."""
+    began, load, rows = time.time(), os.getloadavg()[0], []
+    parent = os.environ.get("TMPDIR", "/tmp")
+    with tempfile.TemporaryDirectory(prefix="bench-", dir=parent, ignore_cleanup_errors=True) as folder:
+        for row in _rows(name, Path(folder, name)):
+            print(table.printed(row), flush=True)
+            rows.append(row)
+    when = time.strftime("%Y-%m-%d %H:%M", time.localtime(began))
+    took = f"{time.time() - began:.0f} s, load {load:.1f} to {os.getloadavg()[0]:.1f}"
+    print(f"{name}: {when}, {took}", flush=True)
+    if "--write" in sys.argv:
+        old = _DOCUMENT.read_text(encoding="utf-8") if _DOCUMENT.exists() else ""
+        _DOCUMENT.write_text(table.document(old, _PARTS, name, (when, took, _machine()), rows), encoding="utf-8")
+    return 1 if any(map(table.is_missing, rows)) else 0
 
 
 def _rows(name: str, folder: Path) -> Iterator[tuple[str, ...]]:

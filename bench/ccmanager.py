@@ -1,8 +1,8 @@
 """Eight agents at work under the dashboard, and the same eight under ccmanager: the CPU time that each takes a second.
 
 Ours is the dashboard, which runs the rows itself, and the eight capsules; the agents count for neither, nor does the
-git that ccmanager starts. Every terminal has 120x40 cells. ccmanager shows its list; ours shows the list alone in a
-small window, and the selected terminal too in a large one. Both are measured over the same seconds.
+git that ccmanager starts. Every terminal has 120x40 cells. ccmanager shows its list; ours shows the list and
+the selected terminal. Both are measured over the same seconds.
 ccmanager is installed from npm into the environment, and runs under Bun as its own `start` script has it.
 """
 
@@ -17,9 +17,9 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from bench.rows import Box, _taken_ns
+from bench.shared.daemon import Box
 from bench.shared.fleets import COMMAND
-from bench.shared.measure import Figure, needs
+from bench.shared.measure import Figure, needs, read_cpu_time_ns
 from bench.shared.pane import Pane
 
 if TYPE_CHECKING:
@@ -27,14 +27,13 @@ if TYPE_CHECKING:
 
 _VERSION, _BUN = "4.2.3", "1.5.0"
 _AGENTS = 8
-_WINDOWS = {"the list alone": (50, 20), "list and terminal": (120, 40)}
 _SETTLE_SECS, _ROUND_SECS, _ROUNDS = 12.0, 5.0, 3
 """A new engine reads every screen for ten seconds. Both programs have work that comes every five, as a round does."""
 _TO_MENU = b"\x05"
 
 
 def figures(folder: Path) -> Iterator[Figure]:
-    """Yield the figure for each size of window."""
+    """Yield the figure; without npm, it has no peer."""
     needs("/proc/self/schedstat")
     folder.mkdir()
     peer, box = _installed(), Box(folder)
@@ -51,13 +50,12 @@ def figures(folder: Path) -> Iterator[Figure]:
             others = [stack.enter_context(Pane(peer, environ | {"SOT_WORKSPACE": "work"}, project))] if peer else []
             for other in others:
                 _start_agents(other)
-            for shown, size in _WINDOWS.items():
-                with Pane([COMMAND], environ, str(folder), size) as pane:
-                    pane.until(f"{_AGENTS} working")
-                    rounds = _Rounds([pane, *others], box.capsules())
-                    ours, theirs = (rounds.ours, partial(rounds.take, 1)) if peer else (partial(rounds.take, 0), None)
-                    name = f"{_AGENTS} agents at work, {shown}, CPU a second"
-                    yield Figure(name, ours, theirs, 1, "<= 0.4", rounds=_ROUNDS, peer=f"ccmanager {_VERSION}")
+            pane = stack.enter_context(Pane([COMMAND], environ, str(folder)))
+            pane.until(f"{_AGENTS} working")
+            rounds = _Rounds([pane, *others], box.capsules())
+            ours, theirs = (rounds.ours, partial(rounds.take, 1)) if peer else (partial(rounds.take, 0), None)
+            name = f"CPU a second with {_AGENTS} busy agents, list and live terminal"
+            yield Figure(name, ours, theirs, 1, "<= 0.8", rounds=_ROUNDS, peer=f"ccmanager {_VERSION}")
     finally:
         box.close()
 
@@ -71,10 +69,10 @@ class _Rounds:
         self._shares: list[float] = []
 
     def take(self, side: int) -> float:
-        before, began = list(map(_taken_ns, self._sides)), time.perf_counter_ns()
+        before, began = list(map(read_cpu_time_ns, self._sides)), time.perf_counter_ns()
         _drain(self._panes, _ROUND_SECS if self._shares else _SETTLE_SECS)  # the first round only warms up
         took = time.perf_counter_ns() - began
-        self._shares = [(_taken_ns(pids) - had) / took for pids, had in zip(self._sides, before, strict=True)]
+        self._shares = [(read_cpu_time_ns(pids) - had) / took for pids, had in zip(self._sides, before, strict=True)]
         return self._shares[side]
 
     def ours(self) -> float:

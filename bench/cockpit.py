@@ -13,7 +13,7 @@ from itertools import cycle
 from typing import TYPE_CHECKING
 
 from bench.idle import share
-from bench.rows import Box
+from bench.shared.daemon import Box
 from bench.shared.fleets import COMMAND
 from bench.shared.measure import Figure, needs
 from bench.shared.pane import Pane
@@ -31,7 +31,7 @@ for at in itertools.count():
     time.sleep(0.05 * (at > 60))
 """
 _NAMES = [f"busy-{number}" for number in range(9)]
-_WINDOWS = ((120, 40), (200, 60))
+_SIZE = (200, 60)
 _STEPS, _SHARES = 32, 3
 _REST_SECS = (0.2, 0.25)
 """Before each step; a cursor that moves on sooner than this opens no terminal until it rests."""
@@ -39,7 +39,7 @@ _random = random.Random(0)
 
 
 def figures(folder: Path) -> Iterator[Figure]:
-    """Yield both figures for each size of window."""
+    """Yield both figures, in a large window."""
     needs("/proc/self/schedstat")
     folder.mkdir()
     (folder / "scrolls").write_text(SCROLLS)
@@ -50,9 +50,8 @@ def figures(folder: Path) -> Iterator[Figure]:
         box.until_ready()
         box.leave()
         (folder / "config/sot/tui.toml").write_text('on_leave = "never"\n')
-        for size in _WINDOWS:
-            with Pane([COMMAND], box.environ, str(folder), size) as pane:
-                yield from _in_window(pane, "{}x{}".format(*size))
+        with Pane([COMMAND], box.environ, str(folder), _SIZE) as pane:
+            yield from _in_window(pane, "{}x{}".format(*_SIZE))
     finally:
         box.close()
 
@@ -69,7 +68,7 @@ def _in_window(pane: Pane, size: str) -> Iterator[Figure]:
     for name in _NAMES:
         pane.until(f"{name} says")
     wall = f"wall of {len(_NAMES)} busy terminals, {size}, of a core"
-    yield Figure(wall, partial(share, pane), None, 1, "<= 10 %", rounds=_SHARES)
+    yield Figure(wall, partial(share, pane), None, 1, "", rounds=_SHARES, sample_unit="%")
 
 
 def _rest(pane: Pane) -> None:

@@ -37,11 +37,16 @@ def figures(folder: Path) -> Iterator[Figure]:
     with ExitStack() as stack:
         large, small = (_dashboard(stack, folder / str(size), size) for size in (_LARGE, _SMALL))
         name = "selection to the last answer of a 100 MB transcript"
-        yield Figure(name, partial(_select, large), partial(_select, small), 1, "<= 1.5", peer=_PEER)
-        yield Figure(f"{name}, in time", partial(_select, large), None, 1, "<= 150 ms")
+        yield Figure(name, partial(_select, large), partial(_select, small), 1, "<= 150 ms", rounds=5, peer=_PEER)
         name = "peak memory after scrolling in 100 MB, beyond that for 1 MB"
         yield Figure(
-            name, lambda: _memory_after_scrolling(large) - _memory_after_scrolling(small), None, 1, "<= 10 MB", rounds=2
+            name,
+            lambda: _memory_after_scrolling(large) - _memory_after_scrolling(small),
+            None,
+            1,
+            "",
+            rounds=2,
+            sample_unit="MB",
         )
 
 

@@ -21,17 +21,17 @@ if TYPE_CHECKING:
 
 
 def figures(folder: Path) -> Iterator[Figure]:
-    """Yield the time to the first hit and to the last, for the rarest word and the commonest."""
+    """Yield the time to the first hit and to the last, for a word that only the oldest conversation has."""
     count = int(os.environ.get("CONVERSATIONS", "1500"))
     transcripts.fill(folder, count)
     plain, indexed = ({"HOME": str(folder), "XDG_STATE_HOME": state} for state in (os.devnull, f"{folder}/state"))
     subprocess.run([COMMAND, "find", "--index"], env=indexed, capture_output=True, check=True)
+    word = transcripts.OLDEST
+    grep = partial(_run, ["grep", "-rilF", word, f"{folder}/.claude", f"{folder}/.codex"], {})
     for how, environ in (("no index yet", plain), ("indexed", indexed)):
-        for where, word in (("each", transcripts.EVERY), ("the oldest", transcripts.OLDEST)):
-            name, ours = f"find in {count:,}, {how}, a word in {where}", partial(_run, [COMMAND, "find", word], environ)
-            grep = partial(_run, ["grep", "-rilF", word, f"{folder}/.claude", f"{folder}/.codex"], {})
-            yield Figure(f"{name}: first hit", partial(ours, whole=False), None, 1, "<= 300 ms", rounds=3)
-            yield Figure(f"{name}: all", ours, grep, 1, "<= 3000 ms", rounds=3, peer="grep -ril")
+        name, ours = f"find in {count:,} conversations, {how}", partial(_run, [COMMAND, "find", word], environ)
+        yield Figure(f"{name}: first hit", partial(ours, whole=False), None, 1, "<= 300 ms", rounds=3)
+        yield Figure(f"{name}: all", ours, grep, 1, "<= 3000 ms", rounds=3, peer="grep -ril")
 
 
 def _run(command: list[str], environ: dict[str, str], *, whole: bool = True) -> float:

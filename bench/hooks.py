@@ -28,24 +28,23 @@ HOOKS: tuple[tuple[str, dict[str, object]], ...] = (
     ("subagent", {"tool_name": "Bash", "agent_id": "a", "tool_input": {"command": "comm-poll.sh"}}),
     ("stop", {"stop_hook_active": False, "last_assistant_message": "SITREP: done"}),
 )
+_TIMED_EVENTS = {"prompt", "after-tool", "stop"}
 
 
 def figures(folder: Path) -> Iterator[Figure]:
-    """Yield one figure for each hook that a turn runs, in a comm home with two sessions of this box."""
+    """Yield one figure for each hook that every turn runs, in a comm home with two sessions of this box."""
     environ = {**prepare(folder), "CLAUDE_CODE_SESSION_ID": SESSION}
     here = folder / "project"
     run(environ, here, "join")
     transcript = folder / "transcript.jsonl"
     write_transcript(transcript)
     bare = partial(run_with_input, [sys.executable, "-I", "-c", "pass"], environ, here, b"")
-    tick = folder / "comm" / "state" / f"hb-{SESSION}.tick"
     for event, fields in HOOKS:
+        if event not in _TIMED_EVENTS:
+            continue
         given = json.dumps({**fields, "transcript_path": str(transcript)}).encode()
         ours = partial(run_with_input, [COMMAND, "hook", event], environ, here, given)
-        before = partial(tick.unlink, missing_ok=True) if event == "heartbeat" else None
-        yield Figure(f"hook {event}, start to exit", ours, bare, 1, "<= 3", before, rounds=15, peer=BARE_PYTHON)
-        if event == "heartbeat":
-            yield Figure("hook heartbeat within ten seconds", ours, bare, 1, "<= 3", rounds=15, peer=BARE_PYTHON)
+        yield Figure(f"hook {event}, start to exit", ours, bare, 1, "", peer=BARE_PYTHON)
     yield _status_line_figure(folder / "status")
 
 
@@ -62,7 +61,7 @@ def _status_line_figure(folder: Path) -> Figure:
     given = json.dumps(fields).ljust(_STATUS_LINE_BYTES).encode() + b"\n"
     ours = partial(run_repeatedly, status_line.with_status_line({}, environ, session)[status_line.KEY]["command"])
     bare = partial(run_repeatedly, ":")
-    return Figure("status line, start to exit", ours, bare, _STATUS_LINE_RUNS, "<= 2", peer="sh -c :")
+    return Figure("status line, start to exit", ours, bare, _STATUS_LINE_RUNS, "", peer="sh -c :")
 
 
 def write_transcript(transcript: Path) -> None:

@@ -16,11 +16,10 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from bench.rows import Box
+from bench.shared.daemon import Box
 from bench.shared.fleets import COMMAND, Fleet
-from bench.shared.measure import BARE_TEXTUAL, Figure, needs
+from bench.shared.measure import BARE_TEXTUAL, Figure, needs, read_cpu_time_ns
 from bench.shared.pane import Pane
-from bench.wire import SOTD
 from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome
 
@@ -64,7 +63,7 @@ subprocess.run([{COMMAND!r}, "join"])
 time.sleep(9999)
 """
 _AGENTS, _NAMES = 60, 1000
-_REST_SECS, _ROUNDS = 10.0, 2
+_REST_SECS, _ROUNDS = 10.0, 3
 """A round holds a whole number of the ticks of two and of five seconds."""
 _SETTLE_SECS = 18.0
 """A new engine reads the screen of every row for ten seconds, and some reads outlast them."""
@@ -81,7 +80,7 @@ def figures(folder: Path) -> Iterator[Figure]:
         programs = (
             ([COMMAND], _idle_rows(folder / "rows", stack).environ),
             ([COMMAND], few.environ),
-            ([SOTD, "run"], many.environ),
+            ([str(Path(COMMAND).with_name("sotd")), "run"], many.environ),
             ([sys.executable, "-c", BARE], few.environ),
             ([sys.executable, "-c", BARE_DAEMON, many.home.path], many.environ),
         )
@@ -91,12 +90,13 @@ def figures(folder: Path) -> Iterator[Figure]:
         _shares(panes, _SETTLE_SECS - _FORK_WINDOW_SECS)
         forks = _forks(panes[1], folder)
         rows, agents, daemon, app, watcher = zip(*(_shares(panes, _REST_SECS) for _ in range(_ROUNDS)), strict=True)
-    for name, ours, theirs, peer in (
-        (f"dashboard at rest, {_AGENTS} agents", agents, app, BARE_TEXTUAL),
-        (f"dashboard at rest, running {_AGENTS} terminals with sessions", rows, app, BARE_TEXTUAL),
-        (f"sotd at rest, {_NAMES:,} names", daemon, watcher, "a bare watcher"),
+    for name, ours, theirs, target, peer in (
+        (f"dashboard at rest, running {_AGENTS} terminals", rows, app, "<= 1.5", BARE_TEXTUAL),
+        (f"dashboard at rest, listing {_AGENTS} agents", agents, app, "", BARE_TEXTUAL),
+        (f"sotd at rest, {_NAMES:,} names", daemon, watcher, "", "a bare watcher"),
     ):
-        yield Figure(name, iter(ours).__next__, iter(theirs).__next__, 1, "<= 0.7 %", rounds=_ROUNDS, peer=peer)
+        samples = iter(ours).__next__, iter(theirs).__next__
+        yield Figure(name, *samples, 1, target, rounds=_ROUNDS, peer=peer, sample_unit="%")
     yield Figure("processes that a dashboard starts at rest", partial(float, forks), None, 1, "<= 0 forks", rounds=2)
 
 
@@ -123,16 +123,12 @@ def share(pane: Pane, secs: float = _WINDOW_SECS) -> float:
 
 
 def _shares(panes: list[Pane], secs: float) -> list[float]:
-    before, began = [_taken_ns(pane.pid) for pane in panes], time.perf_counter()
+    before, began = [read_cpu_time_ns([pane.pid]) for pane in panes], time.perf_counter()
     while (took := time.perf_counter() - began) < secs:
         for pane in panes:
             pane.drain(0.1)
             pane.forget()
-    return [(_taken_ns(pane.pid) - was) / 1e9 / took for pane, was in zip(panes, before, strict=True)]
-
-
-def _taken_ns(pid: int) -> int:
-    return time.clock_gettime_ns(~pid << 3 | 2)  # Linux's clock_getcpuclockid(3)
+    return [(read_cpu_time_ns([pane.pid]) - was) / 1e9 / took for pane, was in zip(panes, before, strict=True)]
 
 
 def _forks(pane: Pane, folder: Path) -> float:

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-_ROUNDS = 5
+_ROUNDS = 3
 _RACY_SECS = 1.1
 """Git rereads files that are as new as its index, so new checkouts are left to age for this long."""
 _numbers = count()

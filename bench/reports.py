@@ -1,7 +1,7 @@
 """A row's report until the list shows it among sixty rows at work; a first dashboard until it shows a session.
 
 The clock starts when the agent is told to report, and stops with the read that brought the words. Every row at work
-draws six frames a second and reports other words every five seconds. Beside it the same words in a terminal alone.
+draws six frames a second and reports other words every five seconds.
 The echo of a key among sixty rows is taken here too, so that they are started only once.
 """
 
@@ -10,14 +10,13 @@ from __future__ import annotations
 import json
 import os
 import random
-import sys
 import time
 from functools import partial
 from itertools import count
 from typing import TYPE_CHECKING
 
-from bench.rows import WORKING, Box
 from bench.rowscreen import COUNTS, echo_in
+from bench.shared.daemon import Box
 from bench.shared.fleets import COMMAND
 from bench.shared.measure import Figure
 from bench.shared.pane import Pane
@@ -33,16 +32,15 @@ os.write(1, b"ready")
 while words := os.read(orders, 99):
     os.write(1, b"\\x1b]7501;state=blocked:app=claude-code:msg=%s\\a\\r%s" % (base64.b64encode(words), words))
 """
-_ROUNDS = 60
+WORKING, _ROUNDS = 60, 60
 _random = random.Random(0)
 
 
 def figures(folder: Path) -> Iterator[Figure]:
-    """Yield the figures, of a daemon's client and of a dashboard that runs the rows itself."""
+    """Yield the figures of a dashboard that runs the terminals itself, where they share its process with the list."""
     folder.mkdir()
-    for name in ("asks", "bare"):
-        os.mkfifo(folder / f"{name}.fifo")
-        (folder / name).write_text(ASKS.format(orders=str(folder / f"{name}.fifo")))
+    os.mkfifo(folder / "asks.fifo")
+    (folder / "asks").write_text(ASKS.format(orders=str(folder / "asks.fifo")))
     (folder / "echo").write_text(COUNTS)
     box, numbers, keys = Box(folder, {name: str(folder / name) for name in ("asks", "echo")}), count(), count(1)
     try:
@@ -51,21 +49,23 @@ def figures(folder: Path) -> Iterator[Figure]:
         box.make("echo")
         box.until_ready()
         (folder / "config/sot/tui.toml").write_text('on_leave = "never"\n')
-        for who in ("a daemon", "the dashboard"):
-            alone = [sys.executable, "-I", str(folder / "bare")]
-            with Pane([COMMAND], box.environ, str(folder)) as pane, Pane(alone, {}, str(folder)) as bare:
-                pane.until(r"\d\d working")
-                pane.drain(3.0)
-                ours = partial(_reported, pane, folder / "asks.fifo", numbers)
-                theirs = partial(_reported, bare, folder / "bare.fifo", numbers)
-                name = f"a report to the list, {WORKING} agents at work, run by {who}"
-                yield Figure(name, ours, theirs, 1, "p99 <= 100 ms", partial(_pause, pane), _ROUNDS, "the agent alone")
-                yield echo_in(pane, "echo", f"key to its echo painted, {WORKING} more at work, run by {who}", keys)
-            box.leave()
+        box.leave()
+        with Pane([COMMAND], box.environ, str(folder)) as pane:
+            pane.until(r"\d\d working")
+            pane.drain(3.0)
+            reported = partial(_reported, pane, folder / "asks.fifo", numbers)
+            name = f"a question to the list, {WORKING} agents at work"
+            yield Figure(name, reported, None, 1, "p99 <= 100 ms", partial(_pause, pane), _ROUNDS)
+            yield echo_in(pane, "echo", f"key to its echo painted, {WORKING} more agents at work", keys)
     finally:
         box.close()
     yield Figure(
-        "first frame to a session of another terminal", partial(_first, folder, numbers), None, 1, "p99 <= 1000 ms"
+        "first frame to a session of another terminal",
+        partial(_first, folder, numbers),
+        None,
+        1,
+        "p99 <= 1000 ms",
+        rounds=5,
     )
 
 

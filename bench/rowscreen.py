@@ -74,7 +74,7 @@ def _echoes(folder: Path) -> Iterator[Figure]:
         bare.until("ready")
         ours, theirs = partial(_echo, pane, count(1)), partial(_echo, bare, count(1))
         name = "key to its echo painted, one terminal"
-        yield Figure(name, ours, theirs, 1, "p99 <= 60 ms", partial(_pause, pane), _ROUNDS, "the agent alone")
+        yield Figure(name, ours, theirs, 1, "p99 <= 50 ms", partial(_pause, pane), _ROUNDS, "the agent alone")
 
 
 def echo_in(pane: Pane, label: str, name: str, numbers: Iterator[int]) -> Figure:

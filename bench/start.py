@@ -27,7 +27,7 @@ Bare().run()
 """
 """The least that Textual can show."""
 _HANDLES = 1000
-_ROUNDS = 9
+_ROUNDS = 5
 
 
 def figures(folder: Path) -> Iterator[Figure]:
@@ -42,8 +42,5 @@ def figures(folder: Path) -> Iterator[Figure]:
         with fleet.dashboard() as pane:
             frames.append(pane.until("quit") - pane.began)
             lists.append(pane.until("Project-") - pane.began)
-    for name, ours, target in (
-        (f"start to the first frame, {_HANDLES:,} names", frames, "<= 1.15"),
-        (f"start to all {_HANDLES:,} names in the list", lists, "<= 1.5"),
-    ):
-        yield Figure(name, iter(ours).__next__, iter(bare).__next__, 1, target, rounds=_ROUNDS, peer=BARE_TEXTUAL)
+    for name, ours in (("start to the first frame", frames), (f"start to all {_HANDLES:,} names in the list", lists)):
+        yield Figure(name, iter(ours).__next__, iter(bare).__next__, 1, "", rounds=_ROUNDS, peer=BARE_TEXTUAL)

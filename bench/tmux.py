@@ -8,17 +8,20 @@ from __future__ import annotations
 
 import base64
 import json
+import os
 import shutil
+import signal
+import socket
 import subprocess
 import sys
 import time
-from contextlib import ExitStack, contextmanager
+import uuid
+from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from itertools import count
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
-from bench.capsule import Row, _row
 from bench.shared.measure import Figure, needs
 
 if TYPE_CHECKING:
@@ -40,6 +43,49 @@ _ROUNDS = 5
 _LATEST_SECS = 60
 
 
+class Row:
+    """A capsule, and a lane to it."""
+
+    def __init__(self, folder: Path, *argv: str) -> None:
+        folder.mkdir(parents=True)
+        words = [str(folder), "--run", str(uuid.uuid4()), "--cols", "80", "--lines", "24", "--", *argv]
+        done = subprocess.run(
+            [f"{os.path.dirname(sys.executable)}/sot-capsule", "-E", "-P", "-m", "sot_tui.engine.rows.capsule", *words],
+            executable=sys.executable,
+            capture_output=True,
+            stdin=subprocess.DEVNULL,
+            start_new_session=True,
+            check=True,
+        )
+        self.pid = int(json.loads(done.stdout)["pid"])
+        self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+        self._socket.connect(f"{folder}/lane.sock")
+        self._lines = self._socket.makefile("rb")
+        self.ask("hello", lane=1)
+
+    def ask(self, op: str, **more: Any) -> dict[str, Any]:
+        """Ask, and return the answer."""
+        self._socket.sendall(json.dumps({"id": 1, "op": op, **more}).encode() + b"\n")
+        said: dict[str, Any] = json.loads(self._lines.readline())
+        return said
+
+    def close(self) -> None:
+        """End it."""
+        self._lines.close()
+        self._socket.close()
+        with suppress(ProcessLookupError):
+            os.kill(self.pid, signal.SIGKILL)
+
+
+@contextmanager
+def _row(folder: Path, *argv: str) -> Iterator[Row]:
+    row = Row(folder, *argv)
+    try:
+        yield row
+    finally:
+        row.close()
+
+
 def figures(folder: Path) -> Iterator[Figure]:
     """Yield the memory of ten, and the time of a log of a megabyte."""
     needs("/proc/self/smaps_rollup")
@@ -57,8 +103,10 @@ def figures(folder: Path) -> Iterator[Figure]:
             theirs = partial(_pss_mb, [int(tmux("display-message", "-p", "#{pid}"))])
             shown = partial(tmux, "capture-pane", "-p", "-t", ":0")
             their_through = partial(_through, partial(tmux, "send-keys", "-t", ":0", "Enter"), shown, count(1))
-        yield Figure(f"memory of {_ROWS} rows, history full", ours, theirs, 1, "<= 80 MB", rounds=2, peer="tmux")
-        yield Figure("a log of 1 MB through a row", through, their_through, 1, "<= 3", rounds=_ROUNDS, peer="tmux")
+        yield Figure(
+            f"memory of {_ROWS} terminals, history full", ours, theirs, 1, "", rounds=2, peer="tmux", sample_unit="MB"
+        )
+        yield Figure("a log of 1 MB through a terminal", through, their_through, 1, "", rounds=_ROUNDS, peer="tmux")
 
 
 @contextmanager

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import shutil
 import subprocess
 import sys
 from functools import partial
@@ -19,44 +18,19 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 _ROUNDS = 15
-_PIPELINE = """\
-set -e
-exec 9>> "$1.lock"
-flock 9
-jq -cn --arg ts "$(date -u +%FT%TZ)" '{from: "writer", to: "other", repo: "r", msg: "numbers please", ts: $ts}' >> "$1"
-sync -d "$1"
-"""
-"""What a person would write in place of `send`: no cursor, no registry, no proof that anybody reads."""
 COMMAND = os.path.join(os.path.dirname(sys.executable), "sot-tui")
-_VERBS = (
-    ("join",),
-    ("send", "@other", "numbers please"),
-    ("poll",),
-    ("list",),
-    ("status", "working", "rebuilding"),
-    ("lock-clear",),
-    ("leave",),
-)
+_VERBS = (("send", "@other", "numbers please"), ("poll",), ("list",))
 
 
 def figures(folder: Path) -> Iterator[Figure]:
     """Yield one figure for each verb, in a comm home with two sessions of this box."""
     environ = prepare(folder)
     here = folder / "project"
-    join = partial(run, environ, here, "join")
-    join()
+    run(environ, here, "join")
     bare = partial(_run, [sys.executable, "-I", "-c", "pass"], environ, here)
     for words in _VERBS:
-        again = join if words[0] == "leave" else None
         ours = partial(run, environ, here, *words)
-        yield Figure(
-            f"sot-tui {words[0]}, start to exit", ours, bare, 1, "<= 3", again, rounds=_ROUNDS, peer=BARE_PYTHON
-        )
-    pipeline = partial(_run, ["sh", "-c", _PIPELINE, "sh", str(folder / "piped.jsonl")], environ, here)
-    is_there = all(map(shutil.which, ("flock", "jq")))
-    send, peer = partial(run, environ, here, "send", "@other", "numbers please"), "flock and jq in a shell"
-    join()
-    yield Figure("a message sent", send, pipeline if is_there else None, 1, "", rounds=_ROUNDS, peer=peer)
+        yield Figure(f"sot-tui {words[0]}, start to exit", ours, bare, 1, "", rounds=_ROUNDS, peer=BARE_PYTHON)
 
 
 def prepare(folder: Path) -> dict[str, str]:

@@ -21,7 +21,7 @@ from itertools import count
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from bench.registry import fill
+from bench.shared.fleets import fill
 from sot_tui.base.disk import Disk
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.comm.registry import LIVE_SECS, Registry, RegistryWritten, update

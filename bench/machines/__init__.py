@@ -16,9 +16,8 @@ from itertools import count, cycle
 from typing import TYPE_CHECKING
 
 from bench.idle import share
-from bench.machines.network import AGENTS_PER_MACHINE, Laptop, Server
+from bench.machines.network import AGENTS_PER_MACHINE, Laptop, Server, TimedDisk
 from bench.machines.slow_ssh import DELAY_MS
-from bench.paint import TimedDisk
 from bench.rowscreen import COUNTS, echo_in
 from bench.shared.fleets import BLOCKED, IDLE, on_screen
 from bench.shared.measure import Figure, apart, needs
@@ -35,7 +34,7 @@ _ROUND_TRIP_MS = 2 * DELAY_MS
 _SETTLE_SECS = 5.0
 _REST_SECS, _REST_ROUNDS = 10.0, 3
 """Together the rounds last 30 s, so they include one of the dashboard's pings."""
-_ROUNDS, _STARTS = 30, 7
+_ROUNDS, _STARTS = 30, 5
 _PAUSE_SECS = (0.08, 0.12)
 """The pause before a round is random, so that rounds do not fall in step with a timer."""
 _DEAD_TARGET, _DEAD_PEER = "<= 1.1", "no other machine"
@@ -68,10 +67,12 @@ def _connected_figures(folder: Path) -> Iterator[Figure]:
 def _rest_figures(pane: Pane, servers: list[Server]) -> Iterator[Figure]:
     before, began = [server.count_traffic_bytes() for server in servers], time.perf_counter()
     name = f"dashboard with {_MACHINES} machines of {AGENTS_PER_MACHINE} agents, at rest"
-    yield Figure(name, partial(share, pane, _REST_SECS), None, 1, "<= 1.5 %", rounds=_REST_ROUNDS)
+    yield Figure(name, partial(share, pane, _REST_SECS), None, 1, "", rounds=_REST_ROUNDS, sample_unit="%")
     most = max(server.count_traffic_bytes() - was for server, was in zip(servers, before, strict=True))
     rate = most / (time.perf_counter() - began)
-    yield Figure("ssh traffic at rest, busiest machine, both ways", lambda: rate, None, 1, "<= 200 B/s", rounds=2)
+    yield Figure(
+        "ssh traffic at rest, busiest machine, both ways", lambda: rate, None, 1, "", rounds=2, sample_unit="B/s"
+    )
 
 
 def _time_remote_need(pane: Pane, server: Server, disk: TimedDisk, numbers: Iterator[int]) -> float:

@@ -7,6 +7,7 @@ import os
 import shlex
 import signal
 import sys
+import time
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
@@ -14,6 +15,7 @@ from bench.machines import slow_ssh
 from bench.shared.fleets import COMMAND, Fleet
 from bench.shared.pane import DEADLINE_SECS
 from sot_tui.base import processes
+from sot_tui.base.disk import Disk
 from sot_tui.wire import client
 from sot_tui.wire.machines import stored
 
@@ -21,9 +23,22 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
     from pathlib import Path
 
-    from sot_tui.base.disk import Disk
 
 AGENTS_PER_MACHINE = 20
+
+
+class TimedDisk(Disk):
+    """The disk, and when a registry was last renamed into place or a line was written."""
+
+    at = 0.0
+
+    def rename(self, source: str, target: str) -> None:
+        self.at = time.perf_counter()
+        super().rename(source, target)
+
+    def write(self, descriptor: int, data: bytes) -> None:
+        self.at = time.perf_counter()
+        super().write(descriptor, data)
 
 
 class Server(Fleet):

@@ -105,3 +105,24 @@ def _put(path: str, data: bytes) -> None:
     descriptor = os.open(path, os.O_WRONLY | os.O_CREAT, 0o600)
     os.write(descriptor, data)
     os.close(descriptor)
+
+
+def fill(agents: int, book: registry.Registry, box: str = "box") -> bool:
+    """Put so many sessions at work into a registry."""
+    for number in range(agents):
+        book.agents[f"project-{number}-{box}"] = {
+            "host": box,
+            "workspace_id": f"ws-{number:08x}",
+            "repo": f"project-{number}",
+            "root": f"/home/person/src/project-{number}",
+            "expertise": ["files", "rust-backend"],
+            "status": "idle",
+            "joined": "2026-06-01T18:00:00Z",
+            "last_seen": "2026-06-01T18:04:00Z",
+            "state": "working",
+            "summary": "rebuilding backend and its suite",
+            "status_at": "2026-06-01T18:04:00Z",
+            "floor": "user",
+            "note": "rebuilding backend and its suite",
+        }
+    return True

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import os
 import statistics
-import subprocess
 import time
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
@@ -16,7 +15,6 @@ from typing import TYPE_CHECKING, NamedTuple
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping
 
-BARE = "a bare loop"
 BARE_PYTHON = "python -c pass"
 BARE_TEXTUAL = "a bare Textual app"
 _ROUNDS_SECS = 25.0
@@ -37,16 +35,16 @@ class Figure(NamedTuple):
     units: int
     """How many units one round holds."""
     target: str
-    """What is asked for: `>= 0.7` and `<= 3` of the ratio, `<= 200 ms` of one unit, `<= 1 %` of a core, `<= 0 forks` of
-    a count; with `p99` before it, of the 99th percentile of the rounds in place of their median. Nothing is asked of
-    times by an empty one."""
+    """What is asked for: `<= 3` of the ratio, `<= 200 ms` of one unit, `<= 1 %` of a core, `<= 0 forks` of
+    a count; with `p99` before it, of the 99th percentile of the rounds in place of their median. Empty for a figure
+    that is only kept to notice a regression."""
     before: Callable[[], None] | None = None
     """What puts the start state back before each round of ours, outside the measured time."""
     rounds: int = 9
     peer: str = ""
-    """The peer's name, where it is no bare loop; without a `bare`, of one that is not installed."""
+    """The peer's name. Without a `bare`, the peer is reported as not installed."""
     sample_unit: str = ""
-    """What the samples count, if they are not seconds and the target is a ratio."""
+    """What the samples count, if they are not seconds and the target names no unit."""
 
 
 class Taken(NamedTuple):
@@ -78,7 +76,7 @@ def take(figure: Figure) -> Taken:
     ours: list[float] = []
     bare: list[float] = []
     late = time.perf_counter() + _ROUNDS_SECS
-    warm_up = int(unit_of(figure.target) != "%")  # a share of a core is taken from what is running already
+    warm_up = int(sample_unit_of(figure) != "%")  # a share of a core is taken from what is running already
     for done in range(figure.rounds + warm_up):
         if done > _FEWEST_ROUNDS and time.perf_counter() > late:
             break
@@ -96,8 +94,6 @@ def _measured(work: Callable[[], float | None]) -> float:
     return time.perf_counter() - began if said is None else said
 
 
-_TOGETHER_SECS = 300
-"""Seconds after which what was begun together counts as hanging."""
 _SCALES = {"ms": 1000.0, "%": 100.0}
 """What a sample is multiplied by to be of a target's unit; any other unit is a count."""
 
@@ -108,16 +104,14 @@ def spread(values: list[float]) -> Spread:
 
 
 def ratios(taken: Taken) -> list[float]:
-    """Return the ratio of each round: of rates (ours in the time of one of the peer's) for `>=`, else of times."""
+    """Return ours divided by the peer's, for each round."""
     pairs = zip(taken.ours, taken.bare, strict=False)  # a peer that is not installed has no samples
-    if ">=" in taken.figure.target:
-        return [bare / ours for ours, bare in pairs]
     return [ours / bare for ours, bare in pairs if bare]
 
 
-def unit_of(target: str) -> str:
-    """Return the unit of what a target is about; "" for a ratio, and where nothing is asked for."""
-    return " ".join(_said(target)[1][2:])
+def sample_unit_of(figure: Figure) -> str:
+    """Return what a figure's samples count; "" or "ms" for a time."""
+    return " ".join(_said(figure.target)[1][2:]) or figure.sample_unit
 
 
 def judged(taken: Taken) -> Judged | None:
@@ -127,8 +121,7 @@ def judged(taken: Taken) -> Judged | None:
     if not sign or not values:
         return None
     held = statistics.quantiles(values, n=100, method="inclusive")[quantile - 1 if quantile else 49]
-    met = held >= float(number) if sign == ">=" else held <= float(number)
-    return Judged(held, f" {unit[0]}" if unit else "×", met)
+    return Judged(held, f" {unit[0]}" if unit else "×", held <= float(number))
 
 
 def apart(parts: Mapping[str, Iterator[Figure]]) -> Iterator[Figure]:
@@ -155,21 +148,6 @@ def needs(path: str) -> None:
         raise NotImplementedError(f"this system has no {os.path.basename(path)}")
 
 
-def together(count: int, words: list[str]) -> list[str]:
-    """Start a command so many times, let all of them begin at once, and return what each has said.
-
-    Each says a line when it is ready, and begins when it is told one.
-    """
-    begun = [subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) for _ in range(count)]
-    try:
-        for one in begun:
-            assert one.stdout is not None
-            one.stdout.readline()
-        for one in begun:
-            assert one.stdin is not None
-            one.stdin.write("go\n")
-            one.stdin.flush()
-        return [one.communicate(timeout=_TOGETHER_SECS)[0] for one in begun]
-    finally:
-        for one in begun:
-            one.kill()
+def read_cpu_time_ns(pids: list[int]) -> int:
+    """Return the CPU time that the processes have used, including their threads that have ended."""
+    return sum(time.clock_gettime_ns(~pid << 3 | 2) for pid in pids)  # Linux's clock_getcpuclockid(3)

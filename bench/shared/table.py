@@ -7,7 +7,7 @@ import tomllib
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from bench.shared.measure import BARE, Taken, judged, ratios, spread, unit_of
+from bench.shared.measure import Taken, judged, ratios, sample_unit_of, spread
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -15,18 +15,35 @@ if TYPE_CHECKING:
 TITLES = ("figure", "ours", "peer", "ratio", "target", "reached")
 _LINE = "{:58} {:>30} {:>28} {:>22}  {:14} {}"
 _MISSING = "missing: "
+HEADLINES = {
+    "one Bash call": "claude",
+    "bytes sent while typing": "traffic",
+    "bytes sent for one cursor move": "traffic",
+    "CPU a second": "ccmanager",
+    "dashboard at rest, running": "idle",
+    "Ctrl+S in the form": "claude",
+}
+"""The figures that head the page, by the start of their names, and the part that measures each."""
 _ABOUT = """# Benchmarks
 
-`make bench` measures everything on this page and rewrites it. Each bold row gives the command for one part (add
-`--write` to update its rows here), and when and on which machine it ran.
+`make bench` measures everything on this page and rewrites it. Ours and the peer are measured in the same run, so a busy
+moment affects both.
 
-* Ours and the peer are measured in the same run, so a busy moment affects both.
 * A figure is the median of its rounds, with the middle half in brackets. A percentage is a share of one core.
+* A ratio (×) is ours divided by the peer's, so lower is better.
 * A target applies to the median, unless it says `p99`. With 100 rounds or fewer, that is close to the slowest round.
-* A ratio (×) is ours divided by the peer's, so lower is better. For a target with `>=` it is a rate: higher is better.
 * A *bare Textual app* shows one word, a clock or a count of keys. A *bare watcher* is `watchfiles` and one file read.
-  A *bare loop* makes only the essential system calls. An *echo* is a socket server that sends back what it gets.
-* The last column comes from `bench/shared/profiles.toml`. [proofs.md](proofs.md) explains the targets that are missed.
+* The last column says what bounds a figure. It comes from `bench/shared/profiles.toml`.
+
+## What sot-tui costs
+
+"""
+_OTHERS = """
+## Waits, and guards against regressions
+
+A figure has a target only if a user would notice missing it. The others are kept to compare one version with the next.
+Each bold row gives the command for one part (add `--write` to update its rows in both tables), and when and on which
+machine it ran.
 
 """
 _PROFILES: dict[str, str] = tomllib.loads(Path(__file__).with_name("profiles.toml").read_text(encoding="utf-8"))
@@ -37,8 +54,7 @@ _FOLDERS = re.compile(r"(?:/[\w.-]+)+/")
 def row(taken: Taken) -> tuple[str, ...]:
     """Return a figure's cells."""
     figure, found = taken.figure, judged(taken)
-    unit = unit_of(figure.target) or figure.sample_unit
-    peer = figure.peer or (BARE if figure.bare else "")
+    unit, peer = sample_unit_of(figure), figure.peer
     if figure.bare:
         peer += f" {_sample(spread(taken.bare).middle, unit)}"
     elif peer:
@@ -70,11 +86,19 @@ def printed(cells: Sequence[str]) -> str:
 
 def document(old: str, parts: Sequence[str], name: str, when: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
     """Return the document with the rows of one part in the place of those that it had; only `parts` stay."""
-    stands = {found[1]: found[0] for found in _PART.finditer(old)}
-    lines = [(f"**{name}** `python -m bench {name}`", *when), *((*cells, _profile(cells[0])) for cells in rows)]
-    stands[name] = "".join(map(_line, lines))
-    head = _line([*TITLES, "what the profile shows"]) + _line(["---", "---:", "---:", "---:", "---", "---", "---"])
-    return _ABOUT + head + "".join(stands.get(part, "") for part in parts)
+    old_top, _, old_rest = old.partition(_OTHERS)
+    new = [_line((*cells, _profile(cells[0]))) for cells in rows]
+    top = [
+        line
+        for start, part in HEADLINES.items()
+        for line in (new if part == name else old_top.splitlines(keepends=True))
+        if line.startswith(f"| {start}")
+    ]
+    by_part = {found[1]: found[0] for found in _PART.finditer(old_rest)}
+    title = _line((f"**{name}** `python -m bench {name}`", *when))
+    by_part[name] = title + "".join(line for line in new if line not in top)
+    head = _line([*TITLES, "what bounds it"]) + _line(["---", "---:", "---:", "---:", "---", "---", "---"])
+    return "".join([_ABOUT, head, *top, _OTHERS, head, *(by_part.get(part, "") for part in parts)])
 
 
 def _profile(figure: str) -> str:

@@ -1,7 +1,8 @@
 """Bytes that the dashboard sends to its terminal, which is what a user on a slow link waits for.
 
 One figure is typing in a terminal where a log scrolls, beside tmux with the same split. It is taken twice, because both
-programs scroll differently in a terminal that has left and right margins. The other is one cursor move in the list.
+programs scroll differently in a terminal that has left and right margins. The other is one cursor move in the list,
+beside a switch between tmux windows that have that split.
 """
 
 from __future__ import annotations
@@ -11,10 +12,10 @@ import subprocess
 import sys
 from contextlib import contextmanager
 from functools import partial
-from itertools import cycle
+from itertools import cycle, repeat
 from typing import TYPE_CHECKING
 
-from bench.rows import Box
+from bench.shared.daemon import Box
 from bench.shared.fleets import COMMAND
 from bench.shared.measure import Figure
 from bench.shared.pane import Pane
@@ -31,6 +32,10 @@ rng, numbers, typed = random.Random(name), itertools.count(), b""
 def log_line():
     text = " ".join(rng.choices(words, k=rng.randint(3, 9)))[:64]
     return f"\r\x1b[K\x1b[3{rng.randint(1, 6)}m{name} {next(numbers):05}\x1b[m {text}\r\n".encode()
+def save_size():
+    with open(f"{__file__}.{name}.size", "w") as file:
+        print(*os.get_terminal_size(), file=file)
+save_size()
 tty.setraw(0)
 os.write(1, b"\x1b]7501;state=working:app=claude-code\a" + b"".join(log_line() for _ in range(60)) + b"> ")
 due = None  # the log starts to scroll at the first key
@@ -39,8 +44,7 @@ while True:
         key = os.read(0, 1)
         if due is None:
             due = time.monotonic()
-            with open(__file__ + ".width", "w") as file:
-                file.write(str(os.get_terminal_size().columns))
+            save_size()
         typed = typed[-40:] + key
         os.write(1, key)
     else:
@@ -54,6 +58,7 @@ _NAMES = [f"agent-{number}" for number in range(8)]
 _TYPED, _KEY_SECS = b"please run the tests", 0.1
 _MOVE_SECS = 0.5
 """Long enough for the newly selected agent's terminal to be painted."""
+_TMUX_NEXT_WINDOW = b"\x02n"
 _HAS_SIDE_MARGINS = b"\x1b[?69;2$y"
 
 
@@ -76,12 +81,18 @@ def figures(folder: Path) -> Iterator[Figure]:
             pane.until(f"{len(_NAMES)} working")
             pane.press(b"g")
             pane.drain(2.0)
-            keys = cycle([b"j"] * (len(_NAMES) - 1) + [b"k"] * (len(_NAMES) - 1))
-            move = partial(_kilobytes_per_move, pane, keys)
-            yield Figure("bytes sent for one cursor move in the list", move, None, 1, "<= 6 kB", rounds=13)
+            yield from _cursor_move_figures(pane, script, environ)
             yield from _typing_figures(pane, script, environ)
     finally:
         box.close()
+
+
+def _cursor_move_figures(pane: Pane, script: Path, environ: Mapping[str, str]) -> Iterator[Figure]:
+    ours = partial(_kilobytes_per_move, pane, cycle([b"j"] * (len(_NAMES) - 1) + [b"k"] * (len(_NAMES) - 1)))
+    with _tmux_with_splits(script, _NAMES, environ, has_margins=False) as tmux:
+        theirs = tmux and partial(_kilobytes_per_move, tmux, repeat(_TMUX_NEXT_WINDOW))
+        name = "bytes sent for one cursor move in the list"
+        yield Figure(name, ours, theirs, 1, "<= 6 kB", rounds=13, peer="tmux, next window")
 
 
 def _typing_figures(pane: Pane, script: Path, environ: Mapping[str, str]) -> Iterator[Figure]:
@@ -90,34 +101,43 @@ def _typing_figures(pane: Pane, script: Path, environ: Mapping[str, str]) -> Ite
     pane.drain(1.0)
     pane.press(b"hello")
     pane.until("> hello")
-    width = int(script.with_suffix(".py.width").read_text())
+    selected = max(_NAMES, key=lambda name: _size_file(script, name).stat().st_mtime_ns)
     for has_margins, suffix in ((False, ""), (True, ", side margins")):
         if has_margins:
             pane.press(_HAS_SIDE_MARGINS)
-        with _tmux_with_split(script, width, environ, has_margins=has_margins) as tmux:
+        with _tmux_with_splits(script, [selected], environ, has_margins=has_margins) as tmux:
             ours, theirs = partial(_kilobytes_while_typing, pane), tmux and partial(_kilobytes_while_typing, tmux)
             name = f"bytes sent while typing under a scrolling log{suffix}"
             yield Figure(name, ours, theirs, 1, "<= 1.0", rounds=3, peer="tmux", sample_unit="kB")
 
 
 @contextmanager
-def _tmux_with_split(
-    script: Path, width: int, environ: Mapping[str, str], *, has_margins: bool
+def _tmux_with_splits(
+    script: Path, names: list[str], environ: Mapping[str, str], *, has_margins: bool
 ) -> Iterator[Pane | None]:
-    """Yield a tmux client with the agent in a right pane of `width` columns, or None if tmux is not installed."""
+    """Yield a tmux client with a split window for each agent, as large as in the dashboard; None without tmux."""
     if not shutil.which("tmux"):
         yield None
         return
-    tmux = ["tmux", "-S", str(script.with_name(f"tmux-{has_margins}.sock")), "-f", "/dev/null"]
+    tmux = ["tmux", "-S", str(script.with_name(f"tmux-{len(names)}-{has_margins}.sock")), "-f", "/dev/null"]
     command = [*tmux, "-T", "RGB,margins" if has_margins else "RGB"]
-    command += ["new-session", "sh", "-c", f"printf '%s\\n' {' '.join(_NAMES)}; exec cat", ";"]
-    command += ["split-window", "-h", "-l", str(width), sys.executable, "-I", str(script)]
-    with Pane(command, environ, str(script.parent), _SIZE) as client:
+    columns, lines = _size_file(script, names[0]).read_text().split()
+    own_copy = shutil.copy(script, script.with_name("peer.py"))  # which saves its sizes under other names
+    for name in names:
+        command += ["new-session" if name == names[0] else "new-window"]
+        command += ["sh", "-c", f"printf '%s\\n' {' '.join(_NAMES)}; exec cat", ";"]
+        command += ["split-window", "-h", "-l", columns, "-e", f"SOT_WORKSPACE={name}"]
+        command += [sys.executable, "-I", str(own_copy), ";"]
+    with Pane(command, environ, str(script.parent), (_SIZE[0], int(lines) + 1)) as client:  # plus the status line
         try:
             client.until("00059")
             yield client
         finally:
             subprocess.run([*tmux, "kill-server"], check=False)
+
+
+def _size_file(script: Path, name: str) -> Path:
+    return script.with_name(f"{script.name}.{name}.size")
 
 
 def _kilobytes_per_move(pane: Pane, keys: Iterator[bytes]) -> float:

@@ -19,7 +19,7 @@ from statistics import median
 
 import pytest
 
-from bench.rows import _taken_ns
+from bench.shared.measure import read_cpu_time_ns
 from bench.shared.pane import Pane
 from tests.e2e.box import COMMAND
 from tests.e2e.test_many_windows import SOTD, asked
@@ -117,7 +117,7 @@ class Hour(Day):
                 found[name, "MB"] += (int(status["RssAnon"]) + int(status["VmSwap"])) * 1024 / 1e6
                 found[name, "descriptors"] += len(os.listdir(f"/proc/{pid}/fd"))
                 found[name, "threads"] += int(status["Threads"])
-                taken, now = _taken_ns([pid]), time.monotonic_ns()
+                taken, now = read_cpu_time_ns([pid]), time.monotonic_ns()
                 had, then = self.spent.get(pid, (taken, 0))
                 found[name, "% of a core"] += 100 * (taken - had) / (now - then)
                 self.spent[pid] = taken, now

@@ -20,8 +20,8 @@ WHEN = ("2026-01-01 00:00", "1 s", "a machine")
 
 
 def _fails() -> Iterator[Figure]:
-    yield Figure("first", lambda: 0.5, lambda: 1.0, 1, ">= 0.9", rounds=2)
-    yield Figure("never", lambda: 1 / 0, None, 1, ">= 0.9")
+    yield Figure("first", lambda: 0.5, lambda: 1.0, 1, "<= 0.9", rounds=2, peer="tmux")
+    yield Figure("never", lambda: 1 / 0, None, 1, "<= 0.9")
     raise RuntimeError("/tmp/bench-x/run.sock does not answer\nand more of it")
 
 
@@ -35,7 +35,7 @@ def test_figures_when_one_fails_then_its_row_says_why_and_the_others_are_taken(
     part = SimpleNamespace(figures=lambda _: apart({"broken": _fails(), "whole": _goes()}))
     monkeypatch.setitem(sys.modules, "bench.part", part)
     assert list(bench._rows("part", tmp_path)) == [
-        ("first", "500 ms (500 ms – 500 ms)", "a bare loop 1 s", "2.00× (2.00 – 2.00)", ">= 0.9", "yes, 2×"),
+        ("first", "500 ms (500 ms – 500 ms)", "tmux 1 s", "0.50× (0.50 – 0.50)", "<= 0.9", "yes, 0.50×"),
         ("never", "missing: division by zero", "", "", "", ""),
         ("broken", "missing: run.sock does not answer", "", "", "", ""),
         ("last", "500 ms (500 ms – 500 ms)", "a peer: not installed", "", "<= 200 ms", "NO, 500 ms"),
@@ -68,3 +68,18 @@ def test_document_when_a_figure_was_profiled_then_the_answer_stands_beside_it() 
 def test_document_when_a_part_is_no_more_then_its_rows_go() -> None:
     text = table.document("", ("old", "new"), "old", WHEN, [("gone", "1 s", "", "", "", "")])
     assert "gone" not in table.document(text, ("new",), "new", WHEN, [])
+
+
+def test_document_when_parts_have_headline_figures_then_those_come_first_and_once() -> None:
+    parts, text = ("claude", "idle"), ""
+    for part, names in (
+        ("claude", ["Ctrl+S in the form, old", "one Bash call, old"]),
+        ("idle", ["sotd at rest", "dashboard at rest, running 60"]),
+        ("claude", ["one Bash call, new"]),
+    ):
+        text = table.document(text, parts, part, WHEN, [(name, "1 s", "", "", "", "") for name in names])
+    assert [line.split(" | ")[0][2:] for line in text.splitlines() if " | 1 s | " in line and "**" not in line] == [
+        "one Bash call, new",
+        "dashboard at rest, running 60",
+        "sotd at rest",
+    ]

@@ -1,8 +1,4 @@
-"""Sixty rows at work and two that are busier, under one daemon: how soon a screen is answered, and what it all takes.
-
-The rows are real capsules whose agent redraws as a working one does, 2.4 kB a second, and two at 20 kB a second. What
-each process took of a core is the kernel's own count. The same rows then draw nothing, and all of it is counted.
-"""
+"""A private daemon with real terminals, whose agents redraw as working ones do (2.4 kB a second)."""
 
 from __future__ import annotations
 
@@ -14,24 +10,20 @@ import subprocess
 import sys
 import time
 from contextlib import suppress
-from functools import partial
-from itertools import cycle
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from bench.shared.measure import Figure, needs
-
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
+    from collections.abc import Mapping
 
 AGENT = r"""#!{python} -IS
 import binascii, os, sys, time
 program = {programs!r}.get(os.environ["SOT_WORKSPACE"])
 if program:
     os.execv({python!r}, [{python!r}, "-I", program])
-pause = {{"busy": 0.02, "work": 0.17}}.get(os.environ["SOT_WORKSPACE"][:4])
+pause = 0.17 * os.environ["SOT_WORKSPACE"].startswith("work")
 step = 0
-while pause and not os.path.exists({quiet!r}):
+while pause:
     star, rule, row, put = '·✢✳✶✻✽'[step % 6], '─' * 80, 5 + step % 12, sys.stdout.write
     put(f"\x1b[?2026h\x1b[20;1H\x1b[2K\x1b[38;5;174m{{star}} Working\x1b[0m \x1b[2m({{step}}s · esc)\x1b[0m")
     put(f"\x1b[22;1H\x1b[2m{{rule}}\x1b[0m\x1b[{{row}};1Hline {{step}} of what it does\x1b[23;3H\x1b[?2026l")
@@ -43,13 +35,8 @@ while pause and not os.path.exists({quiet!r}):
     time.sleep(pause)
 time.sleep(9999)
 """
-"""Draws until it is told to be quiet, at the rate that its row is named for; or is the program of that name."""
-WORKING, BUSY = 60, 2
+"""Runs the program given for its terminal. Without one, it draws if the terminal's name starts with `work`."""
 _UP_SECS = 120.0
-_SETTLE_SECS = 5.0
-_WINDOW_SECS = 3.0
-_ROUNDS = 3
-_LOOKS = 100
 
 
 class Box:
@@ -61,9 +48,8 @@ class Box:
         `path` is a folder in which agents are found before all others.
         """
         self.folder = folder
-        self.quiet = folder / "quiet"
         agent = folder / "agent"
-        said = {"python": sys.executable, "quiet": str(self.quiet), "programs": dict(programs or {})}
+        said = {"python": sys.executable, "programs": dict(programs or {})}
         agent.write_text(AGENT.format(**said))
         agent.chmod(0o755)
         named = {"HOME": "home", "XDG_CONFIG_HOME": "config", "XDG_STATE_HOME": "state", "XDG_RUNTIME_DIR": "run"}
@@ -144,52 +130,3 @@ class Box:
         for pid in self.capsules():
             with suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
-
-
-def figures(folder: Path) -> Iterator[Figure]:
-    """Yield how soon a screen comes, and what daemon and capsules take."""
-    needs("/proc/self/schedstat")
-    folder.mkdir()
-    box = Box(folder)
-    try:
-        rows = [box.make(f"work-{number}") for number in range(WORKING)]
-        rows += [box.make(f"busy-{number}") for number in range(BUSY)]
-        box.until_ready()
-        time.sleep(_SETTLE_SECS)
-        capsules = box.capsules()
-        name = f"{WORKING}+{BUSY} rows at work"
-        look = partial(_looked, box, cycle(rows))
-        yield Figure(f"{name}: a screen, asked of the daemon", look, None, 1, "p99 <= 100 ms", rounds=_LOOKS)
-        daemon, all_of_them = partial(_share, [box.daemon.pid]), partial(_share, capsules)
-        yield Figure(f"{name}: the daemon, of a core", daemon, None, 1, "<= 25 %", rounds=_ROUNDS)
-        yield Figure(f"{name}: the capsules, of a core", all_of_them, None, 1, "<= 100 %", rounds=_ROUNDS)
-        box.quiet.touch()
-        time.sleep(_SETTLE_SECS)
-        everything = partial(_share, [box.daemon.pid, *capsules])
-        yield Figure(f"{WORKING + BUSY} rows idle: all of it, of a core", everything, None, 1, "<= 2 %", rounds=_ROUNDS)
-    finally:
-        box.close()
-
-
-def _looked(box: Box, rows: Iterator[str]) -> float:
-    """Return the seconds until a row's screen came."""
-    time.sleep(0.02)
-    row = next(rows)
-    began = time.perf_counter()
-    said = box.ask("pty.screen", {"workspace_id": row})
-    taken = time.perf_counter() - began
-    if "lines" not in said:
-        raise ValueError(f"no screen came: {said}")
-    return taken
-
-
-def _share(pids: list[int]) -> float:
-    """Return the share of a core that some processes took over a while."""
-    before, began = _taken_ns(pids), time.perf_counter()
-    time.sleep(_WINDOW_SECS)
-    return (_taken_ns(pids) - before) / 1e9 / (time.perf_counter() - began)
-
-
-def _taken_ns(pids: list[int]) -> int:
-    """Return what some processes have taken of a core, with their threads that have ended."""
-    return sum(time.clock_gettime_ns(~pid << 3 | 2) for pid in pids)  # Linux's clock_getcpuclockid(3)
