@@ -102,5 +102,5 @@ def _diff(pane: Pane, tree: Path) -> float:
     number = next(_numbers)
     (tree / "src/0/0.py").write_text("".join(f"v{number} = f({at}, 'text')\n" for at in range(_LINES // 2)))
     took = _timed(pane, b"f", rf"\+{_LINES // 2}(?s:.*) - [vx]| \+ v{number}")
-    _timed(pane, b"\x1b", "quiet")
+    _timed(pane, b"\x1b", "inactive")
     return took

@@ -85,7 +85,7 @@ def figures(folder: Path) -> Iterator[Figure]:
             ([sys.executable, "-c", BARE_DAEMON, many.home.path], many.environ),
         )
         panes = [stack.enter_context(Pane(*program, str(folder))) for program in programs]
-        panes[0].until(f"{_AGENTS} quiet")
+        panes[0].until(f"{_AGENTS} inactive")
         panes[1].until("Project-")
         _shares(panes, _SETTLE_SECS - _FORK_WINDOW_SECS)
         forks = _forks(panes[1], folder)

@@ -55,7 +55,9 @@ def _connected_figures(folder: Path) -> Iterator[Figure]:
         for server in servers:
             stack.callback(server.kill_processes)
         pane = stack.enter_context(laptop.dashboard())
-        pane.until(f"{_MACHINES * AGENTS_PER_MACHINE * 3 // 5} quiet")  # three agents in five, once all have connected
+        pane.until(
+            f"{_MACHINES * AGENTS_PER_MACHINE * 3 // 5} inactive"
+        )  # three agents in five, once all have connected
         pane.drain(_SETTLE_SECS)
         yield from _rest_figures(pane, servers)
         need = partial(_time_remote_need, pane, servers[0], disk, count(1))

@@ -67,7 +67,8 @@ def _matches_term(term: FilterTerm, entry: AgentListEntry, status: DisplayStatus
     if term.field == "host":
         return any(name.casefold().startswith(term.text) for name in (agent.host, entry.machine))
     if term.field == "is":
-        return entry.sort_key[0].name.lower().startswith(term.text)
+        section = entry.sort_key[0]
+        return section.label.startswith(term.text) or section.name.lower().startswith(term.text)
     states = (entry.state.value, status.word, STATE_LABELS[entry.state].lower())
     if term.field == "state":
         return any(word.startswith(term.text) for word in states)

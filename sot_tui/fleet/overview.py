@@ -57,11 +57,16 @@ _BUSY = (State.WORKING, State.WAITING)
 
 
 class ListSection(IntEnum):
-    """A section of the agent list. The member names are the values of the `is:` filter."""
+    """A section of the agent list. The `is:` filter accepts its label and its name."""
 
     NEEDS = 0
     WORKING = 1
     QUIET = 2
+
+    @property
+    def label(self) -> str:
+        """The word that users read."""
+        return "inactive" if self is ListSection.QUIET else self.name.lower()
 
 
 SortKey = tuple[ListSection, int, float, str, str]

@@ -15,7 +15,7 @@ class KeyContext(Enum):
     LISTS = "in a list"
     AGENTS = "in the list of agents"
     TERMINAL = "while you read a terminal or a conversation"
-    WALL = "on the wall"
+    WALL = "in the grid view"
     CHANGES = "in an agent's changes"
     COMMENT = "while you write a comment"
     PROMPT = "while you write a prompt"

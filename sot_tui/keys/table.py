@@ -77,7 +77,7 @@ _ACTIONS = (
         "Read its pull request's failed checks and comments, and send them to it.",
         writes=True,
     ),
-    UserAction(KeyContext.AGENTS, "next_waiting", ("space",), "next need", "Go to the next agent who needs you."),
+    UserAction(KeyContext.AGENTS, "next_waiting", ("space",), "who needs you", "Go to the next agent who needs you."),
     UserAction(KeyContext.AGENTS, "changes", ("f",), "changes", "Show what this agent has changed, and comment on it."),
     UserAction(
         KeyContext.AGENTS,
@@ -108,7 +108,7 @@ _ACTIONS = (
         "messages",
         'Read this agent\'s messages, or your own if "You" is selected.',
     ),
-    UserAction(KeyContext.AGENTS, "wall", ("w",), "wall", "Watch up to nine agents side by side."),
+    UserAction(KeyContext.AGENTS, "wall", ("w",), "grid view", "Watch up to nine agents side by side."),
     UserAction(
         KeyContext.AGENTS,
         "filter",
@@ -117,7 +117,12 @@ _ACTIONS = (
         "Filter the list: any text, is:needs, state:idle, host:name, !not.",
     ),
     UserAction(
-        KeyContext.AGENTS, "end", ("x",), "end", "End the agent, or remove an ended one. Asks first.", writes=True
+        KeyContext.AGENTS,
+        "end",
+        ("x",),
+        "end",
+        "End this agent or all marked ones, or remove ended ones. Asks first.",
+        writes=True,
     ),
     UserAction(
         KeyContext.AGENTS, "snooze", ("z",), "snooze", "Snooze it until something changes, or undo that.", writes=True
@@ -143,7 +148,7 @@ _ACTIONS = (
     UserAction(KeyContext.AGENTS, "history", ("h",), "history", "Search all conversations, and resume or fork one."),
     UserAction(KeyContext.AGENTS, "finished_work", ("W",), "", "Show the work that was finished today and this week."),
     UserAction(
-        KeyContext.AGENTS, "mark", ("plus",), "mark", "Mark or unmark it, to merge or prompt several, or for the wall."
+        KeyContext.AGENTS, "mark", ("plus",), "mark", "Mark or unmark it, to prompt, merge, watch or end several."
     ),
     UserAction(
         KeyContext.AGENTS, "rename", ("N",), "rename", "Give it a name and a note that only you see.", writes=True
@@ -193,7 +198,12 @@ _ACTIONS = (
     UserAction(KeyContext.TERMINAL, "switch_view", ("t",), "conversation", _SWITCH),
     UserAction(KeyContext.TERMINAL, "run_again", ("a",), "run again", "Run an ended agent again.", writes=True),
     UserAction(
-        KeyContext.TERMINAL, "end", ("x",), "end", "End the agent, or remove an ended one. Asks first.", writes=True
+        KeyContext.TERMINAL,
+        "end",
+        ("x",),
+        "end",
+        "End this agent or all marked ones, or remove ended ones. Asks first.",
+        writes=True,
     ),
     UserAction(KeyContext.TERMINAL, "messages", ("m",), "messages", "Read this agent's messages."),
     UserAction(
@@ -215,7 +225,7 @@ _ACTIONS = (
     UserAction(KeyContext.WALL, "right", ("right", "tab"), "", "Select the next terminal."),
     UserAction(KeyContext.WALL, "up", ("up", "k"), "", "Select the terminal above."),
     UserAction(KeyContext.WALL, "down", ("down", "j"), "", "Select the terminal below."),
-    UserAction(KeyContext.WALL, "next_waiting", ("space",), "next need", "Go to the next agent who needs you."),
+    UserAction(KeyContext.WALL, "next_waiting", ("space",), "who needs you", "Go to the next agent who needs you."),
     UserAction(KeyContext.WALL, "clear_lock", ("ctrl+r",), "", _RECOVER),
     UserAction(KeyContext.WALL, "back", ("escape", "w"), "back", "Go back to the list."),
     UserAction(
@@ -337,6 +347,7 @@ _ACTIONS = (
     UserAction(KeyContext.MACHINES, "reconnect", ("R",), "reconnect", "Try to connect now."),
     UserAction(KeyContext.MACHINES, "remove", ("x",), "remove", "Take it off the list. Asks first.", writes=True),
     UserAction(KeyContext.MACHINES, "back", ("escape",), "back", "Go back to the list."),
+    UserAction(KeyContext.MACHINES, "help", ("question_mark",), "help", _KEYS_HELP),
     UserAction(KeyContext.ADD_MACHINE, "accept", ("enter",), "add", "Connect to it, and add it."),
     UserAction(KeyContext.ADD_MACHINE, "back", ("escape",), "cancel", "Add nothing."),
     UserAction(KeyContext.ACCOUNT, "accept", ("enter",), "choose", "Choose this account."),
@@ -418,6 +429,10 @@ _ACTIONS = (
     UserAction(KeyContext.DRAFTS, "back", ("escape",), "back", "Go back."),
     UserAction(KeyContext.CONFIRM, "confirm", ("y",), "", "Yes: press the button after Cancel."),
     UserAction(KeyContext.CONFIRM, "back", ("escape", "n"), "cancel", "Cancel; nothing changes."),
+    UserAction(KeyContext.CONFIRM, "down", ("down",), "more", "One line down, if the text is long."),
+    UserAction(KeyContext.CONFIRM, "up", ("up",), "", "One line up."),
+    UserAction(KeyContext.CONFIRM, "page_down", ("pagedown",), "", "One page down."),
+    UserAction(KeyContext.CONFIRM, "page_up", ("pageup",), "", "One page up."),
     UserAction(KeyContext.CONFIRM, "previous_button", ("left",), "choose", "Go to the button on the left."),
     UserAction(KeyContext.CONFIRM, "next_button", ("right",), "", "Go to the button on the right."),
     UserAction(KeyContext.CONFIRM, "press_button", ("enter",), "press", "Press the chosen button."),
@@ -518,6 +533,8 @@ _ACTIONS = (
         "Check again that its holder is dead, then clear the lock.",
         writes=True,
     ),
+    UserAction(KeyContext.CLEAR_LOCK, "previous_button", ("left",), "", "Go to the button on the left."),
+    UserAction(KeyContext.CLEAR_LOCK, "next_button", ("right",), "", "Go to the button on the right."),
     UserAction(KeyContext.HELP, "back", ("escape", "question_mark", "f1", "enter"), "close", "Close the help."),
     UserAction(KeyContext.FILTER, "accept", ("enter",), "keep filter", "Keep the filter, and go to the list."),
     UserAction(KeyContext.FILTER, "back", ("escape",), "show all", "Clear the filter."),

@@ -108,6 +108,17 @@ def format_primary_key(action: UserAction) -> str:
     return "←→" if first == "left" else first and format_key(first)
 
 
+def format_shortest_key(name: str, context: KeyContext) -> str:
+    """Return the display name of an action's shortest key, such as `y` rather than `^s`. Empty if it has none."""
+    return min(map(format_key, _keymap.get_keys(find_action(context, name))), key=len, default="")
+
+
+def find_action_name(character: str, context: KeyContext) -> str | None:
+    """Return the name of the action that a typed character runs in a context, or None if it runs none."""
+    key = "space" if character == " " else character
+    return next((action.name for action in list_active_actions(context) if key in _keymap.get_keys(action)), None)
+
+
 def key_for(name: str, context: KeyContext = KeyContext.AGENTS) -> str:
     """Return how to run an action, for a message: its first key or, if it has none, its entry in the palette."""
     keys = _keymap.get_keys(find_action(context, name))

@@ -294,11 +294,12 @@ class SotApp(App[None]):
             if self.nav.router.route_key(key):
                 return
             if isinstance(event, Key) and isinstance(screen := self.screen, BaseScreen):
+                screen.before_key(event)
                 translated = actions.translate_key_event(
                     event,
                     key_values.to_key_name(key) if key and not isinstance(key, str) else event.key,
                     screen.typing_context() or screen.active_context,
-                    in_text_field=screen.focused is not None and screen.focused.check_consume_key("a", "a"),
+                    in_text_field=screen.is_in_text_field,
                 )
                 if translated is None:
                     return

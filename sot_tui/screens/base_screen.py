@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from textual.content import Content
+    from textual.events import Key
     from textual.geometry import Size
     from textual.widget import AwaitMount
 
@@ -136,6 +137,13 @@ class BaseScreen(Screen[T]):
         del words, good
         return False
 
+    @property
+    def is_in_text_field(self) -> bool:
+        return self.focused is not None and self.focused.check_consume_key("a", "a")
+
+    def before_key(self, event: Key) -> None:
+        """Called with each key as it was pressed, before any binding or widget gets it."""
+
     async def action_act(self, name: str, key: str = "") -> None:
         """Run the named action, or show why it is refused. Keys, clicks and the palette all go through here."""
         if self.check_action_allowed(name):
@@ -221,15 +229,21 @@ class BaseScreen(Screen[T]):
             return
         if line := self.query_one_optional(KeyLine):
             where = self.active_context
-            shown = (
+            shown = [
                 action
                 for action in labelled_actions(self.typing_context() or where)
                 if action.where is not where or self.should_show_key(action.name)
-            )
+            ]
+            first = {name: rank for rank, name in enumerate(self.list_most_useful_actions())}
+            shown.sort(key=lambda action: first.get(action.name, len(first)))
             line.show(
                 (action._replace(label=self.label_for_action(action)) for action in shown),
                 () if self.typing_context() else self.leading_keys(),
             )
+
+    def list_most_useful_actions(self) -> tuple[str, ...]:
+        """Return the names of the actions whose hints come first now. The rest keep the action table's order."""
+        return ()
 
     def label_for_action(self, action: actions.UserAction) -> str:
         """Return the current label of an action's key hint."""

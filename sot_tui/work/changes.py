@@ -13,7 +13,7 @@ import time
 
 from sot_tui.agents.sessions.linked_worktrees import find_linked_worktree
 from sot_tui.base.errors import RefusedError, UnreadableError, describe_error
-from sot_tui.base.git.status import ChangedFile, GitStatus, sum_changes
+from sot_tui.base.git.status import NO_BASE, ChangedFile, GitStatus, sum_changes
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import short_hash
 from sot_tui.work import checkout, git, tree_edits
@@ -173,7 +173,7 @@ def _compare_with_base_branch(reader: GitReader, snapshot: GitSnapshot) -> GitSn
         ref = ref if ref.startswith("refs/") and reader.output_text("rev-parse", "-q", "--verify", ref) else ""
     if not ref:
         return snapshot._replace(fork=work_tree.head)
-    notes = tuple(note for note in snapshot.notes if note != checkout.NO_BASE)
+    notes = tuple(note for note in snapshot.notes if note != NO_BASE)
     commit = "" if work_tree.base else reader.output_text("rev-parse", "--verify", ref)
     comparison = landed.compare_with_target(reader, work_tree.base or commit, work_tree.head, work_tree.branch)
     snapshot = snapshot._replace(base=work_tree.base or ref.split("/", 2)[-1])

@@ -9,12 +9,13 @@ from __future__ import annotations
 import os
 
 from sot_tui.base.errors import RefusedError, UnreadableError
+from sot_tui.base.git.status import NO_BASE
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.work import worktree_hooks, worktree_journal, worktrees
 from sot_tui.work.branches import base_branch, refs
 from sot_tui.work.timed_process import GitReader
 
-NO_REPOSITORY, NO_FOLDER, NO_BASE = "no repository", "folder is gone", "no base"
+NO_REPOSITORY, NO_FOLDER = "no repository", "folder is gone"
 HALF_REMOVED = "removal not finished; run sot-tui worktree-clean"
 
 

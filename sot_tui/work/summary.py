@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from sot_tui.base.clock import format_age as format_duration, format_timestamp
-from sot_tui.base.git.status import sum_changes
+from sot_tui.base.git.status import NO_BASE, sum_changes
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.github.status_text import status_as_json
 
@@ -50,11 +50,18 @@ def format_age(at: float, now: float) -> str:
     return f"{format_duration(now - at)} ago" if now - at >= 60 else "just now"
 
 
+def describe_notes(status: GitStatus) -> list[str]:
+    """Return the notes about a checkout as users read them. The JSON output keeps the short forms."""
+    return ["no branch to merge into" if note == NO_BASE else note for note in status.notes]
+
+
 def summary_parts(status: GitStatus, now: float, pull_request: str = "") -> list[str]:
     """Return the parts of a checkout's one-line git summary, most important first."""
     amount = "" if status.totals is None else format_change_totals(status.totals)
     amount += f" ({format_age(status.at, now)})" if amount and now - status.at >= 60 else ""
-    return list(filter(None, (status.branch, amount, *status.notes, pull_request, *describe_branch_status(status))))
+    return list(
+        filter(None, (status.branch, amount, *describe_notes(status), pull_request, *describe_branch_status(status)))
+    )
 
 
 def as_json(snapshot: GitSnapshot, pull_request: PullRequestStatus) -> dict[str, object]:

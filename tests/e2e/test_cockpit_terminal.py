@@ -88,20 +88,20 @@ def test_tasks_when_walked_through_then_each_reaches_the_right_terminal(machine,
     api.shows("chose 2")
     api_is("working", "cleaning")
     terminal.shows("Nobody needs you")
-    terminal.hides("next need")
+    terminal.hides("who needs you")
 
     # Pane and wall live, and change no size; typing does.
     if has_pane:
         terminal.shows("chose 2")
-    do("w", "w wall", from_width=80)
+    do("w", "w grid view", from_width=80)
     terminal.shows(f"began at {PANES[size]}.")
     api.type("size watched\r")
     terminal.shows(f"watched at {own_size}.")
     do("Enter", "watched at")
-    terminal.shows("back to the wall")
+    terminal.shows("back to the grid")
     terminal.send("size typed\r")
     terminal.shows(f"typed at {PANES[size]}.")
-    do("F12", "back to the wall")
+    do("F12", "back to the grid")
     do("w", "esc back")
 
     # A shell opens in the agent's folder, and its exit leads back.
@@ -111,7 +111,7 @@ def test_tasks_when_walked_through_then_each_reaches_the_right_terminal(machine,
     terminal.shows(f"in {machine.project} {PANES[size]}")
     terminal.send("exit\r")
     terminal.shows("▌● Api")
-    terminal.shows("1 quiet")
+    terminal.shows("1 inactive")
 
 
 def listening(machine, terminal):

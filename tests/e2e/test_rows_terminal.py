@@ -77,7 +77,7 @@ def test_row_when_started_answered_ended_run_again_and_removed_then_each_is_seen
     terminal.shows("▌◆ Api")
     terminal.answer("rm -r build", "2", mouse=not keys)
     terminal.shows("Api chosen 2")
-    terminal.hides("next need")
+    terminal.hides("who needs you")
 
     terminal.press("x") if keys else terminal.click("x end")
     terminal.shows("End Api?")

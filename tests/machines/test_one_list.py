@@ -94,7 +94,7 @@ async def test_lost_machine_is_never_a_calm_and_takes_no_input_and_its_draft_is_
         await opened.until(lambda: opened.app.screen is opened.nav and "1 draft" in opened.says("#top"), "the list")
         assert "Nobody" not in opened.says("#top")
         assert "nobody" not in opened.app.title
-        assert " old" in opened.line_of("@atlas/api")
+        assert " as of " in opened.line_of("@atlas/api")
         await opened.pilot.press("x")
         await opened.until(lambda: "Nothing was sent" in opened.says("#message"), "the refusal")
         assert opened.app.screen is opened.nav
@@ -105,6 +105,20 @@ async def test_lost_machine_is_never_a_calm_and_takes_no_input_and_its_draft_is_
         await opened.until(lambda: "offline" not in opened.says("#top"), "it reconnects by itself")
         assert await drafts.send(drafts.list_unsent()[0])
         assert inbox(atlas.folder / "comm").count("keep me") == 1
+
+
+async def test_x_removes_the_marked_agents_of_both_machines(comm_home, atlas):
+    row = await asyncio.to_thread(atlas.row, "cat")
+    async with dashboard(comm_home, gone={"last_seen": "2020-01-01T00:00:00Z"}) as opened:
+        for key in (f"@atlas/row:{row}", "gone"):
+            await opened.until(lambda key=key: key in opened.lines.keys, key)
+            opened.nav.select(key)
+            await opened.pilot.press("plus")
+        await opened.pilot.press("x")
+        await opened.until(lambda: "@atlas" in opened.says("#confirm-lines"), "the confirmation")
+        await opened.pilot.press("left", "enter")
+        await opened.until(lambda: opened.says("#message") == "Removed 2 agents", "the result")
+        await opened.until(lambda: not {f"@atlas/row:{row}", "gone"} & set(opened.lines.keys), "both are gone")
 
 
 async def test_machine_is_added_and_removed_in_the_dashboard(comm_home, other_machines):

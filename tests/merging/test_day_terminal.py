@@ -59,7 +59,7 @@ def test_day_when_three_agents_are_reviewed_and_merged_then_every_commit_is_stil
     turn("docs", "echo draft >guide; git add guide; git commit -qm draft; git reset -q HEAD~; echo final >guide")
     turn("tax", "echo 'RATE = 3' >price.py")
     terminal.press("G")  # the one that asked about the set-up stays on top until the cursor leaves it
-    terminal.shows("3 quiet")
+    terminal.shows("3 inactive")
 
     # The changes, a comment, and a second round that shows only what is new.
     select("cart")
@@ -72,9 +72,9 @@ def test_day_when_three_agents_are_reviewed_and_merged_then_every_commit_is_stil
     terminal.press("C-s")
     assert all(words in mail("cart") for words in ("price.py", "RATE = 2", "Please test this"))
     terminal.press("Escape")
-    terminal.shows("3 quiet")
+    terminal.shows("3 inactive")
     turn("cart", f"{COMMAND} poll; echo 'assert RATE' >test.py")
-    terminal.shows("3 quiet")
+    terminal.shows("3 inactive")
     terminal.press("f")
     terminal.shows("assert RATE")
     assert not terminal.says("RATE = 2")
@@ -98,7 +98,7 @@ def test_day_when_three_agents_are_reviewed_and_merged_then_every_commit_is_stil
     terminal.press("C-s", "r")
     terminal.shows("Sent the task to alpha/tax as a message")
     turn("tax", f"{mail('tax').split('`')[1]}; echo 'RATE = 5' >price.py")
-    terminal.shows("1 quiet")
+    terminal.shows("1 inactive")
     terminal.press("M")
     terminal.shows("Conflicts None")
     terminal.press("Right", "Enter")

@@ -50,7 +50,7 @@ async def test_dialog_when_a_check_is_cancelled_fails_and_passes_then_only_the_l
 
         await opens("true")
         await opened.pilot.press("M")
-        await opened.until(lambda: "Cancel Squash" in " ".join(opened.screen_text().split()))
+        await opened.until(lambda: "Cancel (n) Squash (y)" in " ".join(opened.screen_text().split()))
         await opened.pilot.press("ctrl+s")
         await closed()
         assert opened.app.window_state.last_outcome.sentence.startswith("Squashed wt/a into main")

@@ -672,7 +672,7 @@ class Play:
         told = re.split("  +", self.says("#top").strip())
         wrong = [] if told == want else [f"top bar {told}, want {want}"]
         sections = [place[0] for handle, place in world.places.items() if handle != world.operator]
-        counts = {f"{sections.count(model.WORKING)} working", f"{sections.count(model.QUIET)} quiet"}
+        counts = {f"{sections.count(model.WORKING)} working", f"{sections.count(model.QUIET)} inactive"}
         texts = (self.lines.render_line(y).text.strip() for y, key in enumerate(self.lines._row_keys) if key is None)
         headings = {text for text in texts if re.fullmatch(r"\d+ \w+", text)}
         return wrong if headings <= counts else [*wrong, f"headings {headings}, want {counts}"]

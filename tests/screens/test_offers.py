@@ -55,10 +55,10 @@ async def test_keys_when_another_line_is_selected_then_they_are_those_of_the_lin
 @pytest.mark.parametrize(
     ("key", "first"),
     [
-        ("MyRepo-box", "enter type  space next need  n new agent  r write"),
-        ("row:ws-notes-41", "enter type  space next need  n new agent  w wall"),
-        ("row:ws-paper-52", "a run again  space next need  n new agent  w wall"),
-        ("Notes-box", "space next need  n new agent  r write  m messages"),
+        ("MyRepo-box", "enter type  space who needs you  r write"),
+        ("row:ws-notes-41", "enter type  space who needs you  n new agent"),
+        ("row:ws-paper-52", "a run again  x remove  space who needs you"),
+        ("Notes-box", "space who needs you  r write  n new agent"),
     ],
     ids=["a row", "a shell", "a run that is over", "a handle without a row"],
 )

@@ -4,6 +4,9 @@ from __future__ import annotations
 
 from sot_tui.base.light_typing import NamedTuple
 
+NO_BASE = "no base"
+"""The note for a checkout that has neither a base branch nor an upstream."""
+
 
 class ChangedFile(NamedTuple):
     """One changed file in a checkout."""

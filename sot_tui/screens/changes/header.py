@@ -50,7 +50,7 @@ def format_branch_line(loaded: LoadedDiff, viewed_marks: Collection[str], now: f
     parts = (
         status.branch,
         f"{viewed} of {len(files)} viewed" * bool(viewed),
-        *status.notes,
+        *summary.describe_notes(status),
         *summary.describe_branch_status(status),
         f"updated {summary.format_age(status.at, now)}",
     )

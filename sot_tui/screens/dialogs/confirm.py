@@ -5,14 +5,14 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from textual import on
-from textual.containers import Horizontal, Vertical
+from textual.containers import Horizontal, Vertical, VerticalScroll
 from textual.content import Content
 from textual.widgets import Button
 
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
-from sot_tui.screens.base_screen import Dialog
-from sot_tui.screens.widgets.status_lines import KeyLine
+from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
+from sot_tui.screens.widgets.status_lines import KeyLine, labelled_actions
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -23,13 +23,17 @@ _MAX_WIDTH = 72
 """Maximum width of the dialog; must match the style sheet."""
 _MAX_LINES = 4
 """Maximum number of lines for each listed consequence."""
+_FRAME_ROWS = 8
+"""Rows of the top bar, the border, the buttons, the key hints and the blank lines between them."""
 
 
-class ConfirmDialog(Dialog[int]):
+class ConfirmDialog(YesNoDialog[int]):
     """A confirmation dialog. Returns 1 for the main action, 2 for the alternative, and 0 if cancelled."""
 
     WHERE = KeyContext.CONFIRM
     AUTO_FOCUS = "#confirm-no"
+    EXTRA_ROWS = 0
+    """Rows that a subclass needs for its own widgets."""
 
     def __init__(
         self,
@@ -49,10 +53,11 @@ class ConfirmDialog(Dialog[int]):
     def compose(self) -> ComposeResult:
         with Vertical(id="confirm"):
             yield show.SafeText(show.safe_content(self._question, "b"), id="confirm-question")
-            yield show.SafeText(id="confirm-lines")
+            with VerticalScroll(id="confirm-body", can_focus=False):
+                yield show.SafeText(id="confirm-lines")
             with Horizontal(id="confirm-buttons", classes="three" if self._other_verb else ""):
-                yield Button(Content("Cancel"), id="confirm-no", compact=True)
-                yield Button(Content(self._verb), id="confirm-yes", variant="error", compact=True)
+                yield ConfirmationButton("Cancel", "back", id="confirm-no")
+                yield ConfirmationButton(self._verb, "confirm", id="confirm-yes", variant="error")
                 if self._other_verb:
                     yield Button(Content(self._other_verb), id="confirm-other", variant="error", compact=True)
             yield KeyLine(KeyContext.CONFIRM)
@@ -63,10 +68,40 @@ class ConfirmDialog(Dialog[int]):
             self.set_focus(self.get_cached_child("confirm-yes", Button))
 
     def on_resize(self) -> None:
+        """Wrap the consequences. If they are too long they scroll, so that the buttons stay visible."""
         width = self.usable_width(_MAX_WIDTH)
+        question_rows = len(list(show.wrap_text(show.sanitize(self._question), width)))
+        room = max(2, self.app.size.height - _FRAME_ROWS - question_rows - self.EXTRA_ROWS)
+        text = self._format_consequences(width)
+        if scrolls := len(text.split()) > room:
+            text = self._format_consequences(width - 1)
+        self.set_text("confirm-lines", text)
+        self._body.styles.max_height = room
+        self.get_cached_child("keys", KeyLine).show(
+            action for action in labelled_actions(self.WHERE) if scrolls or action.name != "down"
+        )
+
+    def _format_consequences(self, width: int) -> Content:
         label_cells = max(show.cell_width(label) for label, _ in self._lines) + 2
-        rows = [show.hanging_indent(label, text, width, label_cells, _MAX_LINES) for label, text in self._lines]
-        self.set_text("confirm-lines", Content("\n").join(rows))
+        return Content("\n").join(
+            show.hanging_indent(label, text, width, label_cells, _MAX_LINES) for label, text in self._lines
+        )
+
+    @property
+    def _body(self) -> VerticalScroll:
+        return self.get_cached_child("confirm-body", VerticalScroll)
+
+    def action_up(self) -> None:
+        self._body.scroll_up(animate=False)
+
+    def action_down(self) -> None:
+        self._body.scroll_down(animate=False)
+
+    def action_page_up(self) -> None:
+        self._body.scroll_page_up(animate=False)
+
+    def action_page_down(self) -> None:
+        self._body.scroll_page_down(animate=False)
 
     @on(Button.Pressed, "#confirm-no")
     def action_back(self) -> None:
@@ -87,11 +122,3 @@ class ConfirmDialog(Dialog[int]):
     def action_press_button(self) -> None:
         if isinstance(self.focused, Button):
             self.focused.press()
-
-    def action_previous_button(self) -> None:
-        """Focus the previous button."""
-        self.focus_previous("Button")
-
-    def action_next_button(self) -> None:
-        """Focus the next button."""
-        self.focus_next("Button")

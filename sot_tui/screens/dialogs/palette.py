@@ -7,6 +7,7 @@ strings, which Textual's palette would parse as markup.
 
 from __future__ import annotations
 
+import math
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -65,9 +66,15 @@ class ActionAndAgentProvider(Provider):
     async def search(self, query: str) -> Hits:
         """Yield fuzzy matches on names and, with a lower score, substring matches on descriptions."""
         matcher = self.matcher(query)
+        screen = self.screen
+        context = screen.active_context if isinstance(screen, BaseScreen) else KeyContext.EVERYWHERE
+        # Settings and messages call an action by its name, which may differ from its label.
+        named = [_format_title(action) for action in _list_actions(context) if action.name == query.strip()]
         for name, run, description in self._iter_entries(None):
             score, offsets = matcher.fuzzy_search.match(query, name)
-            if score > 0:
+            if name in named:
+                yield Hit(math.inf, _format_entry(show.safe_content(name), description), run, name)
+            elif score > 0:
                 label = show.safe_content(name)
                 for offset in offsets:
                     label = label.stylize(self.match_style or "b", offset, offset + 1)
@@ -80,19 +87,8 @@ class ActionAndAgentProvider(Provider):
         screen = self.screen
         if not isinstance(screen, BaseScreen):
             return
-        screen_actions = actions.actions_for_context(screen.active_context)
-        names = {action.name for action in screen_actions}
-        for action in (
-            *screen_actions,
-            *(general for general in actions.actions_for_context(KeyContext.EVERYWHERE) if general.name not in names),
-        ):
-            if action.takes_key:
-                continue  # it has several keys, and the palette cannot know which one is meant
-            yield (
-                f"{_action_display_name(action)}  ({actions.format_keys(action) or 'no key'})",
-                self._make_action_callback(action),
-                _describe_action(screen, action),
-            )
+        for action in _list_actions(screen.active_context):
+            yield _format_title(action), self._make_action_callback(action), _describe_action(screen, action)
         if not isinstance(screen, Dialog):
             window_state = screen.window_state
             for key, line in list(window_state.all_agents.entries.items())[:max_agents]:
@@ -113,8 +109,17 @@ def _format_entry(name: Content, description: str) -> Content:
     return Content("\n").join([name, show.safe_content(description, "not bold $faint")])
 
 
-def _action_display_name(action: UserAction) -> str:
-    return action.label or _NAMES.get(action.name) or action.name.replace("_", " ")
+def _list_actions(context: KeyContext) -> list[UserAction]:
+    """Return a context's actions and the global ones, except those that depend on which of their keys is pressed."""
+    own = actions.actions_for_context(context)
+    names = {action.name for action in own}
+    general = (action for action in actions.actions_for_context(KeyContext.EVERYWHERE) if action.name not in names)
+    return [action for action in (*own, *general) if not action.takes_key]
+
+
+def _format_title(action: UserAction) -> str:
+    name = action.label or _NAMES.get(action.name) or action.name.replace("_", " ")
+    return f"{name}  ({actions.format_keys(action) or 'no key'})"
 
 
 def _describe_action(screen: BaseScreen[object], action: UserAction) -> str:

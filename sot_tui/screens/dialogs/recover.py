@@ -27,7 +27,7 @@ from sot_tui.engine.client import (
 from sot_tui.fleet.values import EngineRole, LockPhase, LockState
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
-from sot_tui.screens.base_screen import Dialog
+from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
 from sot_tui.screens.widgets.status_lines import KeyLine, labelled_actions
 
 if TYPE_CHECKING:
@@ -40,7 +40,7 @@ _FIELD_LINES = 4
 _MAX_WIDTH = 92
 
 
-class LockRecoveryDialog(Dialog[None]):
+class LockRecoveryDialog(YesNoDialog[None]):
     """Shows the process that holds the registry lock, until this dialog or another process clears it."""
 
     WHERE = KeyContext.CLEAR_LOCK
@@ -59,8 +59,8 @@ class LockRecoveryDialog(Dialog[None]):
             yield show.SafeText(id="recover-record")
             yield show.SafeText(id="recover-what")
             with Horizontal(id="recover-buttons"):
-                yield Button(Content("Cancel"), id="recover-cancel", compact=True)
-                yield Button(Content("Clear lock"), id="recover-go", variant="error", compact=True)
+                yield ConfirmationButton("Cancel", "back", id="recover-cancel")
+                yield ConfirmationButton("Clear lock", "confirm", id="recover-go", variant="error")
             yield KeyLine(KeyContext.CLEAR_LOCK)
 
     def on_mount(self) -> None:
@@ -128,11 +128,11 @@ class LockRecoveryDialog(Dialog[None]):
         self.set_text("recover-what", self._format_explanation())
         clear_button, cancel = (
             self.get_cached_child("recover-go", Button),
-            self.get_cached_child("recover-cancel", Button),
+            self.get_cached_child("recover-cancel", ConfirmationButton),
         )
         clear_button.display = can_clear
         clear_button.disabled = self._busy
-        cancel.label = Content("Cancel" if can_clear else "Close")
+        cancel.set_text("Cancel" if can_clear else "Close")
         self.get_cached_child("keys", KeyLine).show(
             action for action in labelled_actions(KeyContext.CLEAR_LOCK) if can_clear or action.name != "confirm"
         )

@@ -104,6 +104,7 @@ class PushSetupDialog(ConfirmDialog):
     """The confirmation dialog for push notifications, with an editable ntfy address."""
 
     DEFAULT_CSS = "PushSetupDialog TextField#address { background: $foreground 10%; margin: 0 0 1 0; }"
+    EXTRA_ROWS = 2
 
     def __init__(self, window_state: WindowState, preview: PushSetupPreview) -> None:
         saved_address, source = show.sanitize(preview.saved_address), _name_machine(window_state, "from")

@@ -253,7 +253,7 @@ class AgentList(LineList):
         narrow = self.size.width < layout.BELOW_FROM
         machine = self._window_state.for_entry(line)
         if machine.outage:
-            return [LineSpan(f" {show.format_age(machine.outage.since, machine.clock())} old", "dim")]
+            return [LineSpan(f" as of {show.format_age(machine.outage.since, machine.clock())} ago", "dim")]
         fleet, now = machine.fleet, machine.now()
         mail, since = fleet.get_mail(line.agent.handle), rules.display_status(fleet, line.agent, now).since
         context = usage.format_context_usage_if_high(rules.find_session(fleet, line.agent), short=narrow)

@@ -9,7 +9,7 @@ from sot_tui.comm.names import is_handle
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.prompts import get_prompt_queue
 from sot_tui.fleet.state import NeedReason
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values import EngineRole, State
 from sot_tui.screens.actions import key_for
 from sot_tui.screens.changes import status_text
 from sot_tui.screens.conversation.values import transcript_for_agent
@@ -43,12 +43,26 @@ ON_SELECTED_MACHINE = frozenset(
 """Actions that are about a machine rather than an agent. They apply to the selected agent's machine."""
 _READING = frozenset({"scroll_back", "to_terminal", "zoom", "switch_view"})
 _NEED_TERMINAL = frozenset({"end", "run_again", "type"}) | _READING
-_FOR_MARKED = frozenset({"reply", "merge"})
+_FOR_MARKED = frozenset({"reply", "merge", "end"})
 _NEED_ADDRESS = frozenset({"messages", "copy"})
 _NEED_AGENT = _NEED_TERMINAL | {"reply", "queue", "shell", "mark", "rename", "pin", "changes", "merge", "mark_seen"}
 _NEED_AGENT |= {"feedback"}
 _NEED_LINE = _NEED_AGENT | _NEED_ADDRESS | {"open", "snooze", "answer", "details"}
 _NEED_CONNECTION = (_NEED_LINE - {"mark", "rename", "pin", "details", "copy"}) | ON_SELECTED_MACHINE
+_MOST_USEFUL = {
+    State.BLOCKED: "open next_waiting reply snooze",
+    State.DONE: "reply mark_seen changes merge open next_waiting",
+    State.ERROR: "open reply next_waiting snooze",
+    State.LIMITED: "account open next_waiting",
+    State.INTERRUPTED: "run_again open next_waiting",
+    State.WORKING: "open queue next_waiting reply changes",
+    State.WAITING: "open queue next_waiting reply changes",
+    State.IDLE: "open queue next_waiting reply changes merge",
+    State.ENDED: "run_again end changes merge",
+    State.STALE: "end messages",
+    State.YOU: "messages",
+}
+"""The actions whose hints lead the key line in each state. Hints for impossible actions are left out."""
 
 
 class ActionAvailability:
@@ -81,21 +95,9 @@ class ActionAvailability:
             return f"No conversation is shown. Press {key_for('switch_view')} to see it"
         if name == "undo" and not self._seen.can_undo:
             return "There is nothing to undo"
-        if name == "reply" and (selection.marked or self._answerer.free_text_label):
-            unreachable = [
-                marked.key
-                for marked in selection.marked
-                if not recipient_for_agent(window_state.for_entry(marked).fleet, marked)
-            ]
-            return (
-                (
-                    f"{window_state.local.format_names(unreachable)} cannot get messages yet. Press "
-                    f"{key_for('mark')} to unmark"
-                )
-                if unreachable
-                else ""
-            )
-        if name not in _NEED_LINE or (name in _FOR_MARKED and selection.marked):
+        if name in _FOR_MARKED and selection.marked:
+            return self._marked_refusal_reason(name)
+        if name not in _NEED_LINE or (name == "reply" and self._answerer.free_text_label):
             return ""
         if line is None or (line.state is State.YOU and name in _NEED_AGENT):
             return "Select an agent first"
@@ -104,6 +106,31 @@ class ActionAvailability:
             if name in _NEED_TERMINAL
             else self._agent_refusal_reason(name, line)
         )
+
+    def _marked_refusal_reason(self, name: str) -> str:
+        local, marked = self._selection.machine.local, self._selection.marked_or_selected
+        if name == "end" and all(reasons := [self.why_cannot_end(line) for line in marked]):
+            return f"No marked agent can be ended: {reasons[0]}"
+        unreachable = [
+            line.key
+            for line in marked
+            if name == "reply" and not recipient_for_agent(local.for_entry(line).fleet, line)
+        ]
+        if unreachable:
+            return f"{local.format_names(unreachable)} cannot get messages yet. Press {key_for('mark')} to unmark"
+        return ""
+
+    def why_cannot_end(self, line: AgentListEntry) -> str:
+        """Return why an agent can be neither ended nor removed, naming the agent. Empty if it can."""
+        machine = self._selection.machine.local.for_entry(line)
+        fleet, agent = machine.fleet, line.agent
+        if machine.outage:
+            return f"{line.name}: {machine.outage.explain(machine.clock())}"
+        if fleet.stance is not EngineRole.HOST:
+            return f"{line.name}: {fleet.stance_why}"
+        if rules.find_terminal(fleet, agent) or not (agent.label or rules.is_live(fleet, agent, machine.now())):
+            return ""
+        return wording.describe_location(fleet, line)
 
     def _usage_limit_refusal_reason(self, name: str) -> str:
         fleet, now, line = self._selection.machine.fleet, self._selection.machine.now(), self._selection.line
@@ -149,9 +176,7 @@ class ActionAvailability:
             is_possible = (
                 (name == "type" and self._selection.session_in_other_terminal)
                 or (name in _READING and transcript_for_agent(self._selection.machine, line))
-                or (
-                    name == "end" and not agent.label and not rules.is_live(fleet, agent, self._selection.machine.now())
-                )
+                or (name == "end" and not self.why_cannot_end(line))
                 or (name in {"scroll_back", "to_terminal"} and rules.is_terminal_on_other_machine(fleet, agent))
             )
             return "" if is_possible else wording.describe_location(fleet, line)
@@ -163,7 +188,7 @@ class ActionAvailability:
             else ""
         )
 
-    def is_suggested(self, name: str) -> bool:  # noqa: PLR0911  (one case for each action)
+    def is_suggested(self, name: str) -> bool:  # noqa: C901, PLR0911  (one case for each action)
         """Return whether a possible action is useful enough to get a key hint."""
         window_state, line, outside = (
             self._selection.machine,
@@ -177,6 +202,8 @@ class ActionAvailability:
                 return jumping.can_jump_to_tmux_pane(self._pane.app, outside)
             case "open":
                 return self._selection.can_type()
+            case "next_waiting":
+                return self._selection.find_next_waiting_agent(shown_only=True) != self._selection.key
             case "wall":
                 fleets = [machine.fleet for machine in window_state.machines.values()]
                 sessions = (session for fleet in fleets for session in fleet.sessions.values())
@@ -206,8 +233,21 @@ class ActionAvailability:
                 )
         return name != "account" or (line is not None and line.state is State.LIMITED)
 
+    def list_most_useful_actions(self) -> tuple[str, ...]:
+        """Return the names of the actions that the selected agent's state calls for, the likeliest first."""
+        line = self._selection.line
+        if self._selection.marked:
+            return ("reply", "merge", "end", "wall", "mark")
+        if line is None:
+            return ()
+        return ("undo", "feedback", "continue_agents", *_MOST_USEFUL.get(line.state, "").split())
+
     def label_for_action(self, action: UserAction) -> str:
         """Return the label of an action's key hint, adapted to its effect on the selected agent."""
+        if action.name == "end" and (marked := self._selection.marked):
+            return f"end {len(marked)} marked"
+        if action.name == "end" and self._selection.line and self._selection.line.state in {State.ENDED, State.STALE}:
+            return "remove"
         if action.name in {"open", "type"} and self._selection.session_in_other_terminal:
             return "go to pane"
         if action.name == "switch_view" and self._pane.shows_conversation:

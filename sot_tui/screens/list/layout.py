@@ -153,9 +153,7 @@ class RowArranger:
         needs, working, quiet = ([line for line in lines if line.section is section] for section in ListSection)
         for part in (working, quiet):
             if count := sum(line.key != self.uncounted for line in part):
-                part.insert(
-                    0, ListRow(ListRowKind.HEADING, part[0].section, text=f"{count} {part[0].section.name.lower()}")
-                )
+                part.insert(0, ListRow(ListRowKind.HEADING, part[0].section, text=f"{count} {part[0].section.label}"))
         rest = working + quiet
         if len(needs) + len(rest) <= height:
             needs = [need._replace(rows=max(need.rows, 1 + narrow)) for need in needs]
@@ -189,7 +187,7 @@ class RowArranger:
         parts = []
         for section, count in sorted(counts.items()):
             more = "more " if section is hidden[0].section and hidden[0].key else ""
-            label = f"need{'s' * (count == 1)} you" if section is ListSection.NEEDS else section.name.lower()
+            label = f"need{'s' * (count == 1)} you" if section is ListSection.NEEDS else section.label
             parts.append(f"{count} {more}{label}")
         nearest = next((slot.key for slot in hidden if slot.key), "")
         return ListRow(

@@ -1,14 +1,13 @@
-"""Starts an agent or a shell, ends one, or runs it again."""
+"""Starts an agent or a shell, or runs an ended agent again."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.client import EndRow, GetResumeCommand, OpenShell, RemoveStaleHandle, ResumeRow
+from sot_tui.engine.client import GetResumeCommand, OpenShell, ResumeRow
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.state import work_folder
 from sot_tui.fleet.values import State
-from sot_tui.screens.actions import key_for
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.dialogs.spawn import StartAgentDialog
 from sot_tui.screens.list import wording
@@ -49,25 +48,6 @@ async def open_shell(
     else:
         focus.ignore_keys_until_pause()
         window_state.show_error(outcome.sentence)
-
-
-async def end_agent(screen: BaseScreen[None], line: AgentListEntry) -> None:
-    """End an agent, or remove one that has ended or is offline. Asks first."""
-    window_state = screen.window_state.for_entry(line)
-    row = rules.find_terminal(window_state.fleet, line.agent)
-    verbs = ("End", "End and remove") if row is not None and not rules.describe_how_program_ended(row) else ("Remove",)
-    facts = wording.describe_ending_an_agent(window_state.fleet, line, window_state.now())
-    if choice := await screen.push_and_wait(
-        ConfirmDialog(window_state, f"{verbs[0]} {line.label.heading}?", facts, *verbs)
-    ):
-        remove = choice == len(verbs)
-        outcome = await window_state.client.run_command(
-            EndRow(row.id, remove) if row else RemoveStaleHandle(line.agent.handle)
-        )
-        window_state.show_success_or_error(
-            outcome,
-            f"Removed {line.name}" if remove else f"Ended {line.name}. Press {key_for('run_again')} to run it again",
-        )
 
 
 async def run_again(screen: BaseScreen[None], line: AgentListEntry, size: Callable[[], tuple[int, int]]) -> None:

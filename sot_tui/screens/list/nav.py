@@ -160,12 +160,19 @@ class NavScreen(BaseScreen[None]):
     def refusal_reason(self, name: str) -> str:
         machine = self.selection.machine
         is_read_only_there = machine.machine and not machine.outage and machine.fleet.stance is not EngineRole.HOST
-        if is_read_only_there and find_action(self.WHERE, name).writes:
+        if (
+            is_read_only_there
+            and find_action(self.WHERE, name).writes
+            and not (name == "end" and self.selection.marked)
+        ):
             return f"{machine.machine}: {machine.fleet.stance_why}"
         return super().refusal_reason(name) or self._availability.refusal_reason(name)
 
     def should_show_key(self, name: str) -> bool:
         return self._availability.is_suggested(name) and super().should_show_key(name)
+
+    def list_most_useful_actions(self) -> tuple[str, ...]:
+        return self._availability.list_most_useful_actions() if self.list_has_focus() else ()
 
     def label_for_action(self, action: UserAction) -> str:
         return self._availability.label_for_action(action)
@@ -179,7 +186,7 @@ class NavScreen(BaseScreen[None]):
             super().update_key_line()
             return
         keys = " or ".join(map(reserved_keys.format_key, self.window_state.keys.leave_keys)) or "click here:"
-        back = format_key_hint(keys, f"back to the {'wall' if self.terminal.origin.wall else 'list'}")
+        back = format_key_hint(keys, f"back to the {'grid' if self.terminal.origin.wall else 'list'}")
         rest = Content.styled(f"every other key goes to the {rules.program_kind(self.pane.view.row)}", "$faint")
         fits = back.cell_length + rest.cell_length + 4 <= self.app.size.width
         self.get_cached_child("keys", KeyLine).show((), [(back, "screen.leave"), GAP, *[(rest, ""), GAP] * fits])
@@ -223,7 +230,7 @@ class NavScreen(BaseScreen[None]):
 
     @on(AgentList.Counted)
     def _section_heading_clicked(self, event: AgentList.Counted) -> None:
-        self.show_counted_items(event.section.name.lower())
+        self.show_counted_items(event.section.label)
 
     def show_counted_items(self, what: str) -> None:
         """Show what a clicked count refers to: the user's messages, the drafts, or one section of the list."""
@@ -485,9 +492,9 @@ class NavScreen(BaseScreen[None]):
 
     @work(group="leave", exit_on_error=False)
     async def action_end(self) -> None:
-        from sot_tui.screens.list import lifecycle
+        from sot_tui.screens.list import ending
 
-        await lifecycle.end_agent(self, self.selection.require_entry())
+        await ending.end_agents(self, self.selection.marked_or_selected, self._availability.why_cannot_end)
 
     @work(group=OPENING, exit_on_error=False)
     async def action_run_again(self) -> None:
@@ -535,8 +542,7 @@ class NavScreen(BaseScreen[None]):
     def action_merge(self) -> None:
         from sot_tui.screens.merging.opening import open_merge_dialog
 
-        marked = sorted(self.selection.marked, key=lambda line: line.sort_key)
-        open_merge_dialog(self.app, self.window_state, marked or [self.selection.require_entry()])
+        open_merge_dialog(self.app, self.window_state, self.selection.marked_or_selected)
 
     def action_feedback(self) -> None:
         from sot_tui.screens.pulls.feedback_dialog import FeedbackDialog

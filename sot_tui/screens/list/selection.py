@@ -85,13 +85,18 @@ class AgentSelection:
         """The entries that the user has marked with `+`."""
         return [line for line in map(self._window_state.find_entry, self._window_state.marked) if line]
 
+    @property
+    def marked_or_selected(self) -> list[AgentListEntry]:
+        """The marked entries in list order or, if there are none, the selected one."""
+        return sorted(self.marked, key=lambda line: line.sort_key) or [self.require_entry()]
+
     def toggle_mark(self) -> None:
         self._window_state.marked ^= {self.identity}
         self.lines.repaint()
         count = len(self._window_state.marked)
         self._window_state.show_success(
             f"{count} marked: {key_for('reply')} writes to them, {key_for('wall')} shows them, "
-            f"{key_for('merge')} merges them, {key_for('back')} unmarks"
+            f"{key_for('merge')} merges them, {key_for('end')} ends them, {key_for('back')} unmarks"
             if count
             else "Nothing is marked"
         )

@@ -21,7 +21,6 @@ from sot_tui.fleet import explanation, state as rules
 from sot_tui.fleet.evidence import REGISTRY
 from sot_tui.fleet.labels import SEPARATOR
 from sot_tui.fleet.overview import STATE_LABELS
-from sot_tui.fleet.prompts import get_prompt_queue
 from sot_tui.fleet.state import (
     MISSING_REGISTRY_ADVICE,
     REGISTRY_UNREADABLE,
@@ -272,27 +271,6 @@ def format_recent_messages(recent: Sequence[InboxMessage], now: float, width: in
         )
         lines.append(Content.assemble((sender, "$second"), text, (when, "$faint")))
     return _LINES.join(lines)
-
-
-def describe_ending_an_agent(fleet: Fleet, line: AgentListEntry, now: float) -> tuple[tuple[str, str], ...]:
-    """Return the (label, text) pairs that explain what ending or removing an agent stops, removes and keeps."""
-    row, unread = rules.find_terminal(fleet, line.agent), fleet.get_mail(line.agent.handle).unread
-    mail = "" if line.agent.label else f" and its messages ({unread} unread)" if unread else " and its messages"
-    recording = "" if row is None else ", its recording" if mail else " and its recording"
-    facts = [("Now", format_status(fleet, line, now))]
-    if row is not None and not rules.describe_how_program_ended(row):
-        shell = ", including its shell" * any(other.beside == row.id for other in fleet.rows.values())
-        facts.append(
-            (
-                "End",
-                f"Stops {rules.program_name(row)} in {row.root} and all it started{shell}. You can run it again.",
-            )
-        )
-    facts.append(("Remove", "Takes it off the list." if row else "Takes it off the list until it joins again."))
-    facts.append(("Kept", f"Its files{recording}{mail}."))
-    if queued := len(get_prompt_queue(fleet, line.agent).prompts):
-        facts.append(("Queue", f"Removing it moves {show.pluralize(queued, 'queued prompt')} to the drafts."))
-    return tuple(facts)
 
 
 def format_role_banner(fleet: Fleet) -> Content:

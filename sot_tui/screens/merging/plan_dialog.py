@@ -18,7 +18,8 @@ from sot_tui.engine.client import CancelMerges, CommandOutcome, MergeOutput, Pla
 from sot_tui.fleet.merges import MergeState
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
-from sot_tui.screens.base_screen import OPENING, Dialog
+from sot_tui.screens.base_screen import OPENING
+from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
 from sot_tui.screens.merging import follow_up
 from sot_tui.screens.merging.form import MergeForm
 from sot_tui.screens.merging.proposal import VERBS, MergeProposal
@@ -42,7 +43,7 @@ _PLANNING = "Trying the merge …"
 _CHANGES_PLAN = frozenset({"confirm", "reply", "method", "reload", "target", "commit", "undo"})
 
 
-class MergeDialog(Dialog[bool]):
+class MergeDialog(YesNoDialog[bool]):
     """Plans the merge of agents' branches on one machine. Returns True if it closes with the merges queued."""
 
     WHERE = KeyContext.MERGE
@@ -79,8 +80,8 @@ class MergeDialog(Dialog[bool]):
                 yield show.SafeText(id="merge-facts")
             yield show.SafeText(id="merge-result")
             with Horizontal(id="merge-buttons"):
-                yield Button(Content("Cancel"), id="merge-back", compact=True)
-                yield Button(Content("Merge"), id="merge-confirm", variant="primary", compact=True)
+                yield ConfirmationButton("Cancel", "back", id="merge-back")
+                yield ConfirmationButton("Merge", "confirm", id="merge-confirm", variant="primary")
                 yield Button(Content("Ask agent"), id="merge-reply", compact=True)
                 yield Button(Content("Run in background"), id="merge-background", compact=True)
             yield KeyLine(KeyContext.MERGE)
@@ -260,7 +261,9 @@ class MergeDialog(Dialog[bool]):
             if button.has_focus and not is_possible:
                 self.set_focus(None)  # a second Enter must not land on Cancel
             button.display = is_possible
-            if str(button.label) != label:
+            if isinstance(button, ConfirmationButton):
+                button.set_text(label)
+            elif str(button.label) != label:
                 button.label = Content(label)
                 button.refresh(layout=True)
         self.update_key_line()

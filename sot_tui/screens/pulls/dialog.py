@@ -18,7 +18,7 @@ from textual.widgets import Button, Input
 from sot_tui.engine.client import CancelPullRequestJob, CommandOutcome, PlanPullRequest, RunPullRequestStep
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_for
-from sot_tui.screens.base_screen import Dialog
+from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
 from sot_tui.screens.merging import follow_up
 from sot_tui.screens.messages.compose import SanitizedTextArea
 from sot_tui.screens.pulls import jobs
@@ -49,7 +49,7 @@ _CHOICES = {
 _STEP_WORDS = {"Setting up": "Running the set-up", "Checking": "Running the check", "Cleaning up": "Cleaning up"}
 
 
-class PullRequestDialog(Dialog[None]):
+class PullRequestDialog(YesNoDialog[None]):
     """Opens, updates or merges one agent's pull request, or cleans up after it."""
 
     WHERE = KeyContext.PULL_REQUEST
@@ -87,8 +87,8 @@ class PullRequestDialog(Dialog[None]):
                 yield labelled(name, group)
             yield show.SafeText(id="pull-status")
             with Horizontal(classes="pull-buttons"):
-                yield Button(Content("Cancel"), id="pull-back", compact=True)
-                yield Button(Content("Push"), id="pull-confirm", variant="primary", compact=True)
+                yield ConfirmationButton("Cancel", "back", id="pull-back")
+                yield ConfirmationButton("Push", "confirm", id="pull-confirm", variant="primary")
                 yield Button(Content("Ask agent"), id="pull-reply", compact=True)
             yield KeyLine(KeyContext.PULL_REQUEST)
 
@@ -194,10 +194,8 @@ class PullRequestDialog(Dialog[None]):
             if button.has_focus and is_refused:
                 self.set_focus(None)  # a second Enter must not land on Cancel
             button.display = not is_refused
-        start = self.get_cached_child("pull-confirm", Button)
-        if self._plan and str(start.label) != self._plan.button:
-            start.label = Content(self._plan.button)
-            start.refresh(layout=True)
+        if self._plan:
+            self.get_cached_child("pull-confirm", ConfirmationButton).set_text(self._plan.button)
         self.update_key_line()
 
     # -- actions -------------------------------------------------------------------------------------------------------
@@ -264,12 +262,6 @@ class PullRequestDialog(Dialog[None]):
         self.dismiss()
         if self._merge_locally:
             self._merge_locally()
-
-    def action_previous_button(self) -> None:
-        self.focus_previous("Button")
-
-    def action_next_button(self) -> None:
-        self.focus_next("Button")
 
     def action_up(self) -> None:
         self.focus_previous()

@@ -16,7 +16,7 @@ from textual.widgets import Button
 from sot_tui.engine.client import CommandOutcome, MarkFeedbackHandled, ReadPullRequestFeedback
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
-from sot_tui.screens.base_screen import Dialog
+from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
 from sot_tui.screens.merging import follow_up
 from sot_tui.screens.pulls import jobs
 from sot_tui.screens.pulls.paged_text import PagedText
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 _MAX_WIDTH, _STATUS_LINES = 110, 3
 
 
-class FeedbackDialog(Dialog[None]):
+class FeedbackDialog(YesNoDialog[None]):
     """Lets the user read a pull request's feedback, and then send it to the agent, copy it or dismiss it."""
 
     WHERE = KeyContext.FEEDBACK
@@ -52,9 +52,9 @@ class FeedbackDialog(Dialog[None]):
             yield PagedText(id="feedback-text")
             yield show.SafeText(Content.styled("Asking GitHub …", "$second"), id="feedback-status")
             with Horizontal(classes="pull-buttons"):
-                yield Button(Content("Cancel"), id="feedback-back", compact=True)
+                yield ConfirmationButton("Cancel", "back", id="feedback-back")
                 yield Button(Content("Mark seen"), id="feedback-mark_seen", compact=True)
-                yield Button(Content("Send"), id="feedback-confirm", variant="primary", compact=True)
+                yield ConfirmationButton("Send", "confirm", id="feedback-confirm", variant="primary")
             yield KeyLine(KeyContext.FEEDBACK)
 
     def on_mount(self) -> None:
@@ -130,12 +130,6 @@ class FeedbackDialog(Dialog[None]):
         if self._feedback:
             self.app.copy_to_clipboard(self._feedback.text)
             self._show_status(show.format_clipboard_notice("the prompt"), is_error=False)
-
-    def action_previous_button(self) -> None:
-        self.focus_previous("Button")
-
-    def action_next_button(self) -> None:
-        self.focus_next("Button")
 
     def action_up(self) -> None:
         self.get_cached_child("feedback-text", PagedText).scroll_up(animate=False)

@@ -51,6 +51,12 @@ class AgentQuestion(NamedTuple):
         return next((answer for answer in self.answers if answer.key == key), None)
 
     @property
+    def listed_answers(self) -> tuple[AnswerOption, ...]:
+        """The answers to display. 0 always refuses, but is left out if the agent offers a No of its own."""
+        has_own_no = any(answer.effect == effects.DENY and answer.key != NO_KEY for answer in self.answers)
+        return tuple(answer for answer in self.answers if not (has_own_no and answer.key == NO_KEY))
+
+    @property
     def number_keys(self) -> tuple[str, ...]:
         """The digit keys that have an answer, except 0."""
         return tuple(answer.key for answer in self.answers if answer.key.isdecimal() and answer.key != NO_KEY)

@@ -101,7 +101,7 @@ def render_answers(question: AgentQuestion, width: int, ticks: Collection[str] =
     if not question.answers:
         return [QuestionRow(_prefix_with_key("enter", Content("Answer it in its terminal")), TERMINAL_KEY)]
     rows: list[QuestionRow] = []
-    for answer in question.answers:
+    for answer in question.listed_answers:
         if answer.key == SUBMIT_KEY:
             label = f"Submit {len(ticks)} ticked" if ticks else "Submit, once something is ticked"
             rows.append(
@@ -136,13 +136,18 @@ def render_footer(question: AgentQuestion, width: int) -> list[QuestionRow]:
     """Render the rows below an agent's own dialog: extra answer keys, and which answers need confirmation."""
     if question.dialog and question.dialog.labels:
         return render_answers(question, width)
-    rows = render_answers(question._replace(answers=question.answers[-1:]), width)
+    lacks_no = question.listed_answers == question.answers
+    rows = render_answers(question._replace(answers=question.answers[-1:]), width) if lacks_no else []
     warnings = ", ".join(
         f"{key_for_answer(answer.key)} {answer.warning}" for answer in question.answers if answer.warning
     )
     if not warnings:
-        return rows
+        return rows or [
+            QuestionRow(Content(_INDENT))
+        ]  # the pane tells by the footer whether the dialog's end is visible
     note = Content.styled(f"({warnings}: needs confirming)", "i $warning")
+    if not rows:
+        return [QuestionRow(Content(_INDENT) + note)]
     joined = rows[0].content + "    " + note
     return (
         [QuestionRow(joined, NO_KEY, rows[0].content.cell_length)]

@@ -109,7 +109,7 @@ class RequestView(show.SafeText):
     def shows_answers(self) -> bool:
         """Whether all answers are on the screen."""
         shown = {row.key for row in self._visible}
-        return self._question is not None and all(answer.key in shown for answer in self._question.answers)
+        return self._question is not None and all(answer.key in shown for answer in self._question.listed_answers)
 
     def mark_seen(self) -> None:
         """Record the question's visible rows as read, unless rows above them were skipped. Call after drawing."""

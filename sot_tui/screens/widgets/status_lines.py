@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from itertools import accumulate
+from typing import TYPE_CHECKING, NamedTuple
 
 from textual.content import Content
 from textual.screen import Screen
@@ -116,44 +117,52 @@ class KeyLine(show.Buttons):
             self.on_resize()
 
     def on_resize(self) -> None:
-        parts = list(self._lead)
         # Fall back to the window's width before the first layout, so that the first frame has key hints.
         width = self.content_size.width or (self.app.size.width - self.gutter.width) * isinstance(self.parent, Screen)
-        for action in self._actions_that_fit(width - sum(text.cell_length for text, _ in parts)):
-            parts += [
-                (
-                    format_key_hint(actions.format_primary_key(action), action.label),
-                    actions.qualified_action_string(action),
-                ),
-                GAP,
-            ]
-        self.set_buttons(parts[:-1])
+        room = width + _GAP  # the last hint needs no gap after it
+        hints = [
+            _KeyHint(action, format_key_hint(key, action.label))
+            for action in self._shown
+            if (key := actions.format_primary_key(action))
+        ]
+        parts = _keep_groups_that_fit(
+            self._lead, room - sum(hint.cells for hint in hints if hint.action.name == "help")
+        )
+        for hint in _choose_hints(hints, room - sum(text.cell_length for text, _ in parts)):
+            parts += [(hint.text, actions.qualified_action_string(hint.action)), GAP]
+        self.set_buttons([*parts[:-1], (parts[-1][0].rstrip(), parts[-1][1])] if parts else [])
 
     on_mount = on_resize
 
-    def _actions_that_fit(self, width: int) -> list[actions.UserAction]:
-        """Return the actions whose hints fit the width, in their original order. `_hint_priority` picks them."""
-        remaining = width + _GAP
-        included: set[int] = set()
-        for index in sorted(range(len(self._shown)), key=lambda index: _hint_priority(self._shown[index])):
-            action = self._shown[index]
-            if not actions.format_primary_key(action):
-                continue
-            needed = show.cell_width(f"{actions.format_primary_key(action)} {action.label}") + _GAP
-            if needed > remaining:
-                break  # never show a lower-priority hint in place of a higher-priority one
-            remaining -= needed
-            included.add(index)
-        return [action for index, action in enumerate(self._shown) if index in included]
+
+class _KeyHint(NamedTuple):
+    action: actions.UserAction
+    text: Content
+
+    @property
+    def cells(self) -> int:
+        return self.text.cell_length + _GAP
 
 
-def _hint_priority(action: actions.UserAction) -> int:
-    """Return a hint's priority, lowest first: global keys such as help and quit, then back, then the rest."""
-    is_general = action.where is actions.KeyContext.EVERYWHERE or (action.where, action.name) == (
-        actions.KeyContext.QUEUE,
-        "help",
+def _keep_groups_that_fit(lead: list[tuple[Content, str]], room: int) -> list[tuple[Content, str]]:
+    """Return the start of `lead` that fits. It is cut only after a part without an action, which ends a group."""
+    ends = accumulate(text.cell_length for text, _ in lead)
+    cuts = (
+        count for count, (end, (_, action)) in enumerate(zip(ends, lead, strict=True), 1) if end <= room and not action
     )
-    return 0 if is_general else 1 if action.name == "back" else 2
+    return lead[: max(cuts, default=0)]
+
+
+def _choose_hints(hints: list[_KeyHint], room: int) -> list[_KeyHint]:
+    """Return the hints that fit, in their original order. Help, back, the first two hints and quit get room first."""
+    names = ["help", "back", *(hint.action.name for hint in hints[:2]), "quit", *(hint.action.name for hint in hints)]
+    chosen = []
+    for hint in sorted(hints, key=lambda hint: names.index(hint.action.name)):
+        if hint.cells > room:
+            break  # never show a less useful hint in place of a more useful one
+        room -= hint.cells
+        chosen.append(hint.action)
+    return [hint for hint in hints if hint.action in chosen]
 
 
 _GAP = 2

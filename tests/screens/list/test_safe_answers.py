@@ -104,7 +104,8 @@ async def test_zero_refuses_a_dialog_on_a_screen(size):
 async def test_zero_refuses_on_the_full_screen():
     async with cockpit(door(**PLAN), (80, 24)) as one:
         await press(one, "2")
-        assert "0  No" in one.says("#whole-text")
+        assert "3  No, keep planning" in one.says("#whole-text")
+        assert "0  No" not in one.says("#whole-text")
         await press(one, "0")
         assert sent(one) == [(0,)]
 
@@ -188,9 +189,10 @@ CLICKS = pytest.mark.parametrize(
     ("scene", "words", "answer"),
     [
         (door, "1  Yes", (1,)),
-        (door, "0  No", (0,)),
+        (door, "3  No", (3,)),
+        (lambda: door(**PARTS), "0  No", (0,)),
         (lambda: {"api": "? make"}, "3. No, and", "3"),
-        (lambda: {"api": "? make"}, "0  No", "0"),
+        (lambda: {"api": "? make"}, "0 no", "0"),
     ],
 )
 

@@ -163,7 +163,7 @@ async def test_next_when_asked_then_goes_round_who_needs_a_person_and_views_nobo
         needed = list(opened.lines.keys[:2])
         seen = []
         for _ in range(3):
-            await opened.act(way, "space", "next need")
+            await opened.act(way, "space", "who needs you")
             await opened.pilot.pause()
             seen.append(opened.lines.selected)
         assert set(needed) == {"asks", "ready"}
@@ -171,7 +171,7 @@ async def test_next_when_asked_then_goes_round_who_needs_a_person_and_views_nobo
         assert entry(home, "ready")["done"] is True
         put(comm_home, asks=WORKING, ready=WORKING)
         await opened.until(lambda: "Nobody needs you" in opened.says("#top"))
-        await refused(opened, "space", "next need")
+        await refused(opened, "space", "who needs you")
         await opened.until(lambda: opened.says("#message") == "Nobody needs you")
 
 

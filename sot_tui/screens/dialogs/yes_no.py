@@ -1,0 +1,130 @@
+"""What all confirmations share: `y` and `n`, buttons that name those keys, and arrow keys that move between buttons.
+
+`y` is also a letter, and text meant for an agent may land in the list, where `x` or `M` opens a confirmation. So `y`
+confirms only if it looks like an answer to the question rather than part of a word.
+"""
+
+from __future__ import annotations
+
+import math
+from typing import TYPE_CHECKING, TypeVar
+
+from textual.content import Content
+from textual.widgets import Button
+
+from sot_tui.screens import actions
+from sot_tui.screens.base_screen import Dialog
+from sot_tui.screens.list.terminal_focus import PAUSE_SECS
+from sot_tui.screens.requests import guards
+
+if TYPE_CHECKING:
+    from textual.events import Key, Show
+    from textual.timer import Timer
+    from textual.widgets.button import ButtonVariant
+
+    from sot_tui.screens.window_state import WindowState
+
+T = TypeVar("T")
+
+NEXT_LETTER_SECS = 0.3
+"""A `y` pressed just after the question appeared waits this long, and is dropped if another key follows."""
+
+
+class ConfirmationButton(Button):
+    """The button for a dialog's `confirm` or `back` action. Its label ends in the action's key, as in `Cancel (n)`."""
+
+    def __init__(self, text: str, action_name: str, *, id: str, variant: ButtonVariant = "default") -> None:  # noqa: A002  (Textual's name)
+        super().__init__(Content(text), variant, id=id, compact=True)
+        self._text, self.action_name = text, action_name
+        self.shown_at = math.inf
+        """When the button last appeared, by the monotonic clock."""
+
+    def on_show(self, event: Show) -> None:
+        self.shown_at = event.time
+
+    def on_hide(self) -> None:
+        self.shown_at = math.inf
+
+    def set_text(self, text: str) -> None:
+        self._text = text
+        self.update_label()
+
+    def update_label(self) -> None:
+        """Show the key in effect. While a text field would take it, show padding instead, so that no button moves."""
+        screen = self.screen if self.is_attached else None
+        if not isinstance(screen, Dialog):
+            return  # the dialog is closing
+        key = actions.format_shortest_key(self.action_name, screen.WHERE)
+        label = f"{self._text} ({key})" if key else self._text
+        if len(key) == 1 and screen.is_in_text_field:
+            label = self._text.center(len(label))
+        if self.label.plain != label:
+            self.label = Content(label)
+            self.refresh(layout=True)
+
+    on_mount = update_label
+
+
+class YesNoDialog(Dialog[T]):
+    """Base class of every dialog that asks for confirmation. It needs a `ConfirmationButton` for `confirm`."""
+
+    def __init__(self, window_state: WindowState) -> None:
+        super().__init__(window_state)
+        self._letter_at = self._stray_text_at = -math.inf
+        """When the last character was typed, and the last one that means nothing in this dialog or follows such."""
+        self._delayed_yes: Timer | None = None
+
+    def before_key(self, event: Key) -> None:
+        """Record what tells typed text from an answer."""
+        if self._delayed_yes is not None:
+            self._delayed_yes.stop()
+            self._delayed_yes, self._stray_text_at = None, event.time
+            self._ask_to_press_again()
+        if event.is_printable and event.character and not self.is_in_text_field:
+            self._letter_at = event.time
+            name = actions.find_action_name(event.character, self.WHERE)
+            if name is None or (name != "confirm" and event.time - self._stray_text_at < PAUSE_SECS):
+                self._stray_text_at = event.time
+
+    async def action_act(self, name: str, key: str = "") -> None:
+        """Run an action, but confirm by a letter key only if the letter cannot be part of typed text."""
+        state = self.window_state
+        if name != "confirm" or state.typed_at != self._letter_at or self.refusal_reason(name):
+            await super().action_act(name, key)
+            return
+        shown_at = next(button.shown_at for button in self.query(ConfirmationButton) if button.action_name == name)
+        if state.typed_at - state.screen_lag < shown_at or state.typed_at - self._stray_text_at < PAUSE_SECS:
+            self._stray_text_at = -math.inf  # so that pressing it again works at once
+            self._ask_to_press_again()
+        elif guards.is_too_soon_to_answer(state, shown_at):
+            self._delayed_yes = self.set_timer(NEXT_LETTER_SECS, self._confirm_after_pause)
+        else:
+            await self._confirm()
+
+    async def _confirm_after_pause(self) -> None:
+        if self._delayed_yes is not None and self.is_active:
+            self._delayed_yes = None
+            self.call_later(self._confirm)
+
+    async def _confirm(self) -> None:
+        self._show_on_border("")
+        await super().action_act("confirm")
+
+    def _ask_to_press_again(self) -> None:
+        self._show_on_border(f"Typed ahead? Press {actions.format_shortest_key('confirm', self.WHERE)} again")
+
+    def _show_on_border(self, text: str) -> None:
+        for frame in self.query("YesNoDialog > Vertical"):
+            frame.border_subtitle = Content(text) if text else None
+
+    def update_key_line(self) -> None:
+        """Update the keys named on the buttons too."""
+        super().update_key_line()
+        for button in self.query(ConfirmationButton) if self.is_open else ():
+            button.update_label()
+
+    def action_previous_button(self) -> None:
+        self.focus_previous("Button")
+
+    def action_next_button(self) -> None:
+        self.focus_next("Button")

@@ -1,0 +1,177 @@
+"""Ends or removes the selected agent, or all marked ones, after one confirmation that says what stays on disk."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from typing import TYPE_CHECKING
+
+from sot_tui.base import paths
+from sot_tui.base.light_typing import NamedTuple
+from sot_tui.engine.client import CommandOutcome, EndRow, RemoveStaleHandle
+from sot_tui.fleet import state as rules
+from sot_tui.fleet.prompts import get_prompt_queue
+from sot_tui.screens import show
+from sot_tui.screens.actions import key_for
+from sot_tui.screens.changes import status_text
+from sot_tui.screens.dialogs.confirm import ConfirmDialog
+from sot_tui.screens.list import wording
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.fleet.values import RowSnapshot
+    from sot_tui.screens.base_screen import BaseScreen
+    from sot_tui.screens.window_state import WindowState
+
+
+class _AgentToEnd(NamedTuple):
+    """An agent as it was when the confirmation opened."""
+
+    machine: WindowState
+    entry: AgentListEntry
+    terminal: RowSnapshot | None
+
+    @property
+    def is_running(self) -> bool:
+        return self.terminal is not None and not rules.describe_how_program_ended(self.terminal)
+
+    @property
+    def status(self) -> str:
+        return wording.format_status(self.machine.fleet, self.entry, self.machine.now())
+
+    @property
+    def has_side_shell(self) -> bool:
+        terminal = self.terminal
+        return terminal is not None and any(other.beside == terminal.id for other in self.machine.fleet.rows.values())
+
+
+def _look_up(window_state: WindowState, entry: AgentListEntry) -> _AgentToEnd:
+    machine = window_state.for_entry(entry)
+    return _AgentToEnd(machine, entry, rules.find_terminal(machine.fleet, entry.agent))
+
+
+async def end_agents(
+    screen: BaseScreen[None], entries: Sequence[AgentListEntry], why_not: Callable[[AgentListEntry], str]
+) -> None:
+    """Ask once, and then end or remove the agents. Those for which `why_not` gives a reason are listed as skipped."""
+    window_state = screen.window_state
+    agents = [_look_up(window_state, entry) for entry in entries if not why_not(entry)]
+    skipped = [("Skipped", reason) for reason in map(why_not, entries) if reason]
+    if not agents:
+        return
+    verbs = ("End", "End and remove") if any(agent.is_running for agent in agents) else ("Remove",)
+    if agents[1:]:
+        subject, facts = f"{len(agents)} marked agents", _describe_several(agents)
+    else:
+        subject, facts = agents[0].entry.label.heading, _describe_one(agents[0])
+    dialog = ConfirmDialog(window_state, f"{verbs[0]} {subject}?", (*facts, *skipped), *verbs)
+    if choice := await screen.push_and_wait(dialog):
+        remove = choice == len(verbs)
+        await _end_and_report(window_state, [agent for agent in agents if remove or agent.is_running], remove=remove)
+        screen.fleet_changed()
+
+
+async def _end_and_report(window_state: WindowState, agents: Sequence[_AgentToEnd], *, remove: bool) -> None:
+    """End the agents, and unmark those that ended. One failure does not stop the others."""
+    ended, errors = [], []
+    shells = [agent for agent in agents if agent.terminal and agent.terminal.beside]
+    # Side shells go first, because ending their agent would remove them.
+    for group in (shells, [agent for agent in agents if agent not in shells]):
+        outcomes = await asyncio.gather(*(_end_agent(agent, remove=remove) for agent in group))
+        for agent, outcome in zip(group, outcomes, strict=True):
+            if outcome.good:
+                ended.append(agent.entry.name)
+                window_state.marked.discard(agent.entry.identity)
+            else:
+                errors.append(f"{agent.entry.name}: {outcome.sentence}" if agents[1:] else outcome.sentence)
+    done = f"{'Removed' if remove else 'Ended'} {f'{len(ended)} agents' if ended[1:] else ''.join(ended)}"
+    if errors:
+        window_state.show_error(". ".join([done] * bool(ended) + errors))
+    elif remove:
+        window_state.show_success(done)
+    else:
+        window_state.show_success(f"{done}. Press {key_for('run_again')} to run {'one' if ended[1:] else 'it'} again")
+
+
+async def _end_agent(agent: _AgentToEnd, *, remove: bool) -> CommandOutcome:
+    if agent.terminal is None:
+        return await agent.machine.client.run_command(RemoveStaleHandle(agent.entry.agent.handle))
+    current = agent.machine.fleet.rows.get(agent.terminal.id)
+    if not agent.is_running and agent._replace(terminal=current).is_running:
+        return CommandOutcome.failure("It is running again, so it was not removed")
+    return await agent.machine.client.run_command(EndRow(agent.terminal.id, remove))
+
+
+def _describe_one(agent: _AgentToEnd) -> list[tuple[str, str]]:
+    facts = [("Now", agent.status)]
+    if agent.terminal and agent.is_running:
+        shell = ", including its shell" * agent.has_side_shell
+        facts.append(
+            ("End", f"Stops {rules.program_name(agent.terminal)} and all it started{shell}. You can run it again.")
+        )
+    shell = ", and closes its shell" * (agent.has_side_shell and not agent.is_running)
+    facts += [
+        ("Remove", f"Takes it off the list{shell if agent.terminal else ' until it joins again'}."),
+        ("On disk", f"Nothing is deleted: {_describe_folder(agent)}."),
+    ]
+    if records := _list_kept_records(agent):
+        facts.append(("Also kept", f"Its {records}."))
+    return facts + _describe_queued_prompts([agent])
+
+
+def _describe_several(agents: Sequence[_AgentToEnd]) -> list[tuple[str, str]]:
+    """Return the effects, and then one item for each agent, so that a long list does not push the effects away."""
+    running = sum(agent.is_running for agent in agents)
+    facts = []
+    if running:
+        which = "them and all they" if running == len(agents) else f"the {running} still running and all they"
+        facts.append(("End", f"Stops {which} started. You can run them again."))
+    shells = ", and closes the shells beside them" * any(agent.has_side_shell for agent in agents)
+    facts += [
+        ("Remove", f"Takes them off the list{shells}."),
+        ("On disk", "Nothing is deleted: worktrees, branches, uncommitted files, conversations and messages stay."),
+        *_describe_queued_prompts(agents),
+    ]
+    for number, agent in enumerate(agents):
+        git = status_text.find_git_status(agent.machine.fleet, agent.entry)
+        branch = [git.branch, "uncommitted files" * (git.clean is False)] if git else []
+        state = agent.status.partition(": ")[0]
+        facts.append(
+            ("" if number else "Agents", f"{agent.entry.label.heading} ({', '.join(filter(None, (state, *branch)))})")
+        )
+    return facts
+
+
+def _describe_folder(agent: _AgentToEnd) -> str:
+    """Name the agent's folder, branch and uncommitted files. Git's status may be old, so never say there are none."""
+    fleet, entry = agent.machine.fleet, agent.entry
+    git = status_text.find_git_status(fleet, entry)
+    folder = (git and git.top) or status_text.find_agent_folder(fleet, entry)
+    if not folder:
+        return "its files stay"
+    folder = paths.abbreviate_home(folder, fleet.user_home or ("" if entry.machine else os.path.expanduser("~")))
+    if git is None or not git.top:
+        return f"its files stay in {folder}"
+    is_worktree = os.path.dirname(git.common) != git.top and "submodule" not in git.notes
+    branch = f"branch {git.branch} and " * bool(git.branch)
+    files = f"{'its' if git.clean is False else 'any'} uncommitted files"
+    return f"{branch}{files} stay in {'the worktree ' * is_worktree}{folder}"
+
+
+def _list_kept_records(agent: _AgentToEnd) -> str:
+    fleet, listed = agent.machine.fleet, agent.entry.agent
+    session, unread = rules.find_session(fleet, listed), fleet.get_mail(listed.handle).unread
+    *others, last = [
+        *["conversation"] * bool(session and session.transcript),
+        *["recording"] * bool(agent.terminal),
+        *[f"messages ({unread} unread)" if unread else "messages"] * (not listed.label),
+    ] or [""]
+    return f"{', '.join(others)} and {last}" if others else last
+
+
+def _describe_queued_prompts(agents: Sequence[_AgentToEnd]) -> list[tuple[str, str]]:
+    queued = sum(len(get_prompt_queue(agent.machine.fleet, agent.entry.agent).prompts) for agent in agents)
+    them = "them" if agents[1:] else "it"
+    return [("Queue", f"Removing {them} moves {show.pluralize(queued, 'queued prompt')} to the drafts.")] * bool(queued)

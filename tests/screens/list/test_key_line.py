@@ -1,0 +1,38 @@
+"""The key line fits every width, keeps the help, and leads with what the selected agent's state calls for."""
+
+from sot_tui.screens.widgets.status_lines import KeyLine
+from tests.screens.list.scenes import cockpit, press
+from tests.screens.list.test_safe_answers import PARTS, door
+
+SCENE = {"asks": "? make", "done": "+ Fixed", "busy": "* Testing", "over": "-", "crash": "x"}
+
+
+async def test_key_line_leads_with_the_keys_for_the_selected_state():
+    async with cockpit(SCENE, (80, 24)) as one:
+        for name, first in {
+            "asks": "1 2 3 answer  0 no  enter type  space who needs you",
+            "done": "r prompt  d mark seen",
+            "busy": "enter type  space who needs you  r prompt",
+            "over": "a run again  x remove",
+        }.items():
+            one.nav.select(f"{name}-box")
+            await one.until(lambda first=first: one.says("#keys").startswith(first), first)
+        await press(one, "plus", "up", "plus")
+        assert "x end 2 marked" in one.says("#keys")
+
+
+async def test_key_line_fits_every_width_with_whole_hints_and_the_help(monkeypatch):
+    async with cockpit(door(**PARTS | {"options": tuple("abcdefghi")}), (200, 40)) as one:
+        line = one.nav.query_one(KeyLine)
+        await one.until(lambda: "tick" in one.says("#keys"))
+        one.app.window_state.ticks.toggle(one.nav.pane.shown_question.question, "1")
+        one.nav.update_key_line()
+        whole_hints = set(one.says("#keys").split("  "))
+        assert "enter submit" in whole_hints
+        for columns in range(50, 201):
+            with monkeypatch.context() as patch:
+                patch.setattr(KeyLine, "content_size", line.content_size.with_width(columns - 2))
+                line.on_resize()
+            text = one.says("#keys")
+            assert len(text) <= columns - 2
+            assert {"? help"} <= set(text.split("  ")) <= whole_hints
