@@ -90,7 +90,9 @@ class TerminalStateTracker:
         if self._rows.has_started:
             self.turns.forget_other_terminals({row.id for row in rows})
         return tuple(
-            self._build_terminal_state(row)._replace(interrupted=self.turns.get_interrupted_turn_start(row))
+            self._build_terminal_state(row)._replace(
+                interrupted=self.turns.get_interrupted_turn_start(row), started=row.started_at
+            )
             for row in rows
         )
 

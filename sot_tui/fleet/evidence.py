@@ -208,10 +208,11 @@ def _derive_working_state(evidence: StateEvidence, report: StatusReport, busy: l
 def _derive_state_after_turn(evidence: StateEvidence, report: StatusReport) -> StateVerdict:
     """Derive an agent's state after its turn has ended.
 
-    A state in its registry entry wins. Otherwise the agent is DONE if it says so or the user has not seen its answer.
+    If its hooks have recorded the turn, its registry entry decides. Otherwise the agent is DONE if it says so or the
+    user has not seen its answer.
     """
     session = evidence.session
-    state = State.DONE if (report.state == DONE or session.unseen) and evidence.entry.state is None else State.IDLE
+    state = State.DONE if (report.state == DONE or session.unseen) and not _is_turn_recorded(evidence) else State.IDLE
     summary = session.answer or ("" if report.parts else report.says) or evidence.note
     since = session.finished if session.unseen else report.since
     verdict = _derive_state_from_registry(evidence, report.source) or StateVerdict(
@@ -221,6 +222,15 @@ def _derive_state_after_turn(evidence: StateEvidence, report: StatusReport) -> S
     others = [part for part in report.parts if not part.port]
     rest = [f"still running: {_describe_background_tasks(others)}"] if others else []
     return verdict._replace(summary=" · ".join(filter(None, (verdict.summary, *servers, *rest))))
+
+
+def _is_turn_recorded(evidence: StateEvidence) -> bool:
+    """Return whether the agent's registry entry covers its last turn, as it does while its hooks run."""
+    entry = evidence.entry
+    if entry.state is not State.IDLE:
+        return entry.state is not None
+    written = parse_timestamp(entry.status_at)
+    return written is None or written >= int(evidence.session.turn_started)  # timestamps have whole seconds
 
 
 def _derive_state_from_registry(evidence: StateEvidence, source: str) -> StateVerdict | None:

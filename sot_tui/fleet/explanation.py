@@ -21,6 +21,7 @@ from sot_tui.fleet.state import (
     is_live,
     is_local,
     is_snoozed,
+    is_starting,
     is_working_state_uncertain,
     program_name,
 )
@@ -143,6 +144,8 @@ def _explain_state(fleet: Fleet, agent: Agent, now: float) -> str:
     if agent.handle == fleet.operator:
         return "this is your own address"
     derived = get_state_with_source(fleet, agent, now)
+    if derived.source == NONE and is_starting(fleet, agent, now):
+        return "it was just started, and has not reported a status yet"
     if derived.source == NONE:
         return "no status has come from its terminal, its session file or a hook"
     evidence, since = _describe_state_evidence(agent, derived), derived.since
@@ -200,6 +203,8 @@ def _format_local_time(at: float) -> str:
 
 def _describe_liveness(fleet: Fleet, agent: Agent, now: float) -> str:
     last_seen = parse_timestamp(agent.last_seen)
+    if not is_live(fleet, agent, now) and is_starting(fleet, agent, now):
+        return "not yet: it is starting"
     if last_seen is None:
         return "no: it has never been seen, so messages to it fail"
     if last_seen - now > CLOCK_SLACK_SECS:

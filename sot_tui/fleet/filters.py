@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from sot_tui.base import user_input
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.fleet.overview import STATE_LABELS, AgentListEntry
 from sot_tui.fleet.state import DisplayStatus, display_status
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
+    from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.fleet.values import Fleet
 
 _FILTER_FIELDS = frozenset({"state", "host", "is"})
@@ -69,7 +69,7 @@ def _matches_term(term: FilterTerm, entry: AgentListEntry, status: DisplayStatus
     if term.field == "is":
         section = entry.sort_key[0]
         return section.label.startswith(term.text) or section.name.lower().startswith(term.text)
-    states = (entry.state.value, status.word, STATE_LABELS[entry.state].lower())
+    states = (entry.state.value, status.word, entry.state_label.lower())
     if term.field == "state":
         return any(word.startswith(term.text) for word in states)
     names = (

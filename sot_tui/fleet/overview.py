@@ -84,6 +84,13 @@ class AgentListEntry(NamedTuple):
     """The name under which the user added the agent's machine; empty for the dashboard's own."""
     identity: str = ""
     """Like `key`, but it stays the same when a session joins or leaves in the agent's terminal."""
+    is_starting: bool = False
+    """The agent was just started and has not reported a status yet."""
+
+    @property
+    def state_label(self) -> str:
+        """The display name of the agent's state."""
+        return "Starting" if self.is_starting else STATE_LABELS[self.state]
 
     @property
     def key(self) -> str:
@@ -131,7 +138,8 @@ def build_overview(fleet: Fleet, marks: UserMarks, now: float, machine: str = ""
         if machine or mark.name:
             name = f"{label.name}@{machine}" if machine else label.name
             label = label._replace(name=name, title=mark.name or label.title)
-        entries.append(AgentListEntry(agent, label, state, why, mark, sort_key, machine, stable_key))
+        is_starting = state is State.SILENT and rules.is_starting(fleet, agent, now)
+        entries.append(AgentListEntry(agent, label, state, why, mark, sort_key, machine, stable_key, is_starting))
     entries.sort(key=lambda entry: entry.sort_key)
     return Overview({entry.agent.handle: entry for entry in entries}, count_agents_needing_user(entries))
 

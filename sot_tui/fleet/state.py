@@ -1,9 +1,9 @@
 """Derives the agent list: its entries, their status and order, which of them need the user, and the counts.
 
 The list, header, window title, notifications and all `--json` output use this module; `evidence.derive_agent_state`
-decides
-the state itself. Liveness depends only on `last_seen`: a registered agent that is not live is `stale`, unless its
-session or terminal (row) provides evidence. No state defaults to idle. No I/O: the current time is an argument.
+decides the state itself. Liveness depends only on `last_seen`: a registered agent that is not live is `stale`, unless
+it was just started, or its session or terminal (row) provides evidence. No state defaults to idle. No I/O: the current
+time is an argument.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from types import MappingProxyType
 from sot_tui.agents import catalog
 from sot_tui.agents.report import ASKED, BLOCKED, ERROR, FILE, NO_REPORT, REPORT, StatusReport
 from sot_tui.agents.sessions.usage import NO_USAGE
-from sot_tui.base.clock import format_age, is_live_timestamp, parse_timestamp
+from sot_tui.base.clock import CLOCK_SLACK_SECS, format_age, is_live_timestamp, parse_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.evidence import NO_LINK, NO_SESSION, NONE, REGISTRY, StateEvidence, StateVerdict, derive_agent_state
 from sot_tui.fleet.usage import UsagePlan, format_usage_limit_summary
@@ -42,6 +42,13 @@ DONE_ON_OTHER_MACHINE = "done, its machine clears it"
 
 UNPROVED_NEED_SECS = 86400.0
 """How long a session in a container counts as a need. It cannot be proved alive, and its file may be left over."""
+
+STARTING = "starting"
+"""The summary of an agent that was just started and has not reported a status yet."""
+START_SECS = 30.0
+"""How long a new agent that reports nothing is shown as starting."""
+FIRST_HEARTBEAT_SECS = 90.0
+"""The same for one that has never been seen. The daemon's first heartbeat for it can take a minute."""
 
 _VERDICT_CACHE_SIZE = 4096
 _ORDER = "BLOCKED ERROR LIMITED INTERRUPTED WORKING WAITING DONE IDLE SHELL SILENT YOU ELSEWHERE ENDED STALE"
@@ -321,6 +328,22 @@ def is_live(fleet: Fleet, agent: Agent, now: float) -> bool:
     return is_live_timestamp(agent.last_seen, now, fleet.live_secs)
 
 
+def is_starting(fleet: Fleet, agent: Agent, now: float) -> bool:
+    """Return whether an agent was started so recently that its first heartbeat or status may still be to come."""
+    row = find_terminal(fleet, agent) if fleet.rows else None
+    if row and not (row.is_agent and row.phase in {"starting", "ready"}):
+        return False
+    if row and (row.phase == "starting" or 0 <= now - row.started < START_SECS):
+        return True
+    registered = parse_timestamp(agent.joined) if agent.status == "spawning" else None
+    limit = START_SECS if agent.last_seen else FIRST_HEARTBEAT_SECS
+    return registered is not None and -CLOCK_SLACK_SECS <= now - registered < limit
+
+
+def _is_offline(fleet: Fleet, agent: Agent, now: float) -> bool:
+    return not is_live(fleet, agent, now) and not is_starting(fleet, agent, now)
+
+
 def is_local(fleet: Fleet, agent: Agent) -> bool:
     """Return whether the agent runs on this machine. Only then does viewing it clear its `done` flag."""
     return agent.host.lower() == fleet.host.lower()
@@ -380,6 +403,8 @@ def _reports_finished_turns(row: RowSnapshot, session: Session) -> bool:
 def get_state_with_source(fleet: Fleet, agent: Agent, now: float) -> StateVerdict:
     """Derive an agent's state from the evidence and its mailed questions, regardless of liveness."""
     derived = _derive_state_from_evidence(fleet, agent, now)
+    if derived.source == NONE and is_starting(fleet, agent, now):
+        derived = derived._replace(summary=STARTING, since=None)
     if fleet.get_mail(fleet.operator).questions and agent.handle != fleet.operator:
         in_dialog = derived.state is State.BLOCKED and derived.fact != "question"
         if (
@@ -422,7 +447,7 @@ def _choose_displayed_state(fleet: Fleet, agent: Agent, derived: StateVerdict, n
     remembered = derived.source in {REGISTRY, NONE, MAIL} or (
         derived.state is State.ENDED and find_terminal(fleet, agent) is None
     )
-    return State.STALE if remembered and not agent.label and not is_live(fleet, agent, now) else derived.state
+    return State.STALE if remembered and not agent.label and _is_offline(fleet, agent, now) else derived.state
 
 
 def display_status(fleet: Fleet, agent: Agent, now: float) -> DisplayStatus:
@@ -467,9 +492,11 @@ def is_working_state_uncertain(fleet: Fleet, derived: StateVerdict, now: float) 
 def has_unseen_result(fleet: Fleet, agent: Agent, now: float) -> bool:
     """Return whether the agent has finished work that the user has not viewed yet.
 
-    It has if its registry entry has the `done` flag, or if the entry sets no state and its derived state is DONE.
+    It has if its registry entry has the `done` flag, or if its terminal or transcript shows a finished turn that no
+    hook has recorded.
     """
-    return agent.done or (agent.state is None and get_state_with_source(fleet, agent, now).state is State.DONE)
+    is_unrecorded = agent.state in {None, State.IDLE}
+    return agent.done or (is_unrecorded and get_state_with_source(fleet, agent, now).state is State.DONE)
 
 
 def _user_entry_status(fleet: Fleet, agent: Agent) -> DisplayStatus:
@@ -549,7 +576,7 @@ def get_need_ignoring_snooze(fleet: Fleet, agent: Agent, now: float) -> Need | N
         return Need(agent.handle, NeedReason.FEEDBACK, pull.feedback_at or None)
     if derived.state is State.DONE and has_unseen_result(fleet, agent, now) and is_local(fleet, agent):
         return Need(agent.handle, NeedReason.DONE, derived.since)
-    if mail.unread and not is_live(fleet, agent, now):
+    if mail.unread and _is_offline(fleet, agent, now):
         return Need(agent.handle, NeedReason.DEAF, parse_timestamp(agent.last_seen))
     return None
 

@@ -138,6 +138,8 @@ class RowSnapshot(NamedTuple):
     """The key of the foreground agent, even if the user started it from a shell; empty if there is none."""
     interrupted: float = 0.0
     """The start time of a turn that was interrupted when the run ended; 0 if there is none."""
+    started: float = 0.0
+    """When the program in the terminal was last started; 0 if unknown."""
 
 
 class QueuedPrompt(NamedTuple):

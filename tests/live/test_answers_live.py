@@ -244,6 +244,8 @@ def test_hooks_when_the_program_is_absent_then_the_agent_shows_nothing(machine, 
     link.symlink_to(COMMAND)
     one = session(agent)
     link.unlink()
+    last_hook = int(time.time())
+    until(lambda: int(time.time()) > last_hook)  # a status has whole seconds, and must be older than the turn
     one.say("make one")
     one.shows("1. Yes")
     time.sleep(0.6)

@@ -385,6 +385,7 @@ def _add_details_from_codex_log(served: Session, logged: Session | None) -> Sess
         activity="" if report.state == IDLE else logged.activity,
         answer=logged.answer,
         finished=logged.finished if report.state == IDLE else 0.0,
+        turn_started=logged.turn_started,
     )
     if report.state == IDLE:
         return served._replace(report=report._replace(kind=logged.report.kind if logged.report.state == IDLE else ""))

@@ -76,6 +76,8 @@ class Session(NamedTuple):
     """The user has not seen the last answer."""
     worktree: str = ""
     """The top of the linked git worktree that contains `folder`; empty if there is none."""
+    turn_started: float = 0.0
+    """When the last turn started; 0 if that is unknown, or if an earlier process ran it."""
 
 
 class CachedFileReader:

@@ -6,6 +6,7 @@ does no I/O.
 
 from __future__ import annotations
 
+import re
 from enum import Enum
 from typing import TYPE_CHECKING
 
@@ -89,6 +90,12 @@ class Row:
     @property
     def cwd(self) -> str:
         return self.folder or self.root
+
+    @property
+    def started_at(self) -> float:
+        """When the current run started, as its id records; 0 if there is no such id."""
+        match = re.match(r"([0-9a-f]{8})-([0-9a-f]{4})-7", self.run)
+        return int(match[1] + match[2], 16) / 1000 if match else 0.0
 
     def is_obsolete_side_shell(self, ids: Container[str]) -> bool:
         """Return whether this is a shell that was opened next to an agent and is no longer needed.

@@ -20,7 +20,6 @@ from sot_tui.engine.client import MessageKind
 from sot_tui.fleet import explanation, state as rules
 from sot_tui.fleet.evidence import REGISTRY
 from sot_tui.fleet.labels import SEPARATOR
-from sot_tui.fleet.overview import STATE_LABELS
 from sot_tui.fleet.state import (
     MISSING_REGISTRY_ADVICE,
     REGISTRY_UNREADABLE,
@@ -64,6 +63,7 @@ def format_no_matches() -> Content:
 def state_symbol(line: AgentListEntry) -> tuple[str, str]:
     """Return an entry's state symbol and the name of its colour. Snoozed entries have no colour."""
     state = _STATE_FOR_NEED.get(line.why, line.state) if line.why else line.state
+    state = State.WAITING if line.is_starting and not line.why else state
     calm = line.why is None and state in {State.BLOCKED, State.ERROR, State.INTERRUPTED, State.DONE}
     return show.STATE_SYMBOLS[state], show.STATE_STYLES[State.IDLE if calm else state]
 
@@ -123,12 +123,12 @@ def format_summary(fleet: Fleet, line: AgentListEntry, now: float, *, answered: 
     elif state is State.WORKING and derived.doubtful:
         text = f"Working? {text}".strip()
     prefix = "Snoozed · " if rules.is_snoozed(fleet, agent) and not line.why else "Answered · " if answered else ""
-    return prefix + (text or STATE_LABELS[state])
+    return prefix + (text or line.state_label)
 
 
 def format_status(fleet: Fleet, line: AgentListEntry, now: float) -> str:
     """Return an agent's state and summary as one line."""
-    state_name, text = STATE_LABELS[line.state], format_summary(fleet, line, now)
+    state_name, text = line.state_label, format_summary(fleet, line, now)
     return (
         text
         if text.startswith(state_name) or line.state in _DASHBOARD_SUMMARY_STATES | {State.ENDED}
@@ -145,7 +145,7 @@ def format_pane_header(
     if folder == agent.root:
         folder = (row and (row.folder or row.root)) or (session and session.folder) or agent.root
     home = fleet.user_home or ("" if line.machine else os.path.expanduser("~"))
-    state_name = STATE_LABELS[line.state] + "?" * rules.display_status(fleet, agent, now).word.endswith("?")
+    state_name = line.state_label + "?" * rules.display_status(fleet, agent, now).word.endswith("?")
     program = session.agent if session else rules.program_name(row)
     is_outside = bool(line.label.place)
     title = show.fit_to_width(show.sanitize(line.label.title), width // 3).rstrip()

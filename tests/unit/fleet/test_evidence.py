@@ -30,6 +30,9 @@ BUILD, SERVER = (
     BackgroundTask("b", "working", "serve", NOW - 600, True),
 )
 UNSURE = StatusReport("working", "ls", "session file", unsure=True)
+RESTING = StatusReport("idle", "", "session file")
+SEEN = Session("claude", "s", answer="missed", finished=NOW - 9, turn_started=NOW - 19.5)
+ANSWERED = SEEN._replace(unseen=True)
 
 
 def said(state, words="", *parts):
@@ -38,6 +41,10 @@ def said(state, words="", *parts):
 
 def facts(**fields):
     return registry_entry.parse_agent("h", fields)
+
+
+def idle_since(time):
+    return facts(state="idle", status_at=format_timestamp(time))
 
 
 CASES = [
@@ -58,6 +65,10 @@ CASES = [
     ),
     (StateEvidence(facts(floor="user", dialog="old"), report=said("idle")), "idle:  (report)"),
     (StateEvidence(facts(state="idle"), report=said("done")), "idle:  (report)"),
+    (StateEvidence(idle_since(NOW - 60), session_report=RESTING, session=ANSWERED), "done: missed (session file)"),
+    (StateEvidence(idle_since(NOW - 20), session_report=RESTING, session=ANSWERED), "idle: missed (session file)"),
+    (StateEvidence(idle_since(NOW - 60), report=said("done"), session=SEEN), "done: missed (report)"),
+    (StateEvidence(idle_since(NOW - 60), report=said("idle"), session=SEEN), "idle: missed (report)"),
     (StateEvidence(facts(done=True), report=said("idle")), "done:  (report)"),
     (StateEvidence(report=said("done")), "done:  (report)"),
     (StateEvidence(facts(question="q?", waiting="CI"), report=said("done")), "blocked: q? (report)"),

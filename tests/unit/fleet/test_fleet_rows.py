@@ -8,9 +8,11 @@ from types import MappingProxyType
 import pytest
 
 from sot_tui.base.clock import format_timestamp
+from sot_tui.engine.rows.row import Row, new_run_id
 from sot_tui.fleet import as_json, overview
 from sot_tui.fleet.explanation import explain_agent_state
 from sot_tui.fleet.filters import filter_agent_list
+from sot_tui.fleet.queries.turn_progress import check_turn
 from sot_tui.fleet.registry_entry import parse_agent
 from sot_tui.fleet.state import (
     collect_attention_needs,
@@ -224,3 +226,46 @@ def test_json_when_the_registry_lock_is_free_then_it_has_no_age() -> None:
     for phase, age in ((LockPhase.FREE, None), (LockPhase.HELD, 42)):
         lock = LockState(phase, age_s=30.0, looked_at=NOW - 12)
         assert as_json.serialize_fleet(fleet._replace(lock=lock), NOW)["registry_lock"]["age_s"] == age
+
+
+NEW = RowSnapshot("ws-web-2", "web", "Web", "/src/web", "claude", "ready", "web-box", is_agent=True, started=NOW - 1)
+REGISTERED = {"host": "box", "workspace_id": NEW.id, "status": "spawning", "joined": format_timestamp(NOW - 1)}
+UNREAD = MappingProxyType({"web-box": Mail(trust=MailCountStatus.COUNTED, unread=1)})
+
+
+@pytest.mark.parametrize(
+    ("rows", "fields"),
+    [
+        pytest.param([NEW], REGISTERED, id="new"),
+        pytest.param([NEW._replace(started=0.0)], REGISTERED, id="under an older daemon"),
+        pytest.param([], REGISTERED | {"host": "far"}, id="on another machine"),
+        pytest.param([NEW], entry(7200, workspace_id=NEW.id), id="run again"),
+        pytest.param([NEW._replace(phase="starting", started=0.0)], entry(7200, workspace_id=NEW.id), id="no run yet"),
+    ],
+)
+def test_agent_when_just_started_then_it_is_starting_and_needs_nobody(rows, fields):
+    fleet = fleet_of(*rows, web_box=fields)._replace(mail=UNREAD)
+    line = overview.build_overview(fleet, UserMarks(), NOW).entries["web-box"]
+    assert (line.state_label, line.why) == ("Starting", None)
+    listed = as_json.serialize_agent(fleet, line.agent, NOW)
+    assert (listed["state"], listed["summary"], listed["needs_you"]) == ("no signal", "starting", None)
+    assert check_turn(fleet, line.agent, NOW, turn_is_due=False, awaits_reply=False).outcome is None
+
+
+@pytest.mark.parametrize(
+    ("row", "fields", "age", "label"),
+    [
+        (NEW, REGISTERED | {"last_seen": format_timestamp(NOW)}, 30, "No status"),
+        (NEW, REGISTERED, 70, "Starting"),
+        (NEW, REGISTERED, 90, "Offline"),
+        (NEW._replace(phase="ended_no_respawn", ended="exit 3"), REGISTERED, 0, "Ended"),
+    ],
+)
+def test_new_agent_when_it_stays_silent_or_ends_then_it_is_no_longer_starting(row, fields, age, label):
+    listed = overview.build_overview(fleet_of(row, web_box=fields), UserMarks(), NOW + age)
+    assert listed.entries["web-box"].state_label == label
+
+
+def test_start_time_when_read_from_the_id_of_a_run_then_it_is_when_the_id_was_made():
+    times = [Row("i", "s", "l", "/r", 0, run=run).started_at for run in (new_run_id(NOW + 0.5, bytes(10)), "", "run-1")]
+    assert times == [NOW + 0.5, 0.0, 0.0]

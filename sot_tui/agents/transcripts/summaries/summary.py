@@ -47,6 +47,7 @@ class ConversationSummary(NamedTuple):
     error: str = ""
     limit_resets: float = 0.0
     usage: SessionUsage = NO_USAGE
+    turn_started: float = 0.0
 
     @property
     def title(self) -> str:
@@ -75,6 +76,7 @@ class ConversationSummary(NamedTuple):
             activity=self.activity if is_current and session.report.state != IDLE else "",
             answer=self.answer if self.turn == DONE else "",
             finished=self.since if self.turn == DONE and is_current else 0.0,
+            turn_started=self.turn_started if is_current else 0.0,
         )
 
     def with_conversation_name(self, name: str) -> ConversationSummary:
@@ -82,7 +84,9 @@ class ConversationSummary(NamedTuple):
 
     def begin_turn(self, now: float) -> ConversationSummary:
         """Start a new turn, clearing the previous turn's calls, answer and error."""
-        return self._replace(turn=WORKING, since=now, calls=(), last_step="", answer="", error="", limit_resets=0.0)
+        return self._replace(
+            turn=WORKING, since=now, turn_started=now, calls=(), last_step="", answer="", error="", limit_resets=0.0
+        )
 
     def ensure_turn_started(self, now: float) -> ConversationSummary:
         """Start a turn unless one is running.
