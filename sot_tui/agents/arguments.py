@@ -117,7 +117,7 @@ def find_argument_error(table: AgentDefinition, argv: Sequence[str], *, from_use
         first, shown = argument.words[0], sanitize(argument.words[0], 40)
         is_cluster = not first.startswith("--") and first != argument.option
         if not argument.option or is_cluster or argument.matches_any(table.options.prompts):
-            return f"'{shown}' could be a prompt, which only the user can give; use --task, which is sent as mail"
+            return f"'{shown}' could be a prompt, which only the user can give; use --task, which is sent as a message"
         if len(argument.words) > 1 and not argument.matches_any(" ".join((*_ALWAYS_VALUED, table.options.modes))):
             return f"the value after {shown} could be a prompt, which only the user can give; write --option=value"
     return None

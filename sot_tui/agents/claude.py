@@ -139,6 +139,7 @@ TABLE = AgentDefinition(
     ),
     doors="can be answered and messaged in any terminal",
     closed_doors="can be answered and messaged only if started from sot-tui",
+    without_hooks="it cannot be answered or messaged",
     trial=("--permission-mode", "default", "--settings", '{"permissions":{"ask":["Bash"]}}'),
     prompts_by="plugin",
     woken=True,

@@ -82,6 +82,7 @@ TABLE = AgentDefinition(
     sandbox_rules="rules/sot-tui.rules",
     doors="can be answered and messaged in any terminal; with its background server off, answers need away mode",
     closed_doors="can be answered in any terminal, and gets messages once it is idle",
+    without_hooks="it learns of messages only once it is idle",
     trial=("--sandbox", "read-only", "--ask-for-approval", "on-request"),
     after_install="Codex runs a hook that is new only after you trust it: type /hooks there.",
 )

@@ -183,6 +183,8 @@ class AgentDefinition(NamedTuple):
     """How the agent can be answered and messaged once hooks are installed, as shown by `doctor`."""
     closed_doors: str = "can be answered if started from sot-tui; is not notified of messages"
     """Like `channels_summary`, without hooks."""
+    without_hooks: str = "it may show no state"
+    """What the user loses in other terminals if the hooks are not installed, as shown by `doctor`."""
     trial: Argv = ()
     """Arguments that `doctor --try` uses to trigger a permission request."""
     prompts_by: str = "keys"

@@ -43,5 +43,6 @@ TABLE = AgentDefinition(
     hooks=(HookSpec("BeforeAgent", "mail --agent gemini"),),
     newer_hooks=(("mail --agent gemini", ""),),
     timeouts_per_second=1000,
+    without_hooks="it is not told of messages, and may show no state",
     doors="can be answered if started from sot-tui; gets messages at its next turn",
 )

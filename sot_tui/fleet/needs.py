@@ -27,6 +27,8 @@ HOOK, SERVER, KEYS = "hook", "server", "keys"
 """The answer channels."""
 TERMINAL = ""
 """The answer channel of a request whose hook has exited: it can only be answered in the agent's own dialog."""
+REGISTRY_NAME = "the registry"
+"""The `name` of an item that is about the registry's lock, not about an agent."""
 _SUBJECT_CHARS = 200
 UNLISTED_SECS = 86400
 """How long a question that was read stays listed if its sender is not in the list and may have left for good."""
@@ -109,7 +111,7 @@ def _serialize_request(fleet: Fleet, agent: Agent | None, request: Request, *, i
     return {
         "id": request.id,
         "kind": request.kind,
-        "name": labels.display_name(fleet, agent) if agent else "the registry",
+        "name": labels.display_name(fleet, agent) if agent else REGISTRY_NAME,
         "handle": agent.handle if agent and not agent.label else None,
         "row": row.id if row else None,
         "agent": session.agent if session else rules.program_name(row) or None,

@@ -47,12 +47,6 @@ _URGENCY = {
     NeedReason.DEAF: 3,
     NeedReason.MAIL: 4,
 }
-_REASONS = {
-    NeedReason.BLOCKED: "it is waiting for your answer",
-    NeedReason.DONE: "it has finished",
-    NeedReason.MAIL: "you have a new message",
-    NeedReason.DEAF: "it is offline and has unread messages",
-}
 _BUSY = (State.WORKING, State.WAITING)
 
 
@@ -171,7 +165,7 @@ def count_agents_needing_user(entries: Iterable[AgentListEntry]) -> int:
 
 
 def describe_why_user_is_needed(why: NeedReason) -> str:
-    return _REASONS.get(why, why.value)
+    return "it has finished" if why is NeedReason.DONE else why.value
 
 
 def format_need_you_count(count: int) -> str:

@@ -84,10 +84,10 @@ class NeedReason(Enum):
     UNDELIVERED = "a queued prompt could not be delivered"
     FEEDBACK = "its pull request has failed checks or new comments"
     DONE = "it is done and nobody has viewed it"
-    MAIL = "there is mail for you"
-    DEAF = "it is stale and has unread mail"
-    WEDGED = "the registry lock is held"
-    UNREADABLE = "the registry lock could not be read"
+    MAIL = "you have a new message"
+    DEAF = "it is offline and has unread messages"
+    WEDGED = "the address book is locked"
+    UNREADABLE = "the address book's lock could not be read"
 
 
 class Need(NamedTuple):

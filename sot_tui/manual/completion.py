@@ -106,8 +106,12 @@ def _complete_argument(program: str, before: list[str], word: str) -> list[str]:
         return _complete_placeholder(choices, word)
     handles = {name.lower() for name in _complete_placeholder("HANDLE", "")}
     has_handle = any(item.startswith("@") or item.lower() in handles for item in before[1:])
-    placeholders = (item for item in syntax.placeholders if not (has_handle and "HANDLE" in item))
+    placeholders = (item for item in syntax.placeholders if not (has_handle and _takes_address(item)))
     return [value for item in placeholders for value in _complete_placeholder(item, word)]
+
+
+def _takes_address(placeholder: str) -> bool:
+    return placeholder.endswith("HANDLE") or placeholder == "@AGENT"
 
 
 def _complete_placeholder(placeholder: str, word: str) -> list[str]:
@@ -115,7 +119,7 @@ def _complete_placeholder(placeholder: str, word: str) -> list[str]:
     if placeholder.startswith(("FILE", "PATH", "FOLDER")):
         return [":folders" if placeholder == "FOLDER" else ":files"]
     values = placeholder.split("|") if placeholder.islower() else []
-    if placeholder.endswith("HANDLE"):
+    if _takes_address(placeholder):
         sessions = registry.read(current_home())
         values = sorted(sessions.agents) if isinstance(sessions, registry.Registry) else []
     elif placeholder == "ACCOUNT":
@@ -125,5 +129,5 @@ def _complete_placeholder(placeholder: str, word: str) -> list[str]:
         with suppress(OSError):
             custom_files = os.listdir(catalog.custom_agents_folder(os.environ))
             values += [name.removesuffix(".toml") for name in custom_files if name.endswith(".toml")]
-    prefix = "@" * (placeholder.endswith("HANDLE") and (word or placeholder)[0] == "@")
+    prefix = "@" * (_takes_address(placeholder) and (word or placeholder)[0] == "@")
     return [prefix + name for name in values if names.is_file_safe_handle(name)]

@@ -162,7 +162,7 @@ def queue_stuck_lock_push(
     push = QueuedPush(
         f"{LOCK}:{key}",
         LOCK,
-        f"registry lock wedged · {host}",
+        f"address book locked · {host}",
         text.truncate_end(text.strip_markdown(body), text.COMPOSED_BYTES),
         now,
     )

@@ -169,6 +169,10 @@ class WindowState(_PerMachineState):
             return self, own_key if machine == self.machine else key
         return self.machines.get(machine), own_key
 
+    def prefix_with_machine(self, title: str) -> str:
+        """Return a dialog's title, preceded by this machine's name unless it is the dashboard's own."""
+        return f"On {self.machine}: {title}" if self.machine else title
+
     def qualify_key(self, key: str) -> str:
         """Prefix one of this machine's keys with the machine's name, as in the list of all machines' agents.
 

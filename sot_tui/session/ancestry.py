@@ -207,7 +207,7 @@ def non_user_reason(home: CommHome, pid: int) -> str:
     if analysis.verdict is CapsuleCheckResult.UNREAD or not all(process.args for process in walk.chain):
         return "its ancestors cannot be read in full"
     if any(map(_is_capsule, walk.chain)):
-        return "it runs inside a row"
+        return "it runs in a terminal that sot-tui started"
     if not all(process.args_complete for process in walk.chain) and processes.has_hidden_ancestor(pid):
         return "its ancestors cannot be read in full"
     # Catches a process that outlived its row, or detached from a capsule that does not adopt orphans.
@@ -215,7 +215,7 @@ def non_user_reason(home: CommHome, pid: int) -> str:
     if variables is processes.UNKNOWN:
         return HIDDEN_ENVIRONMENT
     if any(variables.values()):
-        return f"it has a row's {processes.ROW_VARIABLE} in its environment"
+        return f"it has {processes.ROW_VARIABLE} in its environment"
     return MAY_HAVE_DETACHED if processes.may_have_detached_from_agent(pid) else ""
 
 

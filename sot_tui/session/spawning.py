@@ -151,7 +151,7 @@ def _wait_and_deliver_task(
             first_task.send_mail(
                 daemon, context, plan.handle, request.task, non_user_reason, 0 if not_ready else timeout
             )
-            notes += (f"note: the task was sent as mail from @{context.name}; only the user can give a prompt",)
+            notes += (f"note: the task was sent as a message from @{context.name}; only the user can give a prompt",)
         elif has_task:
             first_task.queue_task_as_prompt(daemon, row_id, request.task)
         elif request.task.strip():

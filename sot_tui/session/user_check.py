@@ -38,7 +38,7 @@ def user_refusal_reason(home: CommHome, environ: Mapping[str, str], pid: int) ->
         if any(_is_agent_command(argv, table) for argv in chain):
             return f"it runs below {table.name}, an agent"
     if variables := processes.read_env_vars(pid, AGENT_VARIABLES):  # `non_user_reason` refuses if it is unknown
-        return f"it has {min(variables)} in its environment, as the commands of agents and rows do"
+        return f"it has {min(variables)} in its environment, as the commands of agents and their terminals do"
     # Checked last, so that a parent that exits in between is caught by one of the two checks.
     return ancestry.non_user_reason(home, pid) or ("its parent has left it behind" if _is_orphaned_process(pid) else "")
 

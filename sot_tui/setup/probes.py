@@ -48,7 +48,7 @@ class DurationVariable(NamedTuple):
 DURATION_VARIABLES = (
     DurationVariable("COMM_LIVE_SECS", registry.LIVE_SECS, "how long a silent agent counts as online"),
     DurationVariable(
-        "SOT_LOCK_WAIT_SECS", RegistryTimeout.RULED.value, "how long a command waits for the agent list lock"
+        "SOT_LOCK_WAIT_SECS", RegistryTimeout.RULED.value, "how long a command waits for the address book's lock"
     ),
     DurationVariable(
         WRITE_TIMEOUT_VARIABLE, DEFAULT_TIMEOUTS[WRITE_TIMEOUT_VARIABLE], "how long a send waits for an inbox"

@@ -18,9 +18,9 @@ from sot_tui.verbs.spawn import report_outcome
 USAGE = """\
 Examples:
   sot-tui despawn @Docs-box    stop an agent and remove it from the list
-  sot-tui despawn ws-docs-9f31 the same, by its listed name, id, slug or label
+  sot-tui despawn Docs         the same, by its name in the list or its terminal's ID
 
-Usage: sot-tui despawn @HANDLE|ROW [--endpoint ENDPOINT]
+Usage: sot-tui despawn @AGENT [--endpoint ENDPOINT]
 
 Its messages and the project's files are kept. To remove an agent that sot-tui did not start, use
 `sot-tui leave --name HANDLE`.
@@ -32,7 +32,7 @@ def main(argv: list[str]) -> int:
     args = options.parse_args(argv, USAGE)
     values, operands, error = args.values, args.positionals, args.error
     if error or len(operands) != 1 or operands[0] in {"", "@"}:
-        return report_usage_error(USAGE, f"comm-despawn.sh: {error or 'one handle or row'}")
+        return report_usage_error(USAGE, f"comm-despawn.sh: {error or 'name one agent'}")
     home = current_home()
     endpoint = values.get("--endpoint", "")
     listed_row = str if endpoint else partial(_find_terminal_id_by_name, home, user_input.parse_handle(operands[0]))

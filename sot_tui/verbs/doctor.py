@@ -37,7 +37,7 @@ Examples:
   sot-tui doctor                check the setup, and show how to fix each problem
   sot-tui doctor --json         every check as JSON, unused features too (docs/reference/json.md)
   sot-tui doctor --try          also test answers and messages with real Claude Code and Codex sessions (uses tokens)
-  sot-tui doctor --self-test    prove that terminals, messages and the answer guard work on this machine
+  sot-tui doctor --self-test    prove that terminals and messages work here, and that only you can answer agents
 
 Usage: sot-tui doctor [--json] [--try]
        sot-tui doctor [--json] --self-test

@@ -22,7 +22,7 @@ Examples:
   sot-tui explain @Docs-box --json    the same as JSON (docs/reference/json.md)
   sot-tui explain shop-4f             for an agent that has not joined, use its listed name or its ID
 
-Usage: sot-tui explain @HANDLE [--json]
+Usage: sot-tui explain @AGENT [--json]
 """
 
 
@@ -32,6 +32,8 @@ def main(argv: list[str]) -> int:
     if args.error or len(args.positionals) != 1:
         return report_usage_error(USAGE, f"sot-tui explain: {args.error or 'name one agent'}")
     home = current_home()
+    if (code := agent_lookup.run_on_agents_machine(home, ["explain", *argv], args.positionals)) is not None:
+        return code
     fleet = fleet_snapshot.read_fleet(home)
     if fleet is None:
         return ExitCode.FAILED

@@ -346,8 +346,8 @@ def _format_settings_note(process: dict[str, Any]) -> str:
 _EXISTENCE_NOTES = {True: "", False: "  (does not exist)", None: "  (cannot be read)"}
 _PATH_LABELS = {
     "comm home": "message folder",
-    "registry": "agent list",
-    "registry lock": "agent list lock",
+    "registry": "address book",
+    "registry lock": "address book lock",
     "cursors": "read positions",
     "self files": "agent identities",
     "lock manager": "file lock record",

@@ -107,7 +107,7 @@ def _format_agent_list(home: CommHome, snapshot: Registry, me: str) -> str:
         lines.append("  (none)")
     others = [agent for agent in rules.list_agents(fleet) if agent.label]
     if others:
-        lines.append("on this machine, not joined (they get no mail):")
+        lines.append("on this machine, without an address (they get no messages):")
     for agent in others:
         label = labels.build_label(fleet, agent, marks)
         lines += [f"  {sanitize(label.name):<19} {sanitize(agent.root)}", _format_status_line(fleet, agent, now)]

@@ -13,7 +13,7 @@ from sot_tui.verbs.shared.console import print_result, report_failure, report_us
 
 USAGE = """\
 Examples:
-  sot-tui lock-clear    remove the registry lock if its owner has died; otherwise say what you can do
+  sot-tui lock-clear    unlock the address book if the process that locked it has died; otherwise say what you can do
 
 Usage: sot-tui lock-clear
 """

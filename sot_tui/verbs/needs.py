@@ -32,6 +32,17 @@ Usage: sot-tui needs [--json] [--local]
 Answer a request with sot-tui answer ID NUMBER. If it cannot be answered from here, the list says where to go.
 Requests from your other machines are included, with IDs such as 3fa9c210@atlas; --local leaves them out.
 """
+_KIND_LABELS = {
+    "blocked": "asking",
+    "done": "finished",
+    "error": "failed",
+    "undelivered": "prompt not delivered",
+    "feedback": "pull request",
+    "mail": "messages",
+    "deaf": "offline, with unread messages",
+    "wedged": "locked",
+}
+"""The dashboard's words for the kinds that `--json` names differently."""
 
 
 def main(argv: list[str], on: RemoteMachine | None = None) -> int:
@@ -72,10 +83,10 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
 
 
 def _format_pending_request(need: dict[str, Any]) -> Iterator[str]:
-    sender = f"@{need['handle']}" if need["handle"] else need["name"]
-    sender += f"@{need['machine']}" if need["handle"] and need.get("machine") else ""
+    sender = need["name"].replace(needs.REGISTRY_NAME, "the address book")
     sender += f" ({need['agent']} in {need['folder']})" if need["agent"] and need["folder"] else ""
-    yield f"{need['id']}  {sender}{f', sub-agent {name}' if (name := need['subagent']) else ''}: {need['kind']}"
+    kind = _KIND_LABELS.get(need["kind"], need["kind"])
+    yield f"{need['id']}  {sender}{f', sub-agent {name}' if (name := need['subagent']) else ''}: {kind}"
     yield from (f"  > {line}".expandtabs(4) for line in need["text"].split("\n"))
     yield from (f"  {choice['number']}  {choice['label']}" for choice in need["answers"])
     if need["several"]:

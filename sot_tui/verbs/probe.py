@@ -28,7 +28,7 @@ def main(argv: list[str]) -> int:
     args = options.parse_args(argv, USAGE)
     values, operands, error = args.values, args.positionals, args.error
     if error or not operands or not operands[0]:
-        return report_usage_error(USAGE, f"comm-probe.sh: {error or 'a probe has a name'}")
+        return report_usage_error(USAGE, f"comm-probe.sh: {error or 'give the shell a name'}")
     home = current_home()
     line = " ".join(operands[1:])
     code = report_outcome(

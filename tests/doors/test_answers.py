@@ -184,7 +184,10 @@ def test_dialog_when_it_has_no_door_then_a_person_answers_by_keys_and_no_row_doe
     (need,) = json.loads(machine.run("needs", "--json"))["needs"]
     assert (need["door"], [one["label"] for one in need["answers"]]) == ("keys", ["Yes", "No"])
     assert "make clean" in need["text"]
-    assert "inside a row" in other.start("env", "-u", "SOT_WORKSPACE_ID", COMMAND, "answer", need["id"], 1).result()[2]
+    assert (
+        "that sot-tui started"
+        in other.start("env", "-u", "SOT_WORKSPACE_ID", COMMAND, "answer", need["id"], 1).result()[2]
+    )
     assert not is_taken(machine, need["id"], text="words")
     machine.run("answer", need["id"], "2")
     row.shows("got 2")

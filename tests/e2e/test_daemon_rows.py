@@ -183,7 +183,7 @@ def test_person_s_command_when_a_row_s_session_asks_for_it_then_it_is_refused(da
     types(daemons, row, f"PYTHONPATH={root} {sys.executable} {program}")
     until(lambda: "tui.do" in said(daemons, "docs"), "it is answered")
     assert '"code":"not_a_person"' in said(daemons, "docs")
-    assert "it runs inside a row" in said(daemons, "docs")
+    assert "it runs in a terminal that sot-tui started" in said(daemons, "docs")
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="another account can only be acted by root")

@@ -1,11 +1,14 @@
-"""The merge dialog and queue for an agent on another machine."""
+"""The merge dialog, queue and command for an agent on another machine."""
 
 import asyncio
 import subprocess
 
+import pexpect
 import pytest
 
 from sot_tui.fleet.merges import MergeState
+from tests.e2e.box import COMMAND
+from tests.machine import DEADLINE_SECS, until
 from tests.machines.test_one_list import dashboard, run
 
 pytestmark = pytest.mark.e2e
@@ -29,7 +32,7 @@ async def test_remote_agent_is_checked_and_merged_on_its_own_machine(comm_home, 
         await opened.until(lambda: "@atlas/api" in opened.lines.keys)
         opened.nav.select("@atlas/api")
         await opened.pilot.press("M")
-        await opened.until(lambda: "Merge work into main" in opened.screen_text())
+        await opened.until(lambda: "On atlas: Merge work into main" in opened.screen_text())
         await opened.pilot.press("ctrl+s")
         await opened.until(lambda: "Ask it to fix" in opened.screen_text())
         assert str(atlas.home) in opened.says("#merge-facts")
@@ -42,3 +45,24 @@ async def test_remote_agent_is_checked_and_merged_on_its_own_machine(comm_home, 
         merges = opened.app.window_state.machines["atlas"].fleet.merges
         assert ([merge.state for merge in merges.values()], dict(opened.fleet.merges)) == ([MergeState.MERGED], {})
     assert await asyncio.to_thread(shell, atlas, "git show main:feature") == "1\n"
+
+
+def test_commands_when_given_the_listed_name_then_they_run_there_and_merge_asks_first(atlas, laptop):
+    shell(atlas, SET_UP)
+    (atlas.home / "mended").touch()
+    atlas.start()
+    atlas.run("join", "--name", "api-wt-login-atlas")
+    atlas.run("status", "blocked", "ship it?")
+    until(atlas.needs)
+    name = "api/login@atlas"
+    assert f"@atlas  {name}: asking" in laptop("needs").stdout
+    assert "feature" in laptop("changes", name).stdout
+    assert "ship it?" in laptop("explain", name).stdout
+    assert "different machines" in laptop("merge", name, "local", code=2).stderr
+    atlas.set_login("""sh -c 'head -n 1 | sh -c "$1"' sh "$1" """)  # as over real ssh, the input is a pipe
+    for answer, files in (("n", ""), ("y", "feature\n")):
+        with pexpect.spawn(str(COMMAND), ["merge", name], encoding="utf-8", timeout=DEADLINE_SECS) as merge:
+            merge.expect(r"On atlas:.*Merge work into main\. Go ahead\?")
+            merge.sendline(answer)
+            merge.expect(pexpect.EOF)
+        assert shell(atlas, "git ls-tree --name-only main") == files

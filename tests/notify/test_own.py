@@ -105,7 +105,7 @@ def test_lock_when_it_stands_too_long_then_one_push_until_it_was_free() -> None:
     assert book == PushQueueState()
     book = engine_pushes.queue_stuck_lock_push(book, DEAD, "box", NOW)
     assert [(push.title, push.body) for push in book.waiting] == [
-        ("registry lock wedged · box", "Held by lab pid 7 start 9 for 1m: it is dead")
+        ("address book locked · box", "Held by lab pid 7 start 9 for 1m: it is dead")
     ]
     assert engine_pushes.queue_stuck_lock_push(book, DEAD._replace(age_s=5000), "box", NOW + 4900) == book
     assert engine_pushes.queue_stuck_lock_push(book, LockState(), "box", NOW) == book

@@ -150,7 +150,7 @@ def test_first_task_for_an_agent_with_only_an_inbox_goes_as_mail_and_is_a_draft_
 def test_shell_takes_no_prompts(machine):
     row = machine.row("none")
     row.becomes("shell")
-    assert "takes no prompts" in machine.do("send_prompt", to=f"row:{row.id}", text="rm -r .")["sentence"]
+    assert "cannot be prompted" in machine.do("send_prompt", to=f"row:{row.id}", text="rm -r .")["sentence"]
     assert "rm -r" not in row.text()
 
 

@@ -82,7 +82,7 @@ def test_process_when_it_leaves_its_parent_then_it_is_neither_person_nor_session
         job = agent.start("env", "-u", "SOT_WORKSPACE_ID", *way, given=f"{shlex.join(stays)}\n:\n")
         assert not is_left or job.result()[0] == 0
         pid = int(written(told))
-        assert ancestry.non_user_reason(home, pid) == "it runs inside a row", way
+        assert ancestry.non_user_reason(home, pid) == "it runs in a terminal that sot-tui started", way
         assert (
             ancestry.analyze_ancestry(ancestry.read_ancestors(home, pid), agent.row).verdict
             is ancestry.CapsuleCheckResult.TOP
@@ -94,7 +94,9 @@ def test_process_when_it_leaves_its_parent_then_it_is_neither_person_nor_session
         ancestry.analyze_ancestry(ancestry.read_ancestors(home, agent.pid), agent.row).verdict
         is ancestry.CapsuleCheckResult.OK
     )
-    assert "read-only: it runs inside a row" in agent.start(sys.executable, "-c", STANCE).result()[1]
+    assert (
+        "read-only: it runs in a terminal that sot-tui started" in agent.start(sys.executable, "-c", STANCE).result()[1]
+    )
 
 
 def test_dashboard_when_only_its_variable_tells_of_a_row_then_it_only_looks():

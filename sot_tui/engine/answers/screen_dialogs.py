@@ -68,5 +68,5 @@ async def answer_with_keys(
             return CommandOutcome(good=False, sentence=f"{command.id} takes no answer from here{hint}")
     return CommandOutcome(
         good=False,
-        sentence=f"nothing waits under the id {command.id[:40]}; it was answered, or is none of sot-tui needs",
+        sentence=f"no open request has the id {command.id[:40]}; sot-tui needs lists those that are not answered yet",
     )

@@ -216,7 +216,7 @@ class PromptDispatcher:
         if key := prompts.queue_key(self._core.fleet, agent):
             return agent, key
         raise RefusedError(
-            f"{labels.display_name(self._core.fleet, agent)} takes no prompts; write it a message instead"
+            f"{labels.display_name(self._core.fleet, agent)} cannot be prompted from here; send it a message instead"
         )
 
     # -- workers -----------------------------------------------------------------------------------------------------

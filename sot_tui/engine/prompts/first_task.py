@@ -66,7 +66,9 @@ class FirstTaskSender:
             self._waiting[prompt.id] = asyncio.create_task(
                 self._send_once_agent_registers(row.id, prompt, draft.slot, draft_outcome)
             )
-        return PromptOutcome(good=True, sentence="It takes no prompts, so the task goes as a message", id=prompt.id)
+        return PromptOutcome(
+            good=True, sentence="It cannot be prompted, so the task is sent as a message", id=prompt.id
+        )
 
     async def _send_once_agent_registers(
         self, row: str, prompt: SendPrompt, slot: str, draft_outcome: CommandOutcome

@@ -58,6 +58,8 @@ async def confirm_and_undo(
         return CommandOutcome.failure(plan.fault)
     if commit and commit != plan.commit:
         return CommandOutcome.failure("Only the last merge in a project can be undone")
-    if not await screen.push_and_wait(ConfirmDialog(machine, plan.title, plan.facts, "Undo")):
+    if not await screen.push_and_wait(
+        ConfirmDialog(machine, machine.prefix_with_machine(plan.title), plan.facts, "Undo")
+    ):
         return None
     return await machine.client.run_command(UndoMerge(plan.repository, plan.commit))

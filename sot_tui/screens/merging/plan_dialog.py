@@ -213,11 +213,12 @@ class MergeDialog(YesNoDialog[bool]):
             return
         proposal, width, height = self._proposal, self._text_width, self.app.size.height
         self.set_class(height < _GAPS_FROM, "-tight")
-        self.set_text("merge-title", show.safe_content(proposal.title, "b"))
+        title = self.window_state.prefix_with_machine(proposal.title)
+        self.set_text("merge-title", show.safe_content(title, "b"))
         form_rows = self._form.show_choices(width + 1)
         self._form.display = bool(form_rows) and not self._running_batch
         self._form.disabled = bool(self._busy_text)
-        title_wraps = show.cell_width(proposal.title) > width
+        title_wraps = show.cell_width(title) > width
         self._plan_rows = height - _FRAME_ROWS - _GAP_ROWS * (height >= _GAPS_FROM) - title_wraps
         self._plan_rows -= form_rows * self._form.display
         self._show_plan_or_output(self._plan_rows - self._show_status(width))

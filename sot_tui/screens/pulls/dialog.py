@@ -158,7 +158,8 @@ class PullRequestDialog(YesNoDialog[None]):
         if not self.is_open:
             return
         plan, width = self._plan, self.usable_width(_MAX_WIDTH) - 1
-        self.set_text("pull-heading", show.safe_content(plan.heading if plan else "Pull request", "b"))
+        heading = self.window_state.prefix_with_machine(plan.heading if plan else "Pull request")
+        self.set_text("pull-heading", show.safe_content(heading, "b"))
         editable = plan if not self._output else None
         shown = dict.fromkeys(("title", "body", "as"), bool(editable and editable.opens))
         shown |= {"how": bool(editable and editable.merge_methods), "then": bool(editable and editable.details_if_kept)}

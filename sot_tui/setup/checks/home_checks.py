@@ -178,7 +178,7 @@ def assess_stale_lock_detection(me: ProcessRecord, mount: Mount | None, *, fresh
         return DoctorFinding(
             FindingLevel.OK, what, "this machine can tell when a lock's holder has died, and clears the lock"
         )
-    problem = "this machine cannot tell when a lock's holder has died, so stale locks are not cleared"
+    problem = "this machine cannot tell when a lock's holder has died, so its lock is not cleared"
     if not fresh:
         kind = mount.fs_type if mount else "this file system"
         cause = f"reads on {kind} may be out of date"
@@ -229,7 +229,7 @@ def assess_protocol_version(version: object) -> DoctorFinding:
     if version == PROTOCOL_VERSION and not isinstance(version, bool):
         return DoctorFinding(FindingLevel.OK, "protocol", f"v{PROTOCOL_VERSION} here and in the registry")
     recorded = "names no version" if version is None else f"names v{version}"
-    fact = f"the agent list {recorded}, but this program uses v{PROTOCOL_VERSION}: update all machines"
+    fact = f"the address book {recorded}, but this program uses v{PROTOCOL_VERSION}: update all machines"
     return DoctorFinding(FindingLevel.WARN, "protocol", fact, "sot-tui --version")
 
 

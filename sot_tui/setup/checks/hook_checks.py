@@ -42,32 +42,34 @@ class HookInstallStatus(NamedTuple):
 
 def check_agents(subject: CheckContext) -> list[DoctorFinding]:
     """Check each agent's hooks, and how the installed agents can be answered and prompted."""
-    home = subject.home
-    findings = []
-    for table in BUILT_IN.values():
-        accounts = [
-            (target, _read_hook_status(home, target))
-            for target in install_targets.install_targets_for_agent(table, os.environ)
-            if table.hooks
-        ]
-        per_account = [
-            _check_account(home, target, hooks)
-            for target, hooks in accounts
-            if hooks.has_folder or table in PROTOCOL_AGENTS
-        ]
-        findings += [finding for group in per_account for finding in group]
-        if accounts[0][1].has_folder if accounts else program.find_on_path(table.program, os.environ):
-            rules = os.path.isfile(f"{table.config_folder(os.environ)}/{table.sandbox_rules}")
-            has_hooks = not accounts or per_account[0][0].level is FindingLevel.OK
-            findings.append(describe_agent_channels(table, hooks=has_hooks, rules=rules))
-            findings += start_checks.check_start_options(home, table, os.environ)
-            findings += [
-                finding
-                for target, hooks in accounts
-                if hooks.has_folder
-                for finding in start_checks.check_plugin(home, target)
-            ]
-    return findings + start_checks.check_plugin_connections(home, os.environ)
+    findings = [finding for table in BUILT_IN.values() for finding in _check_agent(subject.home, table)]
+    return findings + start_checks.check_plugin_connections(subject.home, os.environ)
+
+
+def _check_agent(home: CommHome, table: AgentDefinition) -> list[DoctorFinding]:
+    """Check one agent and all its accounts.
+
+    The report says what the agent can do only if nothing is wrong with it. An account that lacks its hooks is not
+    warned about other missing parts, because `sot-tui setup` installs them all.
+    """
+    targets = install_targets.install_targets_for_agent(table, os.environ) if table.hooks else ()
+    accounts = [(target, _read_hook_status(home, target)) for target in targets]
+    per_account = [
+        _check_account(home, target, hooks)
+        for target, hooks in accounts
+        if hooks.has_folder or table in PROTOCOL_AGENTS
+    ]
+    findings = [finding for group in per_account for finding in group]
+    if not (accounts[0][1].has_folder if accounts else program.find_on_path(table.program, os.environ)):
+        return findings
+    has_hooks = not accounts or per_account[0][0].level is FindingLevel.OK
+    findings += start_checks.check_start_options(home, table, os.environ)
+    findings += _check_sandbox_rules(table) if has_hooks else []
+    for target, hooks in accounts:
+        findings += start_checks.check_plugin(home, target, has_hooks=not hooks.missing) if hooks.has_folder else []
+    has_problem = any(finding.level is not FindingLevel.OK for finding in findings)
+    abilities = table.doors if has_hooks else table.closed_doors
+    return [*findings, DoctorFinding(FindingLevel.OK, f"doors of {table.key}", abilities, quiet=has_problem)]
 
 
 def assess_hooks(status: HookInstallStatus) -> DoctorFinding:
@@ -85,16 +87,17 @@ def assess_hooks(status: HookInstallStatus) -> DoctorFinding:
     if not status.missing:
         return DoctorFinding(FindingLevel.OK, what, f"installed in {status.path}", quiet=True)
     amount = "not" if status.missing == status.total else f"only {status.total - status.missing} of {status.total}"
-    fact = f"{amount} installed in {status.path}, so agents in other terminals may show no state"
+    effect = BUILT_IN[status.agent].without_hooks if status.missing == status.total else "some of its events are missed"
+    fact = f"{amount} installed in {status.path}, so in other terminals {effect}"
     return DoctorFinding(FindingLevel.WARN, what, fact, SETUP)
 
 
-def describe_agent_channels(table: AgentDefinition, *, hooks: bool, rules: bool) -> DoctorFinding:
-    """Describe how an installed agent can be answered and messaged. `hooks` is whether it runs sot-tui's hooks."""
-    fact, step = table.doors if hooks else table.closed_doors, ""
-    if table.sandbox_rules and not rules:
-        fact, step = f"{fact}; its sandbox blocks the message commands", SANDBOX_STEP
-    return DoctorFinding(FindingLevel.OK, f"doors of {table.key}", fact, step)
+def _check_sandbox_rules(table: AgentDefinition) -> list[DoctorFinding]:
+    """Warn if the agent has a sandbox, and no rules that let the message commands out of it."""
+    if not table.sandbox_rules or os.path.isfile(f"{table.config_folder(os.environ)}/{table.sandbox_rules}"):
+        return []
+    fact = "blocks the message commands, so it cannot send messages"
+    return [DoctorFinding(FindingLevel.WARN, f"sandbox of {table.key}", fact, SANDBOX_STEP)]
 
 
 def _check_account(home: CommHome, target: InstallTarget, hooks: HookInstallStatus) -> list[DoctorFinding]:

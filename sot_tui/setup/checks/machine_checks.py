@@ -15,7 +15,7 @@ from sot_tui.comm.mounts import NETWORK_TYPES, Mount
 from sot_tui.comm.registry import LIVE_SECS, Registry
 from sot_tui.fleet import former_names, from_registry, snoozes
 from sot_tui.keys.settings import load_keymap
-from sot_tui.setup import libraries, probes, scripts
+from sot_tui.setup import libraries, missing_steps, probes, scripts
 from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel, PathInfo, quote_for_shell, report_broken_symlink
 from sot_tui.setup.scripts import SCRIPTS, ScriptsState, ScriptsStatus
 
@@ -58,7 +58,12 @@ def check_snoozes_and_old_data(subject: CheckContext) -> list[DoctorFinding]:
 
 
 def check_scripts(home: CommHome) -> DoctorFinding:
-    return assess_scripts(scripts.inspect_scripts(home, probes.current_release()))
+    """Check the message scripts. Having none is not shown beside missing hooks, whose fix installs both."""
+    status = scripts.inspect_scripts(home, probes.current_release())
+    awaits_setup = status.state is ScriptsState.MISSING and missing_steps.find_targets_without_hooks(
+        home, os.environ, notify=False
+    )
+    return assess_scripts(status)._replace(quiet=bool(awaits_setup))
 
 
 def check_clock(home: CommHome, snapshot: Registry | registry.RegistryReadFailed) -> DoctorFinding:
@@ -195,13 +200,13 @@ def assess_command_path(name: str, resolved: str, own: str, link: str) -> Doctor
     """
     what = "command"
     if not resolved and name != NAME:
-        fact = f"{BIN_VARIABLE} names {name}, which cannot be run, so the comm-*.sh scripts fail"
+        fact = f"{BIN_VARIABLE} names {name}, which cannot be run, so the message scripts fail"
         return DoctorFinding(FindingLevel.WARN, what, fact, f"unset {BIN_VARIABLE}")
     if not resolved:
         fact = f"{name} is not on your PATH, so agents in other terminals cannot run it"
         return DoctorFinding(FindingLevel.WARN, what, fact, link)
     if os.path.realpath(resolved) != os.path.realpath(own):
-        fact = f"the comm-*.sh scripts run {resolved} instead of this program, {own}"
+        fact = f"the message scripts run {resolved} instead of this program, {own}"
         return DoctorFinding(FindingLevel.WARN, what, fact, f"export {BIN_VARIABLE}={quote_for_shell(own)}")
     return DoctorFinding(FindingLevel.OK, what, f"{name} is {resolved}")
 
@@ -215,10 +220,12 @@ def assess_scripts(status: ScriptsStatus) -> DoctorFinding:
         case ScriptsState.INSTALLED:
             return DoctorFinding(FindingLevel.OK, what, f"all {len(SCRIPTS)} in {status.folder}, of {status.version}")
         case ScriptsState.MISSING:
-            fact = f"none in {status.folder}, so agents in other terminals cannot run comm-poll.sh"
+            fact = f"none in {status.folder}, so agents in other terminals may fail to read their messages"
             return DoctorFinding(FindingLevel.WARN, what, fact, install)
         case ScriptsState.INCOMPLETE:
             return DoctorFinding(FindingLevel.WARN, what, f"missing from {status.folder}: {listed}", install)
+        case ScriptsState.OTHER_VERSION if not status.names:
+            return DoctorFinding(FindingLevel.OK, what, f"all {len(SCRIPTS)} in {status.folder} are up to date")
         case ScriptsState.OTHER_VERSION:
             return DoctorFinding(
                 FindingLevel.WARN, what, f"those in {status.folder} are from another release: {version_note}", install

@@ -44,7 +44,7 @@ def check_plugin_connections(home: CommHome, environ: Mapping[str, str]) -> list
     ]
 
 
-def check_plugin(home: CommHome, target: InstallTarget) -> list[DoctorFinding]:
+def check_plugin(home: CommHome, target: InstallTarget, *, has_hooks: bool) -> list[DoctorFinding]:
     """Report whether a Claude Code account has the current plugin, which sessions outside the dashboard load."""
     if not plugin.is_supported_by(target.table):
         return []
@@ -63,8 +63,6 @@ def check_plugin(home: CommHome, target: InstallTarget) -> list[DoctorFinding]:
                 FindingLevel.WARN, what, f"{folder} is your own, so the plugin cannot be installed; rename it", SETUP
             )
         ]
-    return [
-        DoctorFinding(
-            FindingLevel.OK, what, "not installed, so you cannot send prompts to agents in other terminals", SETUP
-        )
-    ]
+    if not has_hooks:  # the warning about the hooks has the same fix
+        return [DoctorFinding(FindingLevel.OK, what, "comes with the hooks, which are missing too", SETUP, quiet=True)]
+    return [DoctorFinding(FindingLevel.WARN, what, "not installed, so in other terminals it cannot be prompted", SETUP)]

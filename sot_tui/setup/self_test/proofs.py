@@ -171,7 +171,7 @@ class SelfTest:
         _, refusal, reason = output.partition("only a person may do this, and not this process: ")
         if not code or not refusal:
             raise RefusedError(f"it was not refused as an agent's job; `sot-tui answer` printed: {output}")
-        return f"it may not answer: {reason}"
+        return f"an agent's background job was refused, because {reason}"
 
     def _prove_listed_once(self) -> str:
         def find_entries_with_session() -> list[Mapping[str, Any]]:

@@ -16,12 +16,13 @@ from sot_tui.verbs.shared.console import print_result, print_stderr, report_fail
 
 USAGE = """\
 Examples:
-  sot-tui install               write comm-join.sh, comm-poll.sh and the other scripts to ~/.sot-comm/bin
+  sot-tui install               write shell scripts that send and read messages to ~/.sot-comm/bin
   sot-tui install --force       overwrite scripts that another client installed
   sot-tui install --steward     also write steward, for hooks and services that call the notifier by that name
 
 Usage: sot-tui install [--force] [--steward | --no-steward]
 
+Each stands for a command: comm-poll.sh runs sot-tui poll, and so on. Messages to agents use these names.
 Agents started from the dashboard already have these scripts. For other agents, add bin/ to their PATH. Each script
 runs the sot-tui on PATH, or $SOT_TUI_BIN if that is set. Another client's files are never removed. steward stays until
 you pass --no-steward, and never replaces another program of that name.

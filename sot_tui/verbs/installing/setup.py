@@ -29,7 +29,7 @@ Usage: sot-tui setup [--remove] [--yes | --dry-run]
   --dry-run   show what would change, and change nothing
 
 Agents that you start from sot-tui need none of this. For the others it adds hooks and skills to every agent and account
-on this machine, a plugin and a status line to Claude Code, sandbox rules to Codex, and the comm-*.sh scripts.
+on this machine, a plugin and a status line to Claude Code, sandbox rules to Codex, and shell scripts for messages.
 A settings file is backed up as *.bak before it is changed. Run it again after an upgrade. To install only some of it,
 see sot-tui hooks.
 
@@ -74,7 +74,7 @@ def _format_preview(plan: SetupPlan) -> str:
         lines.append(f"{change.title}, in {change.target.folder}")
         lines += [f"  {part.label}" if plan.removes else f"  {part.label:<15}{part.value}" for part in change.parts]
     if plan.scripts:
-        lines.append(f"comm-poll.sh and the other scripts, in {plan.scripts}")
+        lines.append(f"Shell scripts with which agents send and read messages, in {plan.scripts}")
     if plan.is_empty and not plan.problems:
         lines.append("There is nothing to remove." if plan.removes else "Your other terminals are already set up.")
     return "".join(f"{line}\n" for line in (*lines, *(f"Note: {note}" for note in plan.notes)))

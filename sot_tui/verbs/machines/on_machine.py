@@ -46,7 +46,10 @@ def run_there(machine: RemoteMachine, args: list[str]) -> int:
     home = current_home()
     if reason := remote_agents.why_not_user(home):  # over there, the command would count as the user's
         raise RefusedError(f"only you can run a command on another machine, and not this process: {reason}")
-    command = ssh.build_remote_command(machine, args)
+    is_merge = args[0] == "merge"
+    if is_merge:  # its plan names only branches and folders, which this machine may have too
+        write_stdout(f"On {machine.name}:\n")
+    command = ssh.build_remote_command(machine, args, from_terminal=is_merge and os.isatty(0))
     argv, pipe = ssh.build_ssh_command(home, os.environ, machine, command, may_prompt=os.isatty(0)), subprocess.PIPE
     with subprocess.Popen(argv, stdout=pipe, stderr=pipe, bufsize=0) as process:
         try:

@@ -35,7 +35,7 @@ Examples:
   sot-tui wait @Docs-box --reply 3fa9c210 --timeout 60    wait for the answer to a question, and print it
   sot-tui wait @Docs@atlas                                wait for an agent on the machine atlas
 
-Usage: sot-tui wait @HANDLE [--done | --reply ID] [--timeout SECS] [--json]
+Usage: sot-tui wait @AGENT [--done | --reply ID] [--timeout SECS] [--json]
 
 The defaults are --done and 600 seconds; --timeout 0 checks once. Waiting wakes nobody and marks no message as read.
 Exit codes: 0 answered or done; 1 ended, failed or unanswered; 4 blocked (it prints what the agent asks); 124 timed out.
@@ -56,7 +56,7 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     args = options.parse_args(argv, USAGE)
     if args.error or len(args.positionals) != 1 or (args.has("--done") and args.has("--reply")):
         return report_usage_error(
-            USAGE, f"sot-tui wait: {args.error or 'give one @HANDLE, and either --done or --reply ID'}"
+            USAGE, f"sot-tui wait: {args.error or 'give one @AGENT, and either --done or --reply ID'}"
         )
     home, seconds = current_home(), parse_timeout(args)
     if remote := remote_agents.find_remote_agent(home, args.positionals[0], on, by_plain_name=not args.has("--reply")):
@@ -176,7 +176,7 @@ class AgentWaiter:
     def _check_if_wait_is_over(self) -> WaitResult | None:
         snapshot = registry.read(self._home)
         if isinstance(snapshot, registry.RegistryReadFailed):
-            self._state = "not known, as the registry cannot be read"
+            self._state = "not known, as the address book cannot be read"
             return None
         return self._check_agent(snapshot)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base.errors import RefusedError
+from sot_tui.base.errors import RefusedError, UsageError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.queries import agent_names
@@ -13,6 +13,8 @@ from sot_tui.verbs.shared import fleet_snapshot
 from sot_tui.verbs.shared.console import print_stderr
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from sot_tui.comm.home import CommHome
     from sot_tui.fleet.values import Agent, Fleet
 
@@ -25,6 +27,26 @@ def resolve_agent(home: CommHome, fleet: Fleet, query: str, *, first: bool = Fal
 def find_matching_agents(home: CommHome, fleet: Fleet, name: str) -> list[Agent]:
     """Return the agents that best match a name. Names that the user has given to agents match too."""
     return agent_names.find_matching_agents(fleet, fleet_snapshot.read_user_marks(home), name)
+
+
+def run_on_agents_machine(home: CommHome, command: list[str], names: Sequence[str]) -> int | None:
+    """Run a command on another machine if its agents are named `NAME@machine`, and return its exit code.
+
+    Returns None if the names are for this machine to look up. Raises UsageError if they are on different machines.
+    """
+    qualified = [name for name in names if "@" in name[1:]]
+    if qualified and os.path.lexists(home.registry) and (fleet := fleet_snapshot.read_fleet(home)):
+        qualified = [name for name in qualified if not find_matching_agents(home, fleet, name.removeprefix("@"))]
+    if not qualified:
+        return None
+    from sot_tui.verbs.machines import on_machine, remote_agents  # noqa: PLC0415  (slow to import)
+
+    split = {name: remote_agents.split_machine(home, name, None) for name in names}
+    machine, *others = {machine for _, machine in split.values()}
+    if others:
+        raise UsageError("these agents run on different machines; name those of one machine at a time")
+    plain_command = [split[word][0] if word in split else word for word in command]
+    return on_machine.run_there(machine, plain_command) if machine else None
 
 
 def local_folder(fleet: Fleet, agent: Agent) -> str:

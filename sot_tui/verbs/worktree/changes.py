@@ -26,7 +26,7 @@ Examples:
   sot-tui changes @Docs-box --json    the same as JSON (docs/reference/json.md)
   sot-tui changes shop-4f             for an agent that has not joined, use its listed name or its ID
 
-Usage: sot-tui changes @HANDLE [--json]
+Usage: sot-tui changes @AGENT [--json]
 """
 _GITHUB_TIMEOUT_S, _LIST_TIMEOUT_S, _THREADS = 5, 10, 4
 
@@ -37,6 +37,8 @@ def main(argv: list[str]) -> int:
     if args.error or len(args.positionals) != 1:
         return report_usage_error(USAGE, f"sot-tui changes: {args.error or 'name one agent'}")
     home = current_home()
+    if (code := agent_lookup.run_on_agents_machine(home, ["changes", *argv], args.positionals)) is not None:
+        return code
     fleet = fleet_snapshot.read_fleet(home)
     if fleet is None:
         return ExitCode.FAILED

@@ -14,7 +14,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize
 from sot_tui.comm import registry
 from sot_tui.comm.home import current_home
-from sot_tui.fleet import occupants, scan, state as rules
+from sot_tui.fleet import labels, occupants, scan, state as rules
 from sot_tui.fleet.prompts import accepts_prompts
 from sot_tui.history.merge_status import locate_removed_worktree
 from sot_tui.session import identity, spawning, user_check
@@ -31,6 +31,7 @@ from sot_tui.verbs.shared.console import (
 )
 from sot_tui.verbs.worktree import pull_request
 from sot_tui.wire.local_engine import NO_ENGINE, LocalEngineClient
+from sot_tui.wire.machines.ssh import TERMINAL_VARIABLE
 from sot_tui.work import checkout
 from sot_tui.work.merge import messages, plan as plans, steps, undo, wording
 from sot_tui.work.merge.context import MergeContext, MergeResult, MergeStage
@@ -46,14 +47,15 @@ Examples:
   sot-tui merge @api-wt-login-box              merge its branch into its base, then clean up
   sot-tui merge @api-wt-login-box --dry-run    only try it
   sot-tui merge @cart @tax @docs --squash      merge several in turn, each as one commit
+  sot-tui merge api/login@atlas                merge an agent on the machine atlas
   sot-tui merge --undo                         take back the last merge in this project
 
-Usage: sot-tui merge @HANDLE... [--merge | --squash | --rebase | --pr] [--into BRANCH] [--message TEXT]
+Usage: sot-tui merge @AGENT... [--merge | --squash | --rebase | --pr] [--into BRANCH] [--message TEXT]
                      [--commit] [--commit-message TEXT] [--keep] [--check | --no-check] [--no-verify]
                      [--ask-agent] [--dry-run] [--yes]
-       sot-tui merge @HANDLE... --pr [--draft] [--force-with-lease] [--into BRANCH] [--message TEXT]
-       sot-tui merge @HANDLE... --on-github [--merge | --squash | --rebase] [--keep]
-       sot-tui merge --undo [@HANDLE] [--dry-run] [--yes]
+       sot-tui merge @AGENT... --pr [--draft] [--force-with-lease] [--into BRANCH] [--message TEXT]
+       sot-tui merge @AGENT... --on-github [--merge | --squash | --rebase] [--keep]
+       sot-tui merge --undo [@AGENT] [--dry-run] [--yes]
 
   --pr           push the branch, and open or update its pull request with gh; --message gives the title and body
   --draft        open it as a draft
@@ -85,6 +87,8 @@ def main(argv: list[str]) -> int:
     if mistake := args.error or _find_usage_error(args):
         return report_usage_error(USAGE, f"{_PREFIX} {mistake}")
     home = current_home()
+    if (code := agent_lookup.run_on_agents_machine(home, ["merge", *argv], args.positionals)) is not None:
+        return code
     caller = identify_caller(home)
     if caller.refusal:
         return report_failure(f"{_PREFIX} {caller.refusal}")
@@ -126,6 +130,8 @@ class _MergeCommand:
 
     def __init__(self, home: CommHome, caller: SessionIdentity, args: options.ParsedArgs) -> None:
         self._home, self._caller, self._args = home, caller, args
+        # Removed from the environment, so that the project's check and git's hooks do not inherit it.
+        self._can_ask = bool(os.environ.pop(TERMINAL_VARIABLE, "")) or os.isatty(0)
         self._fleet = _read_agents_or_raise(home)
         self._relay = CommandOutputForwarder()
         self._context = MergeContext(
@@ -196,7 +202,7 @@ class _MergeCommand:
 
     def _plan_and_describe(self, agent: Agent, folder: str) -> _PlannedMerge:
         args, clean = self._args, not self._args.has("--keep")
-        present = occupants.list_occupants(self._fleet, self._home.clock.now(), {})
+        present = occupants.list_occupants(self._fleet, self._home.clock.now(), labels.display_names(self._fleet))
         plan = plans.plan_merge(self._home, folder, present, args.values.get("--into", ""), clean=clean)
         if any(occupant.row == self._caller.row for occupant in plan.rows):
             reason = "this command runs in its terminal"
@@ -264,9 +270,9 @@ class _MergeCommand:
     def _confirm(self, subject: str) -> bool:
         """Ask the user to confirm, even if stdout is a pipe.
 
-        Returns True without asking if stdin is not a terminal, or with `--yes` or `--dry-run`.
+        Returns True without asking if no terminal is behind stdin, or with `--yes` or `--dry-run`.
         """
-        if self._args.has("--yes", "--dry-run") or not os.isatty(0):
+        if self._args.has("--yes", "--dry-run") or not self._can_ask:
             return True
         if os.isatty(1):
             write_stdout("Go ahead? [y/N] ")
@@ -274,12 +280,13 @@ class _MergeCommand:
             try:
                 with open(os.ttyname(0), "wb", buffering=0, opener=_open_without_controlling) as terminal:
                     terminal.write(f"{sanitize(subject)}. Go ahead? [y/N] ".encode("utf-8", "replace"))
-            except OSError:  # after `su`, the terminal belongs to another user
+            except OSError:  # after `su` the terminal belongs to another user, and over ssh there is none
                 print_stderr(f"{subject}. Go ahead? [y/N]")
         return bool(user_input.parse_bool(os.fsdecode(os.read(0, 1024))))
 
     def _list_occupants(self) -> list[FolderOccupant]:
-        return occupants.list_occupants(_read_agents_or_raise(self._home), self._home.clock.now(), {})
+        fleet = _read_agents_or_raise(self._home)
+        return occupants.list_occupants(fleet, self._home.clock.now(), labels.display_names(fleet))
 
     def _end_agent(self, row: str) -> None:
         if isinstance(
@@ -344,7 +351,7 @@ def _send_task_as_message(home: CommHome, caller: SessionIdentity, handle: str, 
 def _read_agents_or_raise(home: CommHome) -> Fleet:
     snapshot = registry.read(home)
     if isinstance(snapshot, registry.RegistryReadFailed):
-        raise RefusedError("The registry could not be read, so it is not known who is working")
+        raise RefusedError("The address book could not be read, so it is not known who is working")
     fleet = scan.read_agent_states(home, os.environ, config.load_config(os.environ, home.disk), snapshot)
     if any(error.duty == "rows" for error in fleet.faults):
         raise RefusedError("The daemon does not answer, so it is not known who is working")

@@ -35,6 +35,8 @@ SSH_FAILED = 255
 """The exit code of ssh itself, as opposed to that of the remote command."""
 NOT_FOUND = 127
 """The exit code of the remote command if sot-tui is not installed."""
+TERMINAL_VARIABLE = "SOT_TUI_FROM_TERMINAL"
+"""Tells a remote command that its input comes from the user's terminal, so that it can ask before it acts."""
 _MAX_REASON_CHARS = 200
 
 _OPTIONS = (
@@ -74,10 +76,11 @@ def quote_for_login_shell(word: str) -> str:
     return "'" + re.sub(r"['\\!]", lambda match: f"'\\{match[0]}'", word) + "'"
 
 
-def build_remote_command(machine: RemoteMachine, args: Sequence[str]) -> str:
+def build_remote_command(machine: RemoteMachine, args: Sequence[str], *, from_terminal: bool = False) -> str:
     """Return the shell command that finds sot-tui on a machine and runs it with these arguments."""
     program = machine.program if is_safe_program_path(machine.program) else "/nonexistent"
-    return " ".join(map(quote_for_login_shell, ("sh", "-c", _FIND_AND_RUN, "sh", program, *args)))
+    variables = ("env", f"{TERMINAL_VARIABLE}=1") if from_terminal else ()
+    return " ".join(map(quote_for_login_shell, (*variables, "sh", "-c", _FIND_AND_RUN, "sh", program, *args)))
 
 
 def build_ssh_command(

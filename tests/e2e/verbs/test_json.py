@@ -291,12 +291,26 @@ def test_doctor_when_the_home_is_empty_then_only_json_lists_what_is_not_in_use(b
     assert out.endswith(b"\nNo problems found.\n")
 
 
+def test_doctor_when_agents_are_partly_set_up_then_no_line_contradicts_another(joined: Box) -> None:
+    def report() -> list[str]:
+        lines = joined.run("doctor")[1].decode().splitlines()
+        return [line.partition(":")[0] for line in lines if "Claude Code" in line or "Codex" in line]
+
+    for name in (".claude", ".codex"):
+        Path(joined.env["HOME"], name).mkdir()
+    assert report() == ["warn  Claude Code hooks", "warn  Codex hooks"]
+    assert joined.run("hooks", "install")[0] == 0
+    assert report() == ["warn  Claude Code plugin", "warn  Codex sandbox"]
+    assert joined.run("setup", "--yes")[0] == 0
+    assert report() == ["ok    Claude Code", "ok    Codex"]
+
+
 def test_doctor_when_things_are_wrong_then_faults_lead_with_their_fixes_and_warnings_follow(joined: Box) -> None:
     joined.comm.joinpath("bin", "comm-poll.sh").unlink()  # checked before the variable
     joined.env["SOT_INBOX_READ_WAIT_SECS"] = "soon"
     code, out, _ = joined.run("doctor")
     problems, passed, summary = (section.splitlines() for section in out.decode().split("\n\n"))
-    assert [line.partition(":")[0] for line in problems[::2]] == ["FAULT environment", "warn  scripts"]
+    assert [line.partition(":")[0] for line in problems[::2]] == ["FAULT environment", "warn  message scripts"]
     assert problems[1::2] == ["      next: unset SOT_INBOX_READ_WAIT_SECS", "      next: sot-tui install"]
     assert {line[:6] for line in passed} == {"ok    "}
     assert (code, summary) == (1, ["1 fault, 1 warning"])
@@ -496,6 +510,9 @@ def test_scripts_when_they_stand_so_then_the_step_mends_that(joined: Box) -> Non
     version = joined.comm.joinpath("VERSION").read_text()
     joined.comm.joinpath("VERSION").write_text("sot-tui 0.0.1\n")
     assert asked(joined, "info")["scripts"]["state"] == "another version"
+    assert levels(joined) == {}  # the scripts themselves are the same in both releases
+    with folder.joinpath("comm-poll.sh").open("a") as script:
+        script.write("# from an older release\n")
     heal(joined, "scripts")
     assert joined.comm.joinpath("VERSION").read_text() == version
     for path in folder.iterdir():

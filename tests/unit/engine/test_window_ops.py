@@ -254,7 +254,7 @@ async def test_do_when_an_agent_or_a_capsule_is_above_then_refused_and_a_person_
         for above, why in (
             ("claude", "it runs below claude, an agent"),
             ("codex", "it runs below codex, an agent"),
-            (f"{folder}/sot-capsule", "it runs inside a row"),
+            (f"{folder}/sot-capsule", "it runs in a terminal that sot-tui started"),
         ):
             said = await asyncio.to_thread(asking, one.path, above)
             assert said["code"] == "not_a_person"

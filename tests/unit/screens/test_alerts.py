@@ -75,7 +75,7 @@ def test_notice_when_words_are_hostile_or_long_then_are_inert_and_short() -> Non
     words = alerts.format_notification(fleet(agents=there), Need("a", NeedReason.BLOCKED, None), NOW)
     assert words.startswith("a: it is waiting for your answer · ␛]0;x␇yy")
     assert len(words) == alerts.MAX_NOTIFICATION_CHARS
-    assert alerts.format_notification(fleet(), Need("", NeedReason.WEDGED, None), NOW) == "the registry lock is held"
+    assert alerts.format_notification(fleet(), Need("", NeedReason.WEDGED, None), NOW) == "the address book is locked"
 
 
 @pytest.mark.parametrize(

@@ -292,8 +292,8 @@ def test_version_when_it_is_not_ours_then_warns(version: object, level: FindingL
 
 def test_version_when_none_is_named_then_that_is_said_and_not_another_one() -> None:
     update = "but this program uses v1: update all machines"
-    assert home_checks.assess_protocol_version(None).fact == f"the agent list names no version, {update}"
-    assert home_checks.assess_protocol_version(2).fact == f"the agent list names v2, {update}"
+    assert home_checks.assess_protocol_version(None).fact == f"the address book names no version, {update}"
+    assert home_checks.assess_protocol_version(2).fact == f"the address book names v2, {update}"
 
 
 HELD = LockSnapshot(LockFileState.HELD, ME, 30.0, "dead: same boot, pid 10 is gone", True, "R", "S")
@@ -546,7 +546,7 @@ def test_set_aside_when_its_file_cannot_be_read_then_that_alone_is_worth_a_line(
         (
             ScriptsStatus(ScriptsState.MISSING, "/c/bin"),
             WARN,
-            "none in /c/bin, so agents in other terminals cannot run comm-poll.sh",
+            "none in /c/bin, so agents in other terminals may fail to read their messages",
             "sot-tui install",
         ),
         (
