@@ -66,7 +66,7 @@ LIMITS = {
     "Link": [passthrough.LINK_LIMIT],
     "Copy by an agent": [passthrough.COPY_LIMIT],
     "Viewers of one terminal": [capsule_server.VIEWERS_LIMIT],
-    "Terminals on the wall": [wall.MAX_TILES],
+    "Terminals in the grid view": [wall.MAX_TILES],
     "Recordings": [run_folder.RUN_LIMIT_BYTES, run_folder.RUNS_KEPT],
     "Recording given to `screen`": [screen_verb._FILE_LIMIT],
     "Record in a conversation's log": [logs.RECORD_BYTES],

@@ -93,7 +93,8 @@ new_line = "enter"
   `insert`, `home`, `end`, `pageup`, `pagedown`, `up`, `down`, `left` or `right`, after any of `ctrl+`, `alt+` and
   `shift+`. `^x`, `C-x` and `<c-x>` work too. Not every terminal sends every combination.
 - An entry with an unknown action or key, or with a key that another action has on the same screen, is not used. The
-  dashboard and `sot-tui doctor` report it with its line, and the action keeps its keys.
+  dashboard and `sot-tui doctor` report it with its line, and the action keeps its keys. After a syntax error, an open
+  dashboard keeps the keys that it had.
 - Where you type text, keys that type or edit cannot be bound. There, `open_editor = "i"` leaves `^o` in place.
 - `answer` takes ten keys: for No, and then for answers 1 to 9. `back` and `command_palette` cannot be unbound.
 - The editing keys of text fields, and the keys inside the palette, are fixed.

@@ -54,6 +54,8 @@ class Keymap:
         """
         if in_text_field and names.edits_text(key):
             return key
+        if context is KeyContext.HELP and key in self.get_keys(table.find_action(KeyContext.EVERYWHERE, "help")):
+            return "escape"  # the key that opens the help also closes it
         taken: set[str] = set()
         for action in list_active_actions(context):
             keys, defaults = self.get_keys(action), get_default_keys(action)

@@ -49,6 +49,7 @@ def load_keymap(settings: config.Config) -> tuple[Keymap, list[str]]:
         return Keymap(), []
     entries: list[_KeyEntry] = []
     problems: dict[tuple[str, ...], str] = {}
+    advice: dict[tuple[str, ...], str] = {}
     reserved = _read_reserved_keys(settings)
     for path, value in _list_entries(settings.key_bindings):
         try:
@@ -57,10 +58,10 @@ def load_keymap(settings: config.Config) -> tuple[Keymap, list[str]]:
             problems[path] = str(error)
     # Leaving an entry out restores default keys, which can conflict with another entry.
     while conflict := _find_conflict(entries):
-        entry, problems[entry.path] = conflict
+        entry, problems[entry.path], advice[entry.path] = conflict
         entries.remove(entry)
     warnings = [
-        f"{settings.path}: {problem}{_format_location(settings.path, path)}"
+        f"{settings.path}: {problem}{_format_location(settings.path, path)}{advice.get(path, '')}"
         for path, problem in list(problems.items())[:_MAX_PROBLEMS]
     ]
     if len(problems) > _MAX_PROBLEMS:
@@ -151,8 +152,8 @@ def _build_keymap(entries: list[_KeyEntry]) -> Keymap:
     return Keymap({(action.where, action.name): keys for entry in entries for action, keys in entry.keys.items()})
 
 
-def _find_conflict(entries: list[_KeyEntry]) -> tuple[_KeyEntry, str] | None:
-    """Find a `[keys]` entry that gives one key to two actions on a screen. Return it with a message, or None."""
+def _find_conflict(entries: list[_KeyEntry]) -> tuple[_KeyEntry, str, str] | None:
+    """Find a `[keys]` entry that gives one key to two actions on a screen. Return it, a message and any advice."""
     keymap = _build_keymap(entries)
     sources = {action: index for index, entry in enumerate(entries) for action in entry.keys}
     for context in KeyContext:
@@ -167,11 +168,19 @@ def _find_conflict(entries: list[_KeyEntry]) -> tuple[_KeyEntry, str] | None:
                 if newcomers and pair[0].name != pair[1].name:
                     loser = max(newcomers, key=sources.__getitem__)
                     owner = pair[pair[0] is loser]
-                    return entries[sources[loser]], (
+                    problem = (
                         f"{loser.name} cannot have {names.format_key(key)}, "
                         f"which is the key for {owner.name} {owner.where.value}"
                     )
+                    return entries[sources[loser]], problem, _suggest_narrower_table(entries[sources[loser]], loser)
     return None
+
+
+def _suggest_narrower_table(entry: _KeyEntry, conflicting: UserAction) -> str:
+    """If an entry conflicts on a screen other than its action's main one, advise limiting it to the main one."""
+    main = next(iter(entry.keys))
+    is_elsewhere = main is not conflicting and main.where is not KeyContext.EVERYWHERE
+    return f". To change it only {main.where.value}, use [keys.{get_section_name(main.where)}]" * is_elsewhere
 
 
 def _format_location(file: str, path: tuple[str, ...]) -> str:

@@ -64,7 +64,8 @@ class LiveSettings:
         if not await asyncio.to_thread(self._file.reload_if_changed):
             return
         config, state = self._file.config, self._window_state
-        self._apply(config)
+        if not config.unreadable:  # a typing error must not give the user's keys their default meanings
+            self._apply(config)
         state.last_outcome = None
         if not config.warnings and not state.key_warnings:
             waiting = [name for name in _NEED_RESTART if config.values[name] != self._at_start.values[name]]

@@ -63,6 +63,15 @@ async def test_warnings_when_the_file_changes_then_they_come_and_go(comm_home, p
         assert opened.says("#message") == "Settings applied, except mouse: restart for that"
 
 
+async def test_keys_when_the_file_gets_a_syntax_error_then_they_stay(comm_home, path):
+    async with joined(comm_home, (200, 30), tick_s=0.05) as opened:
+        follow_settings(opened)
+        await save(opened, path, '[keys]\nnew_agent = "s"\n')
+        await save(opened, path, '[keys]\nnew_agent = "s"\nsnooze =\n')
+        await opened.until(lambda: "line 3" in opened.says("#message"))
+        assert "s new agent" in opened.says("#keys")
+
+
 async def test_palette_when_settings_are_opened_then_the_file_is_created_and_the_edit_applies(
     comm_home, path, monkeypatch
 ):
@@ -89,3 +98,30 @@ async def test_confirmation_when_answered_by_one_key_then_only_y_confirms(comm_h
         await opened.app.push_screen(ConfirmDialog(opened.app.window_state, "?", (("a", "b"),), "Do"), choices.append)
         await opened.pilot.press(key)
         await opened.until(lambda: choices == [choice])
+
+
+async def test_help_when_its_key_is_rebound_then_that_key_closes_it_and_no_key_is_cut(comm_home, path):
+    async with joined(comm_home, (120, 90)) as opened:
+        follow_settings(opened)
+        await save(opened, path, '[keys]\nhelp = "f2"\nchanges = ["alt+f", "alt+g", "shift+f6"]\n')
+        await opened.pilot.press("f2")
+        await opened.until(lambda: opened.says("#help-text"))
+        text = " ".join(opened.says("#help-text").split())
+        assert "alt+f alt+g Show what this agent has changed, and comment on it. Also shift+F6." in text
+        assert "pgup One page up. Also ^b." in text
+        await opened.pilot.press("f2")
+        await opened.until(lambda: opened.app.screen is opened.nav)
+
+
+async def test_conflict_when_only_another_screen_has_it_then_the_narrower_table_is_advised(comm_home, path):
+    async with joined(comm_home, (200, 30)) as opened:
+        follow_settings(opened)
+        await save(opened, path, '[keys]\nend = "X"\n')
+        await opened.until(lambda: "(line 2). To change it only in the list of agents" in opened.says("#message"))
+        assert opened.says("#message").endswith("use [keys.in_agents]")
+
+
+async def test_palette_when_an_action_is_typed_by_its_name_then_it_is_the_first_hit(comm_home):
+    async with joined(comm_home) as opened:
+        await opened.pilot.press("ctrl+p", *"wall")
+        await opened.until(lambda: "grid view" in opened.screen_text().split("\n")[5])

@@ -28,6 +28,8 @@ T = TypeVar("T")
 
 NEXT_LETTER_SECS = 0.3
 """A `y` pressed just after the question appeared waits this long, and is dropped if another key follows."""
+_BUTTON_GAP_CELLS = 3
+"""A button's padding and margin in a narrow window."""
 
 
 class ConfirmationButton(Button):
@@ -118,10 +120,15 @@ class YesNoDialog(Dialog[T]):
             frame.border_subtitle = Content(text) if text else None
 
     def update_key_line(self) -> None:
-        """Update the keys named on the buttons too."""
+        """Update the buttons too: the keys that they name, and their padding, which goes if they do not fit."""
         super().update_key_line()
-        for button in self.query(ConfirmationButton) if self.is_open else ():
+        keyed = list(self.query(ConfirmationButton)) if self.is_open else []
+        for button in keyed:
             button.update_label()
+        row = [button for button in (keyed[0], *keyed[0].siblings) if isinstance(button, Button)] if keyed else []
+        cells = sum(len(str(button.label)) + _BUTTON_GAP_CELLS for button in row if button.display)
+        for other in row:
+            other.styles.line_pad = int(cells <= self.usable_width(self.app.size.width))
 
     def action_previous_button(self) -> None:
         self.focus_previous("Button")
