@@ -5,6 +5,7 @@ presents the one-time token, and checks Host and Origin to keep other sites out.
 page runs its own dashboard process, connected to the same engine.
 
 Browsers send a host's cookies to all its ports, so the page and its cookie are under a secret path (decision 0042).
+Behind an ssh tunnel the browser sees another port, so the page has only relative URLs (decision 0080).
 """
 
 from __future__ import annotations
@@ -30,19 +31,29 @@ USAGE = """\
 Examples:
   sot-tui web                   serve a read-only dashboard to a browser on this machine; open the address it prints
   sot-tui web --write           the same, with every action enabled
-  sot-tui web --port 8123       on a port of your choice
+  sot-tui web --port 8123       on a port of your choice, as an ssh tunnel needs
 
 Usage: sot-tui web [--write] [--port N]
 
 Needs the extra: add [web] to the wheel or folder that you install from, as in pipx install --force '.[web]'.
 It listens only on 127.0.0.1, and its address works once, in one browser.
+From another machine or a phone, run ssh -L 9000:127.0.0.1:8123 HOST and open the address with 9000 as its port.
 """
 _HOST = "127.0.0.1"
 _PORTS = range(1 << 16)
-_EXTERNAL_FONT = re.compile(r'<link\b[^>]*"https://[^>]*>')
-_BUNDLED_FONT = (
-    '<style>@font-face {font-family: "Roboto Mono"; src: url(static/fonts/RobotoMono-VariableFont_wght.ttf)}</style>'
-)
+_LOOPBACK_HOST = re.compile(r"(?:127\.0\.0\.1|localhost|\[::1\])(?::[0-9]{1,5})?")
+"""The accepted Host headers. A tunnel may change the port; any other name could be a site that rebinds its DNS."""
+_SHUTDOWN_SECS = 2.0
+_SECURITY_HEADERS = {
+    "Content-Security-Policy": (
+        "default-src 'self'; img-src 'self' data:; style-src 'self' 'unsafe-inline'; "
+        "base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+    ),
+    "Referrer-Policy": "same-origin",
+    "Cross-Origin-Opener-Policy": "same-origin",
+}
+_WRONG_HOST = "Open this page as 127.0.0.1 or localhost. From another machine, use an ssh tunnel.\n"
+_NOT_ADMITTED = "This page is opened once, by the address that sot-tui web printed.\n"
 
 
 def main(argv: list[str]) -> int:
@@ -65,17 +76,16 @@ def main(argv: list[str]) -> int:
 
 async def _serve_dashboard(port: int, *, writes: bool) -> int:
     from aiohttp import web  # noqa: PLC0415  (the extra may be missing)
-    from textual_serve.server import Server  # noqa: PLC0415  (as above)
 
-    command = f"{shlex.quote(sys.executable)} -m sot_tui{'' if writes else ' --readonly'}"
-    server = Server(command, host=_HOST, port=port, title="sot")
+    from sot_tui.web_page.routes import create_page_app  # noqa: PLC0415  (as above)
+
     auth = _BrowserAuthenticator()
-    page = await server._make_app()  # noqa: SLF001  (its public runner logs every URL, including tokens)
-    page.on_startup.clear()
     app = web.Application(middlewares=[auth.create_middleware()])
     app.on_response_prepare.append(auth.add_security_headers)
-    app.add_subapp(auth.path, page)
-    runner = web.AppRunner(app, access_log=None)
+    app.add_subapp(
+        auth.path, create_page_app(f"{shlex.quote(sys.executable)} -m sot_tui{'' if writes else ' --readonly'}")
+    )
+    runner = web.AppRunner(app, access_log=None, shutdown_timeout=_SHUTDOWN_SECS)  # a log would hold the token
     await runner.setup()
     stopped = asyncio.Event()
     for signum in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
@@ -83,9 +93,9 @@ async def _serve_dashboard(port: int, *, writes: bool) -> int:
     try:
         await web.TCPSite(runner, _HOST, port).start()
         address = f"{_HOST}:{runner.addresses[0][1]}"
-        server.public_url = auth.origin = f"http://{address}"
-        write_stdout(f"{auth.origin}/?token={auth.token}\n")
-        print_stderr(f"sot-tui web: it {'does all that a dashboard does' if writes else 'looks only'}; Ctrl+C ends it")
+        write_stdout(f"http://{address}/?token={auth.token}\n")
+        print_stderr(f"sot-tui web: {'every action is enabled' if writes else 'read-only'}. Ctrl+C stops it")
+        print_stderr(f"From another machine: ssh -L 9000:{address} HOST, then open the address with 9000 as its port")
         await stopped.wait()
     finally:
         await runner.cleanup()
@@ -97,7 +107,6 @@ class _BrowserAuthenticator:
 
     def __init__(self) -> None:
         self.token = secrets.token_urlsafe(32)
-        self.origin = ""
         self.path = f"/{secrets.token_urlsafe(32)}/"
         self._cookie = secrets.token_urlsafe(32)
         self._token_used = False
@@ -108,13 +117,12 @@ class _BrowserAuthenticator:
 
         @web.middleware
         async def authenticate_request(request: web.Request, handler: Handler) -> web.StreamResponse:
+            if not _LOOPBACK_HOST.fullmatch(request.headers.get("Host", "")):
+                return web.Response(status=403, text=_WRONG_HOST)
             if self._is_same_origin(request) and not _is_from_another_os_user(request):
                 credentials = request.path[: len(self.path)] + request.cookies.get("sot-pass", "")
                 if hmac.compare_digest(credentials.encode(errors="replace"), (self.path + self._cookie).encode()):
-                    response = await handler(request)
-                    if request.path == self.path and isinstance(response, web.Response):
-                        response.text = _EXTERNAL_FONT.sub(_BUNDLED_FONT, response.text or "")
-                    return response
+                    return await handler(request)
                 token = request.query.get("token", "")
                 if (
                     not self._token_used
@@ -125,23 +133,17 @@ class _BrowserAuthenticator:
                     redirect = web.HTTPSeeOther(self.path)
                     redirect.set_cookie("sot-pass", self._cookie, httponly=True, samesite="Strict", path=self.path)
                     return redirect
-            return web.Response(status=403, text="This page is opened once, by the address that sot-tui web printed.\n")
+            return web.Response(status=403, text=_NOT_ADMITTED)
 
         return authenticate_request
 
     async def add_security_headers(self, _: web.Request, response: web.StreamResponse) -> None:
         """Add headers that forbid external resources and framing, and keep the secret path out of referrers."""
-        response.headers["Content-Security-Policy"] = (
-            f"default-src 'self' 'unsafe-inline' data:; connect-src ws{self.origin.removeprefix('http')}; "
-            "base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
-        )
-        response.headers["Referrer-Policy"] = "same-origin"
-        response.headers["Cross-Origin-Opener-Policy"] = "same-origin"
+        response.headers.update(_SECURITY_HEADERS)
 
     def _is_same_origin(self, request: web.Request) -> bool:
-        """Return whether the Host header, and the Origin header if present, name this server."""
-        origin = request.headers.get("Origin")
-        return request.host == self.origin.removeprefix("http://") and origin in {None, self.origin}
+        """Return whether the Origin header, if present, is the address that was requested, including its port."""
+        return request.headers.get("Origin") in {None, f"http://{request.host}"}
 
 
 def _is_from_another_os_user(request: web.Request) -> bool:

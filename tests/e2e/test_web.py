@@ -3,36 +3,33 @@
 from __future__ import annotations
 
 import asyncio
-import base64
-import json
 import os
 import re
 import select
-import shutil
 import signal
 import subprocess
 import sys
 import urllib.error
 import urllib.request
-from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-import aiohttp
-import pyte
 import pytest
 from aiohttp import test_utils, web
 
-from tests.e2e.terminal import APART_SECS
+from sot_tui.base.config import load_config
+from sot_tui.screens.terminal.question import READ_SECS
+from sot_tui.web_page.key_bar import render_key_bar
+from tests.e2e.web.browser import DEADLINE_S, browser, tunnel
+from tests.machine import AgentInRow, until
 from tests.screens.real import entry, put
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable, Iterator
+    from collections.abc import Callable, Iterator
 
 pytestmark = pytest.mark.e2e
 
 SOT_TUI = str(Path(sys.executable).with_name("sot-tui"))
-DEADLINE_S = 60.0
 DONE: dict[str, object] = {"state": "done", "done": True, "summary": "built"}
 
 
@@ -94,6 +91,33 @@ def test_page_when_it_is_asked_for_then_only_the_first_with_the_token_is_let_in(
     assert status(f"{page}ws", Cookie=mine, Origin="http://evil.example")[0] == 403
 
 
+def test_page_when_a_tunnel_changes_the_port_then_only_loopback_names_and_its_own_origin_pass(serve) -> None:
+    address = serve()
+    place = address.partition("/?token=")[0]
+    rebound = ("evil.example:9000", "localhost.evil.example", "127.0.0.1.evil.example:9000", "localhost:9000@evil", "")
+    for host in rebound:
+        assert status(address, Host=host)[0] == 403, host
+    code, cookie = status(address, Host="localhost:9000")
+    assert code == 303, "the refusals have not spent the token"
+    page, mine = place + cookie.partition("Path=")[2].partition(";")[0], cookie.partition(";")[0]
+    for host in ("localhost:9000", "127.0.0.1:9000", "[::1]:9000", "localhost"):
+        assert status(page, Cookie=mine, Host=host, Origin=f"http://{host}")[0] == 200, host
+    for host in rebound:
+        assert status(page, Cookie=mine, Host=host, Origin=f"http://{host}")[0] == 403, host
+    for origin in ("http://localhost:3000", "http://localhost", "https://localhost:9000", place, "null", ""):
+        assert status(f"{page}ws", Cookie=mine, Host="localhost:9000", Origin=origin)[0] == 403, origin
+    for asset in ("assets/page.js", "static/js/textual.js"):
+        assert [status(page + asset, Cookie=given)[0] for given in (mine, "")] == [200, 403]
+
+
+def test_key_bar_when_keys_are_rebound_then_its_buttons_send_the_new_ones() -> None:
+    settings = Path(os.environ["XDG_CONFIG_HOME"], "sot/tui.toml")
+    settings.parent.mkdir(parents=True, exist_ok=True)
+    settings.write_text('leave_key = "ctrl+g"\nnext_need_key = ""\n[keys]\ncommand_palette = "f2"\n')
+    buttons = re.findall(r'sends="(.*?)">(.*?)<small>(\w+)', render_key_bar(load_config(os.environ)))
+    assert buttons == [("%07", "^g", "leave"), ("%1BOQ", "F2", "menu")]
+
+
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can be a second account")
 def test_page_when_another_account_has_the_token_then_it_is_refused_and_not_spent(serve: Callable[..., str]) -> None:
     address = serve()
@@ -112,106 +136,6 @@ def test_web_when_the_words_make_no_sense_then_the_usage(words: tuple[str, ...])
 
 
 # -- in a browser -----------------------------------------------------------------------------------------------------
-
-
-class Browser:
-    """A page in headless Chromium, by its DevTools protocol; what its page is sent is drawn here as well."""
-
-    def __init__(self, wire: aiohttp.ClientWebSocketResponse) -> None:
-        self.wire = wire
-        self.number = 0
-        self.asked: list[str] = []
-        self.failed: list[str] = []
-        self.answers: dict[int, Any] = {}
-        self.screen = pyte.Screen(80, 24)
-        self.stream = pyte.ByteStream(self.screen)
-
-    async def hear(self) -> None:
-        async for message in self.wire:
-            said = json.loads(message.data)
-            if "id" in said:
-                self.answers[said["id"]] = said.get("result")
-            elif said["method"] == "Network.requestWillBeSent":
-                self.asked.append(said["params"]["request"]["url"])
-            elif said["method"] == "Network.loadingFailed":
-                self.failed.append(said["params"]["errorText"])
-            elif said["method"] == "Network.webSocketFrameReceived":
-                frame = said["params"]["response"]
-                data = base64.b64decode(frame["payloadData"]) if frame["opcode"] == 2 else b""
-                self.stream.feed(data)
-            elif said["method"] == "Network.webSocketFrameSent":
-                found = re.search(
-                    r'\["resize",\{"width":(\d+),"height":(\d+)', said["params"]["response"]["payloadData"]
-                )
-                if found:
-                    self.screen.resize(int(found[2]), int(found[1]))
-
-    async def do(self, method: str, **params: object) -> Any:
-        self.number += 1
-        number = self.number
-        await self.wire.send_json({"id": number, "method": method, "params": params})
-        await self.until(lambda: number in self.answers, method)
-        return self.answers[number]
-
-    async def until(self, fact: Callable[[], object], what: str) -> None:
-        loop = asyncio.get_running_loop()
-        end = loop.time() + DEADLINE_S
-        while not fact():
-            assert loop.time() < end, f"it never came: {what}\n" + "\n".join(self.screen.display)
-            await asyncio.sleep(0.2)
-
-    def row_of(self, words: str) -> int:
-        return next((at for at, line in enumerate(self.screen.display) if words in line), -1)
-
-    async def click(self, words: str, fact: Callable[[], object]) -> None:
-        """Click a line until a fact holds: it may move while the page opens, and then takes no click."""
-        async with asyncio.timeout(DEADLINE_S):
-            while not fact():
-                await self._click(self.row_of(words))
-                await asyncio.sleep(APART_SECS)
-
-    async def _click(self, row: int) -> None:
-        box = "JSON.stringify(document.querySelector('.xterm-screen').getBoundingClientRect())"
-        found = json.loads((await self.do("Runtime.evaluate", expression=box))["result"]["value"])
-        x, y = found["left"] + 100, found["top"] + (row + 0.5) * found["height"] / self.screen.lines
-        for kind in ("mousePressed", "mouseReleased"):
-            await self.do("Input.dispatchMouseEvent", type=kind, x=x, y=y, button="left", clickCount=1)
-
-
-@asynccontextmanager
-async def browser(address: str, folder: Path) -> AsyncIterator[Browser]:
-    """Open a page of its own at the address."""
-    chromium = shutil.which("chromium") or shutil.which("chromium-browser") or shutil.which("google-chrome")
-    assert chromium, "this test needs Chromium"
-    words = ["--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--remote-debugging-port=0"]
-    process = await asyncio.create_subprocess_exec(
-        chromium,
-        *words,
-        f"--user-data-dir={folder}",
-        "--no-startup-window",
-        "--no-proxy-server",
-        "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
-        "--disable-background-networking",
-        stderr=asyncio.subprocess.PIPE,
-    )
-    try:
-        assert process.stderr is not None
-        async with asyncio.timeout(DEADLINE_S):
-            while not (found := re.search(rb"ws://(127\.0\.0\.1:\d+)/", await process.stderr.readline())):
-                pass
-        async with aiohttp.ClientSession() as session:
-            # Its first page may not be listed yet.
-            page = await (await session.put(f"http://{found[1].decode()}/json/new")).json()
-            async with session.ws_connect(page["webSocketDebuggerUrl"], max_msg_size=0) as wire:
-                opened = Browser(wire)
-                hearing = asyncio.create_task(opened.hear())
-                await opened.do("Network.enable")
-                await opened.do("Page.navigate", url=address)
-                yield opened
-                hearing.cancel()
-    finally:
-        process.kill()
-        await process.communicate()
 
 
 async def test_page_when_it_may_write_then_shows_the_nav_and_a_click_clears_a_done(
@@ -249,3 +173,78 @@ async def test_page_when_the_browser_goes_on_to_another_port_then_that_gets_noth
         await page.until(lambda: got, "the other server is asked")
         assert (outside, got[0].get("Cookie"), got[0].get("Referer")) == ([], None, None)
         await page.until(lambda: "net::ERR_BLOCKED_BY_RESPONSE" in page.failed, "the frame is refused")
+
+
+AGENT = r"""
+stty -icanon -echo min 1
+printf 'Allow Bash?\n\n  rm -r build\n\n❯ 1. Yes\n  2. Not now\n'
+printf '\033[2J\033[Hchose %s\n' "$(dd bs=1 count=1 2>/dev/null)"
+stty icanon
+while read -r line; do printf '%s\n' "$line" | cat -v; done
+"""
+
+
+async def test_phone_when_it_comes_through_a_tunnel_then_touch_answers_and_the_keyboard_types(
+    machine, serve, comm_home: Path, tmp_path: Path
+) -> None:
+    machine.write("../config/sot/tui.toml", 'on_leave = "never"\n')
+    command = ["sh", str(machine.write("agent", AGENT))]
+    async with (
+        tunnel(await asyncio.to_thread(serve, "--write")) as address,
+        browser(address, tmp_path, phone=True) as page,
+    ):
+        await page.shows("▌✓ ready")
+        await page.until_true("document.title == 'sot box: 1 needs you'")
+        assert [url for url in page.asked if not url.startswith((address.partition("?")[0], "data:"))] == []
+        terminal = await page.box_of("document.querySelector('.xterm-screen')")
+        key_bar = await page.box_of("document.querySelector('#key-bar')")
+        assert 50 <= page.screen.columns <= 56, "the text is as large as the narrowest layout allows"
+        assert terminal["right"] <= key_bar["right"] == 390
+        assert terminal["bottom"] <= key_bar["top"] < key_bar["bottom"] == 750
+
+        await asyncio.to_thread(until, lambda: machine.ask("ping"))
+        made = await asyncio.to_thread(
+            machine.do, "create_row", label="", root=str(machine.project), agent="none", command=command
+        )
+        api = {"workspace_id": made["row"], "state": "blocked", "summary": "Allow Bash?", "dialog": "Allow Bash?"}
+        await asyncio.to_thread(AgentInRow(machine, made["row"]).shows, "Not now")
+        put(comm_home, Api_box=api)
+        await page.select("◆ Api")
+        await page.shows("1 show question")
+        await page.tap_button("1")
+        await page.shows("1 2 answer")
+        await asyncio.sleep(READ_SECS)
+        await page.touch(await page.locate("Not now"))
+        await asyncio.to_thread(AgentInRow(machine, made["row"]).shows, "chose 2")
+        put(comm_home, Api_box={"workspace_id": made["row"], "state": "working", "summary": "cleaning"})
+        await page.shows("▌✓ ready")  # after an answer, the next agent that needs the user is selected
+        await page.select("● Api")
+
+        await type_and_scroll(page)
+
+
+async def type_and_scroll(page):
+    await page.tap_button("Enter")
+    await page.shows("back to the list")
+    await page.tap_button("Keyboard")
+    await page.become_phone(height=420)
+    await page.until(lambda: page.screen.lines < 20 and page.row_of("back to the list") > 0, "a shorter dashboard")
+    await page.compose("junk")
+    await page.tap_button("Ctrl")
+    await page.compose("u", "t", "teh", "the")  # Ctrl+U erases the line, and the keyboard corrects a word
+    for label in ("Tab", "↑"):
+        await page.tap_button(label)
+    await page.until_true("document.activeElement.id == 'typing'")
+    await page.do("Input.insertText", text="\n")
+    await page.shows("^[[A")
+    assert page.screen.display[page.row_of("^[[A")].split() == ["the", "^[[A"]
+    await page.tap_button("F12")
+    await page.shows("▌● Api")
+
+    await page.compose("?")
+    await page.shows("Keys in the list")
+    start = await page.locate("Keys in the list")
+    await page.touch({**start, "y": 250}, {**start, "y": 200}, {**start, "y": 60})
+    await page.until(lambda: page.row_of("Keys in the list") < 0 <= page.row_of("Help"), "the swipe scrolls")
+    await page.tap_button("Esc")
+    await page.until(lambda: page.row_of("Help") < 0, "Esc closes the help")

@@ -1,0 +1,1 @@
+"""The page that `sot-tui web` serves: a terminal in the browser, with a key bar for touch screens."""

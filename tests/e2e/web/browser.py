@@ -1,0 +1,218 @@
+"""Headless Chromium for the tests of `sot-tui web`, and a port forwarder like that of `ssh -L`."""
+
+from __future__ import annotations
+
+import asyncio
+import base64
+import json
+import re
+import shutil
+import time
+from contextlib import asynccontextmanager, closing, suppress
+from typing import TYPE_CHECKING, Any
+from urllib.parse import urlsplit
+
+import aiohttp
+import pyte
+
+from tests.e2e.terminal import APART_SECS
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator, Callable
+    from pathlib import Path
+
+DEADLINE_S = 60.0
+TAP_ATTEMPTS = 8
+
+
+class Browser:
+    """A page in headless Chromium, by its DevTools protocol; what its page is sent is drawn here as well."""
+
+    def __init__(self, wire: aiohttp.ClientWebSocketResponse) -> None:
+        self.wire = wire
+        self.number = 0
+        self.asked: list[str] = []
+        self.failed: list[str] = []
+        self.answers: dict[int, Any] = {}
+        self.screen = pyte.Screen(80, 24)
+        self.stream = pyte.ByteStream(self.screen)
+
+    async def hear(self) -> None:
+        async for message in self.wire:
+            said = json.loads(message.data)
+            if "id" in said:
+                self.answers[said["id"]] = said.get("result")
+            elif said["method"] == "Network.requestWillBeSent":
+                self.asked.append(said["params"]["request"]["url"])
+            elif said["method"] == "Network.loadingFailed":
+                self.failed.append(said["params"]["errorText"])
+            elif said["method"] == "Network.webSocketFrameReceived":
+                frame = said["params"]["response"]
+                data = base64.b64decode(frame["payloadData"]) if frame["opcode"] == 2 else b""
+                self.stream.feed(data)
+            elif said["method"] == "Network.webSocketFrameSent":
+                found = re.search(
+                    r'\["resize",\{"width":(\d+),"height":(\d+)', said["params"]["response"]["payloadData"]
+                )
+                if found:
+                    self.screen.resize(int(found[2]), int(found[1]))
+
+    async def do(self, method: str, **params: object) -> Any:
+        self.number += 1
+        number = self.number
+        await self.wire.send_json({"id": number, "method": method, "params": params})
+        await self.until(lambda: number in self.answers, method)
+        return self.answers[number]
+
+    async def until(self, fact: Callable[[], object], what: str) -> None:
+        loop = asyncio.get_running_loop()
+        end = loop.time() + DEADLINE_S
+        while not fact():
+            assert loop.time() < end, f"it never came: {what}\n" + "\n".join(self.screen.display)
+            await asyncio.sleep(0.2)
+
+    def row_of(self, words: str) -> int:
+        return next((at for at, line in enumerate(self.screen.display) if words in line), -1)
+
+    async def click(self, words: str, fact: Callable[[], object]) -> None:
+        """Click a line until a fact holds: it may move while the page opens, and then takes no click."""
+        async with asyncio.timeout(DEADLINE_S):
+            while not fact():
+                await self._click(self.row_of(words))
+                await asyncio.sleep(APART_SECS)
+
+    async def evaluate(self, expression: str) -> Any:
+        return (await self.do("Runtime.evaluate", expression=expression, returnByValue=True))["result"].get("value")
+
+    async def until_true(self, expression: str) -> None:
+        """Wait until a JavaScript expression holds."""
+        async with asyncio.timeout(DEADLINE_S):
+            while not await self.evaluate(f"Boolean({expression})"):  # noqa: ASYNC110  (a fact of another process)
+                await asyncio.sleep(0.2)
+
+    async def shows(self, words: str) -> None:
+        await self.until(lambda: self.row_of(words) >= 0, words)
+
+    async def become_phone(self, height: int = 750) -> None:
+        """Emulate a touch screen that is 390 px wide. An on-screen keyboard makes it shorter."""
+        await self.do("Emulation.setTouchEmulationEnabled", enabled=True)
+        await self.do("Emulation.setDeviceMetricsOverride", width=390, height=height, deviceScaleFactor=1, mobile=True)
+
+    async def box_of(self, element: str) -> dict[str, float]:
+        return await self.evaluate(f"{element}.getBoundingClientRect().toJSON()")
+
+    async def locate(self, words: str) -> dict[str, float]:
+        """Return the position of the middle of some words in the terminal."""
+        await self.shows(words)
+        box, row = await self.box_of("document.querySelector('.xterm-screen')"), self.row_of(words)
+        column = self.screen.display[row].index(words) + len(words) / 2
+        return {
+            "x": box["left"] + column * box["width"] / self.screen.columns,
+            "y": box["top"] + (row + 0.5) * box["height"] / self.screen.lines,
+        }
+
+    async def touch(self, start: dict[str, float], *moves: dict[str, float]) -> None:
+        """Put a finger down, move it and lift it. All events are sent at once, to avoid a long press."""
+        steps = [("touchStart", [start]), *(("touchMove", [move]) for move in moves), ("touchEnd", [])]
+        now = time.time()
+        await asyncio.gather(
+            *(self.do("Input.dispatchTouchEvent", type=kind, touchPoints=at, timestamp=now) for kind, at in steps)
+        )
+
+    async def select(self, words: str) -> None:
+        """Tap a line of the list until it is selected: one that has just moved takes no tap."""
+        for _ in range(TAP_ATTEMPTS):
+            await asyncio.sleep(APART_SECS)
+            await self.touch(await self.locate(words))
+            with suppress(TimeoutError):
+                async with asyncio.timeout(DEADLINE_S / TAP_ATTEMPTS):
+                    return await self.shows(f"▌{words}")
+        return await self.shows(f"▌{words}")
+
+    async def tap_button(self, label: str) -> None:
+        """Tap a button, and wait until it has had its click."""
+        button = f"[...document.querySelectorAll('button')].find(one => one.firstChild.data == '{label}')"
+        await self.evaluate(f"window.clicked = false; {button}.addEventListener('click', () => clicked = true)")
+        box = await self.box_of(button)
+        await self.touch({"x": box["left"] + box["width"] / 2, "y": box["top"] + box["height"] / 2})
+        await self.until_true("window.clicked !== false")
+
+    async def compose(self, *stages: str) -> None:
+        """Change the word being composed, as Android's keyboards do, without any key event."""
+        for text in stages:
+            await self.do("Input.imeSetComposition", text=text, selectionStart=len(text), selectionEnd=len(text))
+
+    async def _click(self, row: int) -> None:
+        box = "JSON.stringify(document.querySelector('.xterm-screen').getBoundingClientRect())"
+        found = json.loads((await self.do("Runtime.evaluate", expression=box))["result"]["value"])
+        x, y = found["left"] + 100, found["top"] + (row + 0.5) * found["height"] / self.screen.lines
+        for kind in ("mousePressed", "mouseReleased"):
+            await self.do("Input.dispatchMouseEvent", type=kind, x=x, y=y, button="left", clickCount=1)
+
+
+@asynccontextmanager
+async def browser(address: str, folder: Path, *, phone: bool = False) -> AsyncIterator[Browser]:
+    """Open a page of its own at the address."""
+    chromium = shutil.which("chromium") or shutil.which("chromium-browser") or shutil.which("google-chrome")
+    assert chromium, "this test needs Chromium"
+    words = ["--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--remote-debugging-port=0"]
+    process = await asyncio.create_subprocess_exec(
+        chromium,
+        *words,
+        f"--user-data-dir={folder}",
+        "--no-startup-window",
+        "--no-proxy-server",
+        "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost",
+        "--disable-background-networking",
+        stderr=asyncio.subprocess.PIPE,
+    )
+    try:
+        assert process.stderr is not None
+        async with asyncio.timeout(DEADLINE_S):
+            while not (found := re.search(rb"ws://(127\.0\.0\.1:\d+)/", await process.stderr.readline())):
+                pass
+        async with aiohttp.ClientSession() as session:
+            # Its first page may not be listed yet.
+            page = await (await session.put(f"http://{found[1].decode()}/json/new")).json()
+            async with session.ws_connect(page["webSocketDebuggerUrl"], max_msg_size=0) as wire:
+                opened = Browser(wire)
+                hearing = asyncio.create_task(opened.hear())
+                await opened.do("Network.enable")
+                if phone:
+                    await opened.do("Emulation.setFocusEmulationEnabled", enabled=True)
+                    await opened.become_phone()
+                await opened.do("Page.navigate", url=address)
+                yield opened
+                hearing.cancel()
+    finally:
+        process.kill()
+        await process.communicate()
+
+
+@asynccontextmanager
+async def tunnel(address: str) -> AsyncIterator[str]:
+    """Forward another loopback port to the server, and return the address as it is opened there, on `localhost`."""
+    target, connections = urlsplit(address), set()
+
+    async def copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        try:
+            with suppress(OSError):
+                while data := await reader.read(1 << 16):
+                    writer.write(data)
+        finally:
+            writer.close()
+
+    async def forward(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        connections.add(asyncio.current_task())
+        with closing(writer), suppress(OSError, asyncio.CancelledError):
+            far_reader, far_writer = await asyncio.open_connection(target.hostname, target.port)
+            await asyncio.gather(copy(reader, far_writer), copy(far_reader, writer))
+
+    listener = await asyncio.start_server(forward, "127.0.0.1", 0)
+    try:
+        yield target._replace(netloc=f"localhost:{listener.sockets[0].getsockname()[1]}").geturl()
+    finally:
+        listener.close()
+        for connection in connections:
+            connection.cancel()
+        await asyncio.gather(*connections)
