@@ -20,6 +20,9 @@ REPORT, TITLE, PROGRESS, SCREEN, FILE, SERVER = "report", "title", "progress", "
 ASKED = "request"
 """The sources of a status report."""
 
+DASHBOARD_APP = "sot-tui"
+"""The `app` in the reports that a dashboard sends to its own terminal."""
+
 TEXT_LIMIT, NAME_LIMIT, PARTS_LIMIT = 1000, 120, 32
 """The maximum length of a report's text and of its other strings, and the maximum number of background tasks."""
 
@@ -65,8 +68,13 @@ NO_REPORT = StatusReport()
 
 
 def apply_osc_status_report(previous: StatusReport, text: str, now: float) -> StatusReport:
-    """Apply the payload of an OSC 7501 sequence to the previous status. An unknown state is ignored."""
+    """Apply the payload of an OSC 7501 sequence to the previous status. An unknown state is ignored.
+
+    So is a dashboard's report: one that runs in a listed terminal would count itself as needing the user, for ever.
+    """
     fields = {key: value for key, _, value in (field.partition("=") for field in text.split(":"))}
+    if fields.get("app") == DASHBOARD_APP:
+        return previous
     state, name = fields.get("state", ""), fields.get("id", "")[:NAME_LIMIT]
     if state == "clear":
         remaining = tuple(part for part in previous.parts if not f"{part.id}/".startswith(f"{name}/"))

@@ -183,6 +183,13 @@ KEYS = (
         choices=("off", "9", "777"),
     ),
     SettingSpec("bell", SettingType.SWITCH, False, "Ring the terminal bell when an agent needs you."),
+    SettingSpec(
+        "tab_status",
+        SettingType.SWITCH,
+        True,
+        "Report the most urgent agent's state to your terminal (OSC 7501), so that its tab can show it. In tmux, this "
+        "needs `allow-passthrough`.",
+    ),
     SettingSpec("quiet_blocked", SettingType.SWITCH, False, "Send pushes that need an answer even during quiet hours."),
     SettingSpec(
         "phone_allow",

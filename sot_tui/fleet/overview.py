@@ -38,10 +38,17 @@ STATE_LABELS = {
     State.STALE: "Offline",
 }
 """The display name of each state."""
-_STOPPED = (NeedReason.ERROR, NeedReason.CRASHED, NeedReason.LIMITED, NeedReason.INTERRUPTED, NeedReason.UNDELIVERED)
+STOPPED_REASONS = (
+    NeedReason.ERROR,
+    NeedReason.CRASHED,
+    NeedReason.LIMITED,
+    NeedReason.INTERRUPTED,
+    NeedReason.UNDELIVERED,
+)
+"""The reasons that mean an agent cannot continue because something went wrong."""
 _URGENCY = {
     NeedReason.BLOCKED: 0,
-    **dict.fromkeys(_STOPPED, 1),
+    **dict.fromkeys(STOPPED_REASONS, 1),
     NeedReason.FEEDBACK: 2,
     NeedReason.DONE: 2,
     NeedReason.DEAF: 3,
@@ -173,19 +180,21 @@ def format_need_you_count(count: int) -> str:
     return f"{count} need{'s' if count == 1 else ''} you" if count else "Nobody needs you"
 
 
-def format_window_title(fleet: Fleet, overview: Overview, unseen_machines: Sequence[str] = ()) -> str:
+def format_window_title(
+    fleet: Fleet, overview: Overview, unseen_machines: Sequence[str] = (), messages: int = 0
+) -> str:
     """Return the terminal window's title.
 
     It shows the host and the numbers of agents waiting for the user, of messages, and of working agents.
     `unseen_machines` describes the machines for which it is unknown whether any agent is waiting.
     """
-    name = f"sot {fleet.host}".rstrip()
-    if fleet.registry.reading is RegistryReadStatus.NOT_YET:
-        return name
-    if fleet.registry.reading is RegistryReadStatus.UNREADABLE:
-        return f"{name}: the address book cannot be read"
-    working = sum(entry.sort_key[0] is ListSection.WORKING for entry in overview.entries.values())
-    mail = fleet.get_mail(fleet.operator).unseen_count
-    suffix = (f", {mail} message{'s' * (mail > 1)}" if mail else "") + (f", {working} working" if working else "")
-    needs = [format_need_you_count(overview.needs).lower()] if overview.needs or not unseen_machines else []
-    return f"{name}: {', '.join([*needs, *unseen_machines])}{suffix}"
+    reading, counts = fleet.registry.reading, [*unseen_machines]
+    if reading is RegistryReadStatus.UNREADABLE:
+        counts.insert(0, "the address book cannot be read")
+    if overview.needs or not (counts or reading is RegistryReadStatus.NOT_YET):
+        counts.insert(0, format_need_you_count(overview.needs).lower())
+    if messages:
+        counts.append(f"{messages} message{'s' * (messages > 1)}")
+    if working := sum(entry.sort_key[0] is ListSection.WORKING for entry in overview.entries.values()):
+        counts.append(f"{working} working")
+    return ": ".join(filter(None, (f"sot {fleet.host}".rstrip(), ", ".join(counts))))

@@ -154,7 +154,11 @@ def notification_sequence(osc: str, text: str, environ: Mapping[str, str]) -> st
     """Return the escape sequence for a terminal notification (OSC 9 or 777), wrapped for tmux if needed."""
     if osc == OFF:
         return ""
-    escape = f"\x1b]9;{text}\x1b\\" if osc == "9" else f"\x1b]777;notify;sot;{text}\x1b\\"
+    return wrap_for_tmux(f"\x1b]9;{text}\x1b\\" if osc == "9" else f"\x1b]777;notify;sot;{text}\x1b\\", environ)
+
+
+def wrap_for_tmux(escape: str, environ: Mapping[str, str]) -> str:
+    """Inside tmux, wrap an escape sequence so that tmux passes it on to the outer terminal (`allow-passthrough`)."""
     if environ.get("TMUX"):
         return "\x1bPtmux;" + escape.replace("\x1b", "\x1b\x1b") + "\x1b\\"
     return escape

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.app import App
 from textual.css.query import NoMatches
-from textual.events import Event, InputEvent, Key, MouseDown, MouseEvent, Paste
+from textual.events import AppBlur, Event, InputEvent, Key, MouseDown, MouseEvent, Paste
 from textual.message import Message
 from textual.notifications import Notify
 from textual.worker import Worker, WorkerFailed, WorkerState
@@ -27,10 +27,9 @@ from sot_tui.base.config import SettingSource
 from sot_tui.base.text import is_utf8_locale, sanitize
 from sot_tui.comm.home import current_home
 from sot_tui.engine.window.connection import EngineConnection
-from sot_tui.fleet import overview
 from sot_tui.fleet.user_marks import MarksFile
 from sot_tui.keys.keymap import Keymap
-from sot_tui.screens import actions, alerts, clipboard, opener, show, themes
+from sot_tui.screens import actions, alerts, clipboard, opener, show, terminal_tab, themes
 from sot_tui.screens.actions import KeyContext, key_for, make_bindings
 from sot_tui.screens.base_screen import OPENING, BaseScreen, format_worker_error
 from sot_tui.screens.glyphs import AsciiFilter
@@ -38,7 +37,6 @@ from sot_tui.screens.key_queue import KeyQueue, PostponableUpdate
 from sot_tui.screens.list.nav import NavScreen
 from sot_tui.screens.live_settings import LiveSettings
 from sot_tui.screens.machines.connections import MachineConnections
-from sot_tui.screens.machines.outage import describe_unseen_machines
 from sot_tui.screens.output.frame_encoder import ScreenUpdate
 from sot_tui.screens.quiet_terminal import redirect_diagnostics
 from sot_tui.screens.terminal import key_values
@@ -56,6 +54,7 @@ if TYPE_CHECKING:
     from sot_tui.base.config import Config
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.client import EngineClient
+    from sot_tui.fleet.overview import Overview
     from sot_tui.fleet.values import EngineRole
     from sot_tui.screens.terminal.live import LiveTerminal
 
@@ -79,8 +78,6 @@ _LONG_LIST = 200
 _KEY_PRIORITY_SECS = 0.1
 """How long after a key such an update waits, so that the key's effect is painted first."""
 _TOAST_SECS = 6.0
-_SAVE_TITLE, _RESTORE_TITLE = "\x1b[22;2t", "\x1b]2;\x07\x1b[23;2t"
-"""Escape sequences that save and restore the window title. A terminal that cannot restore it shows an empty one."""
 
 
 class FleetChanged(Message):
@@ -137,11 +134,12 @@ class SotApp(App[None]):
         if self.theme != theme:
             self._report_unknown_theme(theme)
         self._unsubscribe: Callable[[], None] | None = None
-        self._window_title = ""
         self._osc, self._bell = osc, bell
+        self.reports_tab_status = True
+        """The `tab_status` setting."""
         self._alerts = {"": alerts.MachineAlerts(self.window_state)}
         self._ticks, self._awake = 0, _IDLE_TICKS
-        self._last_overview: overview.Overview | None = None
+        self._last_overview: Overview | None = None
         self.shown = asyncio.Event()
         """Set once the first frame is painted."""
         self.crash: BaseException | None = None
@@ -163,6 +161,8 @@ class SotApp(App[None]):
     def apply_changed_settings(self, config: Config) -> None:
         """Switch to the new theme and alerts, and redraw everything that names a key."""
         self._osc, self._bell = config.get_str("osc"), config.get_bool("bell")
+        self.reports_tab_status = config.get_bool("tab_status")
+        self._update_window_title()
         if (theme := config.get_str("theme")) != self.window_state.configured_theme:
             self.window_state.configured_theme = theme
             if theme not in self.available_themes:
@@ -195,7 +195,6 @@ class SotApp(App[None]):
     def on_mount(self) -> None:
         self._unsubscribe = self.window_state.client.listen(self.post_fleet_changed)
         self.set_interval(1.0, self._tick)
-        self._write_to_terminal(_SAVE_TITLE)
         self._update_window_title()
         self._load_drafts()
 
@@ -234,14 +233,13 @@ class SotApp(App[None]):
         self.panic()
 
     async def on_unmount(self) -> None:
-        """Stop listening to the engine, save drafts and marks on agents, and restore the window title."""
+        """Stop listening to the engine, and save drafts and marks on agents."""
         self.shown.set()  # saving needs the engine, so let it start even on an early exit
         if self._unsubscribe is not None:
             self._unsubscribe()
         self._keys.close()
         self._fleet_update.cancel()
         await self.window_state.save_pending()
-        self._write_to_terminal(_RESTORE_TITLE)
 
     def _load_drafts(self) -> None:
         """Load the unsent drafts at startup, and again when this dashboard's role (such as read-only) changes."""
@@ -269,6 +267,8 @@ class SotApp(App[None]):
 
     async def on_event(self, event: Event) -> None:
         """Queue keys, pastes and clicks so that they are handled in order."""
+        if isinstance(event, AppBlur) and not self.shown.is_set() and self.is_web:
+            return  # Textual's web driver starts with one, which would leave the list without the focus
         if not isinstance(event, InputEvent | Paste) or event.is_forwarded:
             await super().on_event(event)
         elif self.screen_stack:  # else it was typed while the dashboard closed
@@ -346,12 +346,17 @@ class SotApp(App[None]):
             screen.update_status_lines()
 
     def _update_window_title(self) -> None:
-        """Put the agent counts in the window title, if they have changed."""
-        state = self.window_state
-        title = sanitize(overview.format_window_title(state.fleet, state.all_agents, describe_unseen_machines(state)))
-        if title != self._window_title:
-            self._window_title = self.title = title
-            self._write_to_terminal(f"\x1b]2;{title}\x07")
+        """Show the agent counts and the most urgent state on the terminal's tab. A browser gets only the title."""
+        content = terminal_tab.build_tab_content(self.window_state)
+        if isinstance(self._driver, TerminalDriver):
+            self._driver.tab.show(content if self.reports_tab_status else terminal_tab.TabContent(content.title))
+        elif content.title != self.title:
+            self._write_to_terminal(terminal_tab.encode_title(content.title))
+        self.title = content.title
+
+    def watch_app_focus(self, focused: bool) -> None:
+        if focused and isinstance(self._driver, TerminalDriver):
+            self._driver.tab.resend_status_in_tmux()
 
     def _announce_waiting_agents(self) -> None:
         """Send the configured terminal notification or bell when an agent starts to need the user. Not in a browser."""
@@ -496,7 +501,7 @@ async def _run_dashboard(*, readonly: bool, on: str) -> int:
         marks_file,
         config.get_str("theme"),
     )
-    app.window_state.home = home
+    app.window_state.home, app.reports_tab_status = home, config.get_bool("tab_status")
     app.settings = LiveSettings(settings_file, app.window_state, app.apply_changed_settings, readonly=readonly)
     app.window_state.show_error(marks.error)
     for number in _SIGNALS:

@@ -34,6 +34,7 @@ from textual.drivers.linux_driver import LinuxDriver
 from sot_tui.screens.output.escape_writer import RESET_STYLE
 from sot_tui.screens.output.frame_encoder import FrameEncoder, terminal_erases_in_colour
 from sot_tui.screens.terminal import key_values
+from sot_tui.screens.terminal_tab import TerminalTab
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -61,6 +62,8 @@ _STALL_S = 0.5
 """A write that takes longer is a stall. Keys that arrive up to this long after one may have been pressed during it."""
 _FOREGROUND_POLL_S = 0.25
 """Shells send no signal when they bring a running job to the foreground."""
+_TMUX_REDRAW_S = 0.5
+"""Time for tmux to redraw a pane that has switched screens. Until then it may drop a status report."""
 _SIDE_MARGINS_QUERY = "\x1b[?69$p"
 _SIDE_MARGINS_REPLIES = frozenset({"\x1b[?69;1$y", "\x1b[?69;2$y"})
 """The replies of a terminal that supports left and right margins (DECLRMM): they are on, or off."""
@@ -202,6 +205,7 @@ class TerminalDriver(LinuxDriver):
         self.output = TerminalOutput(stream.fileno(), stream.encoding, self._on_drained)
         self._file = self.output  # type: ignore[assignment]  # the writer thread needs no more of a file
         self._encoder = FrameEncoder(erases_in_colour=terminal_erases_in_colour(os.environ))
+        self.tab = TerminalTab(self.write, os.environ)
         self._drawn_screen = 0
         """The `id` of the Textual screen in the last frame."""
         self._skipped_frame = False
@@ -220,12 +224,19 @@ class TerminalDriver(LinuxDriver):
             super().start_application_mode()  # type: ignore[no-untyped-call]
             if self._writer_thread is not None:
                 self._writer_thread._queue.maxsize = _QUEUED_WRITES  # noqa: SLF001  (Textual is pinned)
+            self.tab.take_over()
         for number in (signal.SIGTTIN, signal.SIGTTOU):  # Textual resets them at every start
             signal.signal(number, _ignore_signal)
+
+    def resume_application_mode(self) -> None:
+        """Take the terminal back after an editor or SIGSTOP."""
+        super().resume_application_mode()
+        self._loop.call_later(_TMUX_REDRAW_S, self.tab.resend_status_in_tmux)
 
     def stop_application_mode(self) -> None:
         """Restore the terminal's settings. In a background job the shell owns the terminal, so only stop reading."""
         if not _is_background_job(self.fileno):
+            self.tab.restore()
             self.write(RESET_STYLE)
             super().stop_application_mode()
         elif self._key_thread is not None:

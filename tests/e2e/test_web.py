@@ -214,7 +214,7 @@ async def test_phone_when_it_comes_through_a_tunnel_then_touch_answers_and_the_k
         await page.tap_button("1")
         await page.shows("1 2 answer")
         await asyncio.sleep(READ_SECS)
-        await page.touch(await page.locate("Not now"))
+        await page.tap_button("2")
         await asyncio.to_thread(AgentInRow(machine, made["row"]).shows, "chose 2")
         put(comm_home, Api_box={"workspace_id": made["row"], "state": "working", "summary": "cleaning"})
         await page.shows("▌✓ ready")  # after an answer, the next agent that needs the user is selected

@@ -9,6 +9,7 @@ import pytest
 from sot_tui.comm.home import current_home
 from sot_tui.screens.list.columns import ListEntryHeading
 from sot_tui.screens.machines.connections import MachineConnections
+from sot_tui.screens.terminal_tab import build_tab_content
 from sot_tui.wire.machines import stored
 from tests.screens.real import joined, put
 
@@ -54,6 +55,8 @@ async def test_agents_with_one_address_on_two_machines_are_listed_apart_and_get_
         await opened.until(lambda: opened.lines.keys[:2] == ("@atlas/api", "api"), "the remote need comes first")
         await opened.until(lambda: "1 needs you" in opened.says("#top"))
         assert "api@atlas" in opened.screen_text()
+        tab = build_tab_content(opened.app.window_state)
+        assert (tab.title, tab.status.state) == ("sot box: 1 needs you, 1 working", "blocked")
         opened.nav.select("@atlas/api")
         await opened.pilot.press("r")
         await opened.until(lambda: "@api on atlas" in opened.screen_text(), "the reply")
@@ -95,6 +98,7 @@ async def test_lost_machine_is_never_a_calm_and_takes_no_input_and_its_draft_is_
         assert "Nobody" not in opened.says("#top")
         assert "nobody" not in opened.app.title
         assert " as of " in opened.line_of("@atlas/api")
+        assert build_tab_content(opened.app.window_state).status.state != "idle"
         await opened.pilot.press("x")
         await opened.until(lambda: "Nothing was sent" in opened.says("#message"), "the refusal")
         assert opened.app.screen is opened.nav

@@ -378,10 +378,12 @@ def test_title_when_made_then_holds_the_headers_counts(fleet: Fleet, words: str)
     read = fleet._replace(registry=RegistryState(RegistryReadStatus.PRESENT, NOW))
     seen = overview.build_overview(read, UserMarks(), NOW)
     assert overview.format_window_title(read, seen) == words
-    assert overview.format_window_title(
-        read._replace(registry=RegistryState(RegistryReadStatus.UNREADABLE)), seen
-    ).endswith("cannot be read")
-    assert overview.format_window_title(read._replace(registry=RegistryState()), seen) in {"sot box", "sot"}
+    unreadable, nobody = read._replace(registry=RegistryState(RegistryReadStatus.UNREADABLE)), overview.Overview({}, 0)
+    assert overview.format_window_title(unreadable, nobody).endswith(": the address book cannot be read")
+    assert overview.format_window_title(unreadable, overview.Overview({}, 1)).endswith(
+        ": 1 needs you, the address book cannot be read"
+    ), "a need on another machine is still known"
+    assert overview.format_window_title(read._replace(registry=RegistryState()), nobody) in {"sot box", "sot"}
 
 
 def test_explain_when_the_row_is_of_this_box_then_says_where_its_run_stands() -> None:

@@ -1,0 +1,136 @@
+"""Tells the terminal around the dashboard whether an agent needs the user, so that its tab can show it.
+
+Every terminal gets a title with the counts. Those that understand program status reports (OSC 7501) also get a state.
+The others ignore the report, so the terminal is not asked first.
+"""
+
+from __future__ import annotations
+
+import base64
+from typing import TYPE_CHECKING
+
+from sot_tui.agents import report
+from sot_tui.base.light_typing import NamedTuple
+from sot_tui.base.text import sanitize
+from sot_tui.fleet import overview
+from sot_tui.fleet.overview import ListSection
+from sot_tui.fleet.state import NeedReason
+from sot_tui.fleet.values import RegistryReadStatus
+from sot_tui.screens.alerts import MAX_NOTIFICATION_CHARS, wrap_for_tmux
+from sot_tui.screens.machines.outage import describe_unseen_machines
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+
+    from sot_tui.fleet.overview import Overview
+    from sot_tui.screens.window_state import WindowState
+
+_PUSH_TITLES, _POP_TITLES = "\x1b[22;0t", "\x1b[23;0t"
+
+
+class ProgramStatus(NamedTuple):
+    """The state and message of one OSC 7501 report."""
+
+    state: str
+    message: str = ""
+
+
+NO_STATUS = ProgramStatus("clear")
+
+
+class TabContent(NamedTuple):
+    """The title and status to show on the terminal's tab."""
+
+    title: str = ""
+    status: ProgramStatus = NO_STATUS
+
+
+def build_tab_content(window_state: WindowState) -> TabContent:
+    """Summarize the agents and messages of all machines as a title and a status."""
+    agents, connections = window_state.all_agents, window_state.connections
+    fleet = window_state.machines.get(window_state.only_machine, window_state).fleet
+    unseen_machines = describe_unseen_machines(window_state)
+    messages = sum(machine.unseen_messages for machine in window_state.machines.values())
+    sees_all_agents = (
+        not unseen_machines
+        and fleet.registry.reading not in {RegistryReadStatus.NOT_YET, RegistryReadStatus.UNREADABLE}
+        and (connections is None or connections.is_loaded)
+    )
+    return TabContent(
+        sanitize(overview.format_window_title(fleet, agents, unseen_machines, messages)),
+        choose_program_status(agents, sees_all_agents=sees_all_agents),
+    )
+
+
+def choose_program_status(agents: Overview, *, sees_all_agents: bool) -> ProgramStatus:
+    """Return the status of the most urgent agent. `idle` is reported only if no agent is hidden by an outage.
+
+    A terminal may notify the user of each report, so the message for a need has no ages or counts of working agents.
+    """
+    first = next(iter(agents.entries.values()), None)  # the list is sorted by urgency
+    if first is not None and first.why is not None:
+        message = overview.describe_why_user_is_needed(first.why)
+        if first.why is not NeedReason.MAIL:
+            message = f"{overview.format_need_you_count(agents.needs)} · {first.label.heading}: {message}"
+        failed = first.why in overview.STOPPED_REASONS
+        state = report.BLOCKED if first.why is NeedReason.BLOCKED else report.ERROR if failed else report.DONE
+        return ProgramStatus(state, sanitize(message, MAX_NOTIFICATION_CHARS))
+    if working := sum(entry.sort_key[0] is ListSection.WORKING for entry in agents.entries.values()):
+        return ProgramStatus(report.WORKING, f"{working} working")
+    return ProgramStatus(report.IDLE, overview.format_need_you_count(0)) if sees_all_agents else NO_STATUS
+
+
+def encode_title(title: str) -> str:
+    """Return the escape sequences that set the tab's title (OSC 1, for iTerm2 and Terminal.app) and the window's."""
+    return f"\x1b]1;{title}\x07\x1b]2;{title}\x07"
+
+
+def _encode_status(status: ProgramStatus) -> str:
+    message = status.message and f":msg={base64.b64encode(status.message.encode()).decode()}"
+    return f"\x1b]7501;state={status.state}:app={report.DASHBOARD_APP}{message}\x1b\\"
+
+
+class TerminalTab:
+    """Sends title and status to the terminal when they change, and withdraws them while another program has it."""
+
+    def __init__(self, write: Callable[[str], None], environ: Mapping[str, str]) -> None:
+        self._write, self._environ = write, environ
+        self._wanted = TabContent()
+        self._has_sent_status = False
+        self._sent: TabContent | None = None
+        """None while the dashboard does not have the terminal."""
+
+    def show(self, content: TabContent) -> None:
+        """Send the parts that have changed. While the dashboard is suspended, they are kept for `take_over`."""
+        self._wanted = content
+        if self._sent is None:
+            return
+        if content.title != self._sent.title:
+            self._write(encode_title(content.title))
+        if content.status != self._sent.status:
+            self._send_status(content.status)
+        self._sent = content
+
+    def take_over(self) -> None:
+        """Save the terminal's own title, and show the dashboard's title and status."""
+        if self._sent is None:
+            self._write(_PUSH_TITLES)
+            self._sent = TabContent()
+            self.show(self._wanted)
+
+    def restore(self) -> None:
+        """Clear the status and restore the saved title. A terminal that cannot restore it shows an empty one."""
+        sent, self._sent = self._sent, None
+        if sent is not None:
+            if sent.status != NO_STATUS:
+                self._send_status(NO_STATUS)
+            self._write(encode_title("") + _POP_TITLES)
+
+    def resend_status_in_tmux(self) -> None:
+        """Repeat the status, because tmux drops reports while the pane is hidden, detached or about to be redrawn."""
+        if self._sent is not None and self._has_sent_status and self._environ.get("TMUX"):
+            self._send_status(self._sent.status)
+
+    def _send_status(self, status: ProgramStatus) -> None:
+        self._has_sent_status = True
+        self._write(wrap_for_tmux(_encode_status(status), self._environ))
