@@ -79,8 +79,8 @@ def test_set_up_when_it_fails_then_it_runs_again_until_it_has_succeeded_once(pro
     assert (beside / "runs").read_text() == "x\nx\n"
 
     project.report("a", workspace_id=row.id, state="working", floor="user")
-    assert "Its folder stays: @a is still working" in project.merge("a")
+    assert "Its folder stays: a is still working" in project.merge("a")
     project.report("a", workspace_id=row.id)
-    assert "Ends @a Removes" in project.merge("a")
+    assert "Ends a Removes" in project.merge("a")
     until(lambda: row.line() is None)
     assert not project.tree("a").exists()

@@ -67,10 +67,10 @@ def test_target_when_it_is_held_then_who_and_what_next(project):
 
     project.agent("a", {"x.o": "tracked here", "one": "edited"})
     project.report("boss", root=str(project.work), state="working", floor="user")
-    refused("where @boss is working. Try again when its turn has ended")
+    refused("where boss is working. Try again when its turn has ended")
     project.report("boss", root=str(project.work))
     project.write(project.work, {"one": "edited", "x.o": "ignored here"})
-    refused("(used by @boss), which has uncommitted changes")
+    refused("(used by boss), which has uncommitted changes")
     project.git("commit", "-qam", "Edit")
     refused("would overwrite x.o")
     project.git("-c", "sequence.editor=echo break >", "rebase", "-qi", "HEAD~")
