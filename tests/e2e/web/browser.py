@@ -161,6 +161,7 @@ async def browser(address: str, folder: Path, *, phone: bool = False) -> AsyncIt
         *words,
         f"--user-data-dir={folder}",
         "--no-startup-window",
+        "--disable-3d-apis",  # WebGL in software is slow, and the terminal draws on a 2D canvas anyway
         "--no-proxy-server",
         "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost",
         "--disable-background-networking",
