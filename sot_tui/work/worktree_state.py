@@ -102,4 +102,5 @@ def _add_comparison(state: WorktreeState) -> WorktreeState:
         unsaved=len(comparison.unmerged) if ahead else None,
         reverted=len(comparison.reverted),
         base_ref=base.ref,
+        has_commits=bool(ahead or comparison.reverted) or landed.was_committed_to(reader, state.tree.branch),
     )

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import os
 import re
+from contextlib import suppress
 
 from sot_tui.base import paths
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
@@ -101,6 +102,8 @@ class WorktreeState(NamedTuple):
     """The base's full ref, or its commit id."""
     interrupted: str = ""
     """`creation` or `removal` if one was interrupted, and the folder contains nothing that git lacks."""
+    has_commits: bool | None = None
+    """Whether it has commits of its own, merged or not."""
 
     @property
     def merged(self) -> bool | None:
@@ -207,6 +210,20 @@ def read_git_folder_link(top: str) -> str:
     except OSError:
         return ""
     return os.path.normpath(os.path.join(top, link.removeprefix("gitdir: "))) if link.startswith("gitdir: ") else ""
+
+
+def list_created_worktrees(top: str) -> list[str]:
+    """Return the folders of the worktrees that sot-tui created in a checkout's repository, without running git."""
+    link = read_git_folder_link(top)
+    records, folders = os.path.dirname(link) if link else f"{top}/.git/worktrees", []
+    with suppress(OSError):
+        for name in os.listdir(records):
+            path = f"{records}/{name}/gitdir"
+            if os.path.isfile(f"{records}/{name}/{ORIGIN_FILE}") and os.path.isfile(path):
+                with suppress(OSError), open(path, "rb") as file:
+                    git_file = os.fsdecode(file.read(8192)).removesuffix("\n")
+                    folders.append(os.path.dirname(os.path.normpath(os.path.join(records, name, git_file))))
+    return sorted(filter(os.path.isdir, folders))
 
 
 def handles_joined_from(sessions: Registry, path: str) -> tuple[str, ...]:

@@ -46,6 +46,24 @@ def test_clean_when_the_merge_was_undone_then_the_worktree_stays(project, method
     assert tree.exists()
 
 
+def test_status_when_a_worktree_has_no_commits_then_it_is_not_called_merged(project):
+    def status():
+        return project.run("worktree-status")[0].splitlines()[1].strip(), project.status()["a"]["has_commits"]
+
+    project.run("worktree-new", "a", "--no-row")
+    tree = project.tree("a")
+    project.write(tree, {"notes": "x"})
+    assert status() == ("1 untracked, no commits", False)
+    project.commit("theirs")
+    project.git("merge", "-q", "main", at=tree)
+    assert status() == ("1 untracked, no commits", False)
+    project.save(tree, {"notes": "y"})
+    project.git("merge", "-q", "wt/a")
+    assert status() == ("clean, merged into main", True)
+    project.git("reflog", "expire", "--expire=all", "wt/a")
+    assert status() == ("clean, no commits that main lacks", None)
+
+
 def test_clean_when_squashed_elsewhere_and_renamed_then_it_goes_but_its_commits_are_saved(project):
     project.agent("a")
     tip = project.tip("wt/a")

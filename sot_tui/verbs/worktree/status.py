@@ -74,7 +74,8 @@ def _describe_git_state(state: WorktreeState) -> list[str]:
         if state.ahead:
             parts += [f"{state.ahead} ahead of {state.base}", *["squashed"] * (state.unsaved == 0)]
         elif not state.reverted:
-            parts += [f"merged into {state.base}"]
+            unknown = f"no commits that {state.base} lacks"
+            parts += [{True: f"merged into {state.base}", False: "no commits", None: unknown}[state.has_commits]]
         parts += [f"{state.reverted} reverted in {state.base}"] if state.reverted else []
         parts += [f"{state.behind} behind"] if state.behind else []
     parts += [f"{state.operation} is in progress"] if state.operation else []
@@ -97,6 +98,7 @@ def _worktree_as_json(state: WorktreeState, cwd: str) -> dict[str, Any]:
         "ahead": state.ahead,
         "behind": state.behind,
         "merged": state.merged,
+        "has_commits": state.has_commits,
         "busy": state.operation or None,
         "locked": state.tree.locked,
         "handles": list(state.handles),

@@ -109,6 +109,17 @@ def compare_with_target(
     return comparison._replace(squashed=tuple(dict.fromkeys(squashed)), reverted=tuple(dict.fromkeys(reverted)))
 
 
+def was_committed_to(reader: GitReader, branch: str) -> bool | None:
+    """Return whether a branch holds a commit that was made on it. None if its reflog does not go back to its creation.
+
+    This tells a merged branch from one that has no work yet: neither has a commit that its target lacks.
+    """
+    reflog = refs.read_reflog(reader, refs.HEADS + branch) if branch else []
+    if reflog and _list_own_merged_commits(reader, branch, reflog[0].commit):
+        return True
+    return False if reflog and reflog[-1].action.startswith("branch: Created") else None
+
+
 def _list_commits(reader: GitReader, tip: str, excluded: Sequence[str]) -> tuple[str, ...]:
     return tuple(reader.output_text("rev-list", "--topo-order", "--reverse", tip, "--not", *excluded, "--").split())
 
