@@ -54,7 +54,10 @@ class MergeProposal:
             self.method = planned[0].default_method
             if self.method not in VERBS or (self.method == PULL_REQUEST and not self.offers_pull_request):
                 self.method = MERGE
-            self.commits_leftovers = not self.has_commits  # otherwise there would be nothing to merge
+            # An agent that has only uncommitted work would otherwise be left out, whether it is alone or not.
+            self.commits_leftovers = not self.has_commits or any(
+                merge.shown.uncommitted and not merge.description.has_commits for merge in self.merges
+            )
 
     @property
     def merges(self) -> list[PlannedMerge]:
@@ -105,8 +108,12 @@ class MergeProposal:
             return f"Pull request from {merges[0].shown.branch} into {self.targets}"
         if self.is_single:
             return merges[0].description.title
-        count = sum(merge.has_effect for merge in merges)
-        return f"{VERBS[self.method]} {count} branch{'es' * (count != 1)} into {self.targets}, one after the other"
+        count, total = sum(merge.description.has_commits for merge in merges), len(self.previews)
+        if not count:
+            return f"The {total} branches have no commits to merge into {self.targets}"
+        branches = f"{total} branches" if count == total else f"{count} of {total} branches"
+        preposition = "onto" if self.method == REBASE else "into"
+        return f"{VERBS[self.method]} {branches} {preposition} {self.targets}" + ", one after the other" * (count > 1)
 
     @property
     def blocker(self) -> str:
@@ -202,7 +209,7 @@ def _summarize(merge: PlannedMerge) -> str:
     facts, description = dict(merge.description.facts), merge.description
     is_left_out = merge.shown.uncommitted and not description.commits_leftovers
     parts = (
-        facts.get("Adds", "" if description.commits_leftovers else "Already merged"),
+        facts.get("Adds", "" if description.commits_leftovers else "No commits to merge"),
         "uncommitted work committed and merged" if description.commits_leftovers else "",
         "uncommitted work left out" if is_left_out else "",
         "then removed" if description.removes_worktree else "kept",

@@ -64,7 +64,7 @@ def _describe_result(item: _ListedMerge, output: MergeOutput) -> str:
 
 
 class MergeQueueDialog(Dialog[None]):
-    """Lists the merges in queue order. The cursor follows the running merge until the user moves it."""
+    """Lists the merges in queue order. The cursor follows the running merge until the user moves it or acts."""
 
     WHERE = KeyContext.MERGE_QUEUE
     AUTO_FOCUS = "#merges"
@@ -123,7 +123,7 @@ class MergeQueueDialog(Dialog[None]):
     on_resize = fleet_changed
 
     def _find_most_relevant(self) -> str:
-        order = (MergeState.RUNNING, MergeState.WAITING, MergeState.FAILED)
+        order = (MergeState.RUNNING, MergeState.WAITING, MergeState.FAILED, MergeState.HANDED_BACK)
         keys = (key for state in order for key, item in self._merges.items() if item.merge.state is state)
         return next(keys, next(reversed(self._merges)))
 
@@ -187,6 +187,12 @@ class MergeQueueDialog(Dialog[None]):
         self.update_key_line()
 
     # -- actions -------------------------------------------------------------------------------------------------------
+
+    async def action_act(self, name: str, key: str = "") -> None:
+        """Keep the cursor on a merge that the user acts on, so that the next key does not go to another one."""
+        if name not in {"back", "help"} and not self.refusal_reason(name):
+            self._followed = None
+        await super().action_act(name, key)
 
     def refusal_reason(self, name: str) -> str:
         if name in {"back", "help"}:
