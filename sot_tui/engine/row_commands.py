@@ -180,7 +180,7 @@ async def _list_folders(context: CommandContext, command: command_types.ListFold
         callers_path = (login or processes.read_env_vars(command.asker, ["PATH"]) or {}).get("PATH", "")
         path = f"{callers_path}:{environ.get('PATH', os.defpath)}"
         folders = new_row.list_folder_completions({**environ, "PATH": path}, fleet, command.prefix)
-        return new_row.add_project_info(home, environ, folders, command.prefix)
+        return new_row.add_project_info(home, environ, fleet, folders, command.prefix)
 
     try:
         async with asyncio.timeout(new_row.LIST_SECS):

@@ -10,6 +10,7 @@ import re
 from contextlib import suppress
 
 from sot_tui.base.errors import SotError, UnreadableError
+from sot_tui.base.git.worktree_paths import split_worktree_path
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.work import checkout, git
 from sot_tui.work.branches import landed, refs as branch_refs
@@ -28,14 +29,9 @@ class _LoggedCommit(NamedTuple):
 
 
 def locate_removed_worktree(folder: str) -> tuple[str, str]:
-    """For a folder in a deleted worktree, return the worktree's path and its repository's. Otherwise two empty strings.
-
-    They are inferred from where sot-tui and Claude Code create worktrees.
-    """
-    match = re.match(r"(/.*)/\.claude/worktrees/[^/]+|(.*)/worktrees(/[^/]+?)-wt-[^/]+", folder)
-    if match and not os.path.isdir(folder) and os.path.isdir(repository := "".join(match.groups(""))):
-        return match[0], repository
-    return "", ""
+    """For a folder in a deleted worktree, return the paths of the worktree and its repository, else empty strings."""
+    top, repository = split_worktree_path(folder)
+    return (top, repository) if top and not os.path.isdir(folder) and os.path.isdir(repository) else ("", "")
 
 
 class BranchHistory:

@@ -316,6 +316,11 @@ class Dialog(BaseScreen[T], ModalScreen[T]):
     Dialog.-narrow > .frame { width: 100%; }
     """
 
+    def __init__(self, window_state: WindowState) -> None:
+        super().__init__(window_state)
+        self.earlier_outcome = window_state.last_outcome
+        """The last result before this dialog opened. It is about something else, so the dialog does not show it."""
+
     def usable_width(self, max_width: int) -> int:
         """Return the usable text width of a dialog at most `max_width` wide. Border and padding take four cells."""
         width = self.app.size.width

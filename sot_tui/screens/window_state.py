@@ -337,9 +337,13 @@ class WindowState(_PerMachineState):
         """Show on the message line why an action did nothing."""
         self.show_command_result(CommandOutcome(good=False, sentence=reason))
 
-    def current_status_message(self, *, in_list: bool) -> CommandOutcome | None:
-        """Return the status message to show: a recent result, an engine error, the merge queue or a setup hint."""
-        if self.last_outcome is not None and 0 <= self.clock() - self.last_outcome_at < MESSAGE_SECS:
+    def current_status_message(self, *, in_list: bool, ignored: CommandOutcome | None = None) -> CommandOutcome | None:
+        """Return the status message to show: a recent result, an engine error, the merge queue or a setup hint.
+
+        `ignored` is a result that does not concern the screen which asks.
+        """
+        is_recent = self.last_outcome is not None and 0 <= self.clock() - self.last_outcome_at < MESSAGE_SECS
+        if is_recent and self.last_outcome is not ignored:
             return self.last_outcome
         if self.fleet.faults:
             *others, failure = self.fleet.faults

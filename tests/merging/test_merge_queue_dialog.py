@@ -52,6 +52,7 @@ async def test_ten_branches_when_two_conflict_and_one_fails_in_combination_then_
         assert "not merged" in opened.line_of("b5")
         await opened.pilot.press("L", "r", "r", "r")
         await sees(opened, "7 merged, 3 asked to fix")
+        assert "wt/b7 into main" in opened.screen_text()
 
     prompts = {name: lines[0]["msg"] for name in work if (lines := lines_of(comm_home, name))}
     assert list(prompts) == ["b1", "b5", "b7"]
@@ -130,7 +131,10 @@ async def test_queue_when_uncommitted_work_conflicts_then_the_plan_says_so_and_u
             opened.nav.select(name)
             await opened.pilot.press("plus")
         await opened.pilot.press("M")
-        await sees(opened, "1 branch into main", "Uncommitted ● leave out", "Conflicts None", "Cancel (n) Merge (y)")
+        await sees(opened, "Merge 2 branches into main, one after the other", "● commit first", "Cancel (n) Merge (y)")
+        await opened.pilot.press("S")
+        await sees(opened, "Merge 1 of 2 branches into main", "Uncommitted ● leave out", "Conflicts None")
+        assert "one after the other" not in opened.screen_text()
         await opened.pilot.press("S")
         await sees(opened, "uncommitted work committed and merged", "Conflicts Will conflict after a: shop.py")
         assert "Already merged" not in opened.screen_text()
@@ -155,3 +159,38 @@ async def test_plan_when_uncommitted_work_is_too_large_to_try_then_conflicts_are
         await opened.pilot.press("S")
         await sees(opened, "Conflicts are not known, because a was not tried")
         assert "None" not in opened.screen_text()
+
+
+async def test_queue_when_the_only_failure_is_handed_back_then_the_cursor_stays_on_it(project, comm_home):
+    project.agent("a", {"bad": "x\n"})
+    project.agent("b")
+    project.report("a")
+    project.git("config", "sot-tui.check", "test ! -e bad")
+    async with joined(comm_home, (80, 24)) as opened:
+        await mark_and_plan(opened, "ab")
+        await opened.pilot.press("ctrl+s")
+        await sees(opened, "1 merged, 1 not merged", "r sends this prompt")
+        await opened.pilot.press("r")
+        await sees(opened, "1 merged, 1 asked to fix", "wt/a into main")
+        assert "undo" not in opened.says("#keys")
+
+
+async def test_dialog_when_it_opens_then_an_earlier_message_stays_out_of_it(comm_home):
+    async with joined(comm_home, (80, 24)) as opened:
+        state = opened.app.window_state
+        state.show_success("Answered shop")
+        await opened.pilot.press("L")
+        await sees(opened, "Merge queue")
+        assert opened.says("#message").strip() == ""
+        state.show_success("Cancelled")
+        assert opened.says("#message") == "Cancelled"
+
+
+async def test_start_form_when_a_worktree_has_no_agent_then_it_is_offered(project, comm_home, monkeypatch):
+    project.run("worktree-new", "left", "--no-row")
+    project.git("worktree", "add", "-q", "--detach", str(project.work.parent / "foreign"))
+    monkeypatch.chdir(project.work)
+    async with joined(comm_home, (120, 40)) as opened:
+        await opened.pilot.press("n", "shift+tab")
+        offered = [str(project.work), str(project.tree("left"))]
+        await opened.until(lambda: list(opened.app.screen.query_one("#spawn-known").keys) == offered)

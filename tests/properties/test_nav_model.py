@@ -132,6 +132,7 @@ class Play:
         self.elapsed = 0.0
         """Seconds between the events; what a quiet spell adds is not counted."""
         self.rests = 0
+        self.skipped_on_the_way_to: dict[str, list] = {}
         self.size = SIZE
 
     engine: Engine
@@ -437,7 +438,14 @@ class Play:
         """Press the key that goes to the next one who needs the person."""
         order, needs = self.world.order(), self.world.needs()
         at = order.index(self.world.selected) + 1
-        self.world.selected = next((one for one in order[at:] + order[:at] if one in needs), self.world.selected)
+        here, wrapped = self.world.selected, [one for one in order[at:] + order[:at] if one in needs]
+        questions = {one: (one, self.world.need_of(one)) for one in wrapped if self.world.need_of(one)[0] == 0}
+        skipped = self.skipped_on_the_way_to.get(here, []) + ([questions[here]] if here in questions else [])
+        ahead = [one for one, question in questions.items() if question not in skipped]
+        ahead += [one for one in order[0 if here in questions else at :] if one in needs and one not in questions]
+        self.world.selected = next(iter(ahead + wrapped), here)
+        if wrapped:
+            self.skipped_on_the_way_to = {ahead[0]: skipped} if ahead else {}
         await self.pilot.press("space")
         return f"space: {self.world.selected} is selected"
 

@@ -129,7 +129,7 @@ class FolderSuggestions(ResultWithError):
     names: tuple[str, ...] = ()
     """Absolute paths that begin with the typed prefix, sorted; at most `FOLDERS_LIMIT`."""
     recent: tuple[str, ...] = ()
-    """This machine's projects that sessions have joined from, newest first, except those that have a row."""
+    """Folders without a running agent: this machine's projects, newest first, then the typed project's worktrees."""
     accounts: tuple[str, ...] = ()
     """The accounts that a row may use, `default` first."""
     fault: str = ""

@@ -24,7 +24,7 @@ from sot_tui.engine.rows.row import NewTerminalSpec, Row, TerminalRequestRefused
 from sot_tui.fleet import state as rules
 from sot_tui.session import identity, spawning, start_defaults
 from sot_tui.session.handle_owners import AddressOwnership
-from sot_tui.work import new_worktree
+from sot_tui.work import new_worktree, worktrees
 from sot_tui.work.branches import start_point
 
 if TYPE_CHECKING:
@@ -152,14 +152,24 @@ def list_folder_completions(environ: Mapping[str, str], fleet: Fleet, prefix: st
 
 
 def add_project_info(
-    home: CommHome, environ: Mapping[str, str], result: FolderSuggestions, prefix: str
+    home: CommHome, environ: Mapping[str, str], fleet: Fleet, result: FolderSuggestions, prefix: str
 ) -> FolderSuggestions:
-    """Add the typed folder's project to the folder completions. Runs on each key press, so it never calls git."""
+    """Add the typed folder's project, and its worktrees that have no agent, to the folder completions.
+
+    Runs on each key press, so it never calls git.
+    """
     folder = expand_home(prefix.strip(), environ)
     if start_checks.check_folder(folder):
         return result
     project = identity.find_project(home, {}, folder)
     result = replace(result, project=project.root, in_git=os.path.lexists(f"{project.folder}/.git"))
+    taken = _folders_with_running_agent(fleet)
+    unused = [
+        path
+        for path in worktrees.list_created_worktrees(project.folder)
+        if path.isprintable() and os.path.realpath(path) not in taken
+    ]
+    result = replace(result, recent=tuple(dict.fromkeys((*result.recent, *unused[:FOLDERS_LIMIT]))))
     try:
         defaults = start_defaults.read(home, environ, project.root)
     except SotError as error:
@@ -180,12 +190,16 @@ def _matching_subfolders(parent: str, prefix: str) -> Iterable[str]:
                 yield name
 
 
-def _recent_projects(fleet: Fleet) -> Iterable[str]:
-    taken = {
+def _folders_with_running_agent(fleet: Fleet) -> set[str]:
+    return {
         os.path.realpath(row.root)
         for row in fleet.rows.values()
         if not row.beside and not rules.describe_how_program_ended(row)
     }
+
+
+def _recent_projects(fleet: Fleet) -> Iterable[str]:
+    taken = _folders_with_running_agent(fleet)
     local_agents = (
         agent
         for agent in fleet.agents.values()

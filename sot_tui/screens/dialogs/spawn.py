@@ -1,8 +1,7 @@
 """The "Start an agent" dialog: a task, plus folder, agent, arguments, worktree and name, all with defaults.
 
-An error is shown in the form and focuses the field that caused it. The form's values survive closing the dialog. The
-chosen machine's engine completes folder names; until the user types one, recent projects are suggested. A worktree is
-created only if the form showed that choice. The engine queues the task as the agent's first prompt.
+An error is shown in the form and focuses the field that caused it. The form's values survive closing the dialog. A
+worktree is created only if the form showed that choice. The engine queues the task as the agent's first prompt.
 """
 
 from __future__ import annotations
@@ -17,8 +16,7 @@ from textual.widgets import Button, Input, TextArea
 
 from sot_tui.agents import catalog
 from sot_tui.base.paths import WORKTREE_BRANCH_PREFIX
-from sot_tui.comm.names import is_file_safe_handle
-from sot_tui.engine.client import BranchSuggestions, CreateRow, FolderSuggestions, ListBranches, ListFolders
+from sot_tui.engine.client import CreateRow, FolderSuggestions, ListFolders
 from sot_tui.fleet import state as rules
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
@@ -26,20 +24,19 @@ from sot_tui.screens.base_screen import OPENING, Dialog
 from sot_tui.screens.dialogs.spawn_form import (
     FOLDER_IN_USE_CODES,
     HERE,
-    REMOTE_HOME,
     WORKTREE,
     FormError,
     StartAgentForm,
     explain_start_failure,
+    find_folder_occupant,
     get_known_environment,
-    to_absolute_path,
 )
+from sot_tui.screens.dialogs.spawn_suggestions import StartFormSuggestions, paint_suggestion
 from sot_tui.screens.messages.compose import SanitizedTextArea
 from sot_tui.screens.widgets.field import TextField
-from sot_tui.screens.widgets.lines import LineList, LineSpan
+from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.radio_choice import RadioGroup, RadioOption
 from sot_tui.screens.widgets.status_lines import KeyLine
-from sot_tui.screens.widgets.suggestions import Autocomplete
 from sot_tui.wire.machines.status import FATE_FOLLOWS
 
 if TYPE_CHECKING:
@@ -54,11 +51,10 @@ AGENTS = (
     RadioOption("command", "a command"),
 )
 """The programs that are always offered. Other agents are added if they are installed."""
-_SUGGESTION_LINES = 6
-_SHORT_WINDOW_SUGGESTION_LINES = 3
-"""Maximum number of visible suggestions, in a normal window and in a short one."""
-_FIELDS = ("folder", "account", "command", "arguments", "branch", "base", "name")
+_PLAIN_FIELDS = ("command", "arguments", "branch", "name")
+"""The text fields that have no suggestions."""
 _FOCUS_ORDER = ("folder", "task", "agent", "account", "command", "arguments", "where", "branch", "base", "name")
+_LOCATION_FIELD_IDS = ("spawn-where", "spawn-branch", "spawn-base")
 _LOCATION_OPTIONS = (RadioOption(HERE, "this folder"), RadioOption(WORKTREE, "a new worktree"))
 
 
@@ -83,12 +79,9 @@ class StartAgentDialog(Dialog[str]):
         self._form.prefill(folder)
         self._machines = {} if window_state.only_machine else dict(window_state.machines)
         self._terminal_size = size
-        self._folders = FolderSuggestions()
-        self._listed_path: str | None = None
-        """The value of the folder field for which `_folders` was fetched."""
-        self._branches = BranchSuggestions()
-        self._branches_project = ""
-        """The project for which `_branches` was requested."""
+        self._suggestions = StartFormSuggestions(
+            self, self._form, on_folders_loaded=self._handle_folders_loaded, focus_next_field=self._focus_next_field
+        )
         self._shown_arguments = self._form.arguments_text(self._folders)
         self._starting = False
         self._error = ""
@@ -96,7 +89,7 @@ class StartAgentDialog(Dialog[str]):
     def compose(self) -> ComposeResult:
         form = self._form
         with Vertical(id="spawn"):
-            yield show.SafeText(Content.styled("Start an agent", "b"), id="spawn-title")
+            yield show.SafeText(form.format_title(""), id="spawn-title")
             if len(self._machines) > 1:
                 machines = [RadioOption(name, name or "this machine") for name in self._machines]
                 yield _build_form_row(
@@ -106,14 +99,14 @@ class StartAgentDialog(Dialog[str]):
                     ),
                 )
             yield _build_form_row("folder", TextField(form.folder, "/ or ~ …", id="spawn-folder", compact=True))
-            yield _build_form_row("known", LineList(self._paint_suggestion, id="spawn-known"), label=False)
+            yield _build_form_row("known", LineList(paint_suggestion, id="spawn-known"), label=False)
             yield SanitizedTextArea(form.task, id="spawn-task", show_line_numbers=False)
             yield _build_form_row(
                 "agent",
                 RadioGroup(AGENTS, form.agent, self._handle_agent_change, self._focus_next_field, id="spawn-agent"),
             )
             yield _build_form_row("account", TextField(form.account, "default", id="spawn-account", compact=True))
-            yield _build_form_row("accounts", LineList(self._paint_suggestion, id="spawn-accounts"), label=False)
+            yield _build_form_row("accounts", LineList(paint_suggestion, id="spawn-accounts"), label=False)
             yield _build_form_row(
                 "command", TextField(form.command, "A program and its arguments", id="spawn-command", compact=True)
             )
@@ -130,7 +123,7 @@ class StartAgentDialog(Dialog[str]):
             prefix = show.SafeText(Content(WORKTREE_BRANCH_PREFIX), id="spawn-prefix")
             yield _build_form_row("branch", prefix, TextField(form.branch, id="spawn-branch", compact=True))
             yield _build_form_row("base", TextField(form.base, id="spawn-base", compact=True))
-            yield _build_form_row("bases", LineList(self._paint_suggestion, id="spawn-bases"), label=False)
+            yield _build_form_row("bases", LineList(paint_suggestion, id="spawn-bases"), label=False)
             yield _build_form_row(
                 "name", TextField(form.name, "Optional; only you see it", id="spawn-name", compact=True)
             )
@@ -142,36 +135,11 @@ class StartAgentDialog(Dialog[str]):
 
     def on_mount(self) -> None:
         """Restore the form's previous values, and focus the task field."""
-        for name in _FIELDS:
+        for name in _PLAIN_FIELDS:
             field = self.get_cached_child(f"spawn-{name}", TextField)
             field.intercepted_keys, field.key_handler = frozenset({"tab", "enter"}), self._handle_next_field_key
+        self._suggestions.attach_to_fields()
         folder = self.get_cached_child("spawn-folder", TextField)
-        folder.intercepted_keys, folder.key_handler = (
-            frozenset({"tab", "enter", "up", "down"}),
-            self._handle_suggestion_key,
-        )
-        account = self.get_cached_child("spawn-account", TextField)
-        account.intercepted_keys, account.key_handler = folder.intercepted_keys, self._handle_suggestion_key
-        self._folder_autocomplete = Autocomplete(
-            folder,
-            self.get_cached_child("spawn-known", LineList),
-            self._accept_folder_suggestion,
-            self.get_cached_child("spawn-known-line", Horizontal),
-        )
-        self._account_autocomplete = Autocomplete(
-            account,
-            self.get_cached_child("spawn-accounts", LineList),
-            self._accept_account_suggestion,
-            self.get_cached_child("spawn-accounts-line", Horizontal),
-        )
-        base = self.get_cached_child("spawn-base", TextField)
-        base.intercepted_keys, base.key_handler = folder.intercepted_keys, self._handle_base_key
-        self._base_autocomplete = Autocomplete(
-            base,
-            self.get_cached_child("spawn-bases", LineList),
-            self._accept_base_suggestion,
-            self.get_cached_child("spawn-bases-line", Horizontal),
-        )
         task = self.get_cached_child("spawn-task", SanitizedTextArea)
         task.border_title = Content("Task (optional)")
         task.move_cursor(task.document.end)
@@ -179,7 +147,7 @@ class StartAgentDialog(Dialog[str]):
         folder.select_all()
         self._show_applicable_fields()
         self._show_result()
-        self._load_folders_in_background(folder.value)
+        self._suggestions.load_folders_in_background(folder.value)
 
     def on_resize(self) -> None:
         self._show_suggestions()
@@ -190,42 +158,29 @@ class StartAgentDialog(Dialog[str]):
             return
         self.window_state = self._machines[name]
         self._form.move_to_machine(name)
-        self._folders, self._listed_path = FolderSuggestions(), None
-        self._branches, self._branches_project = BranchSuggestions(), ""
-        self.workers.cancel_group(self, "branches")
-        self.get_cached_child("spawn-base", TextField).placeholder = ""
+        self._suggestions.clear()
         folder = self.get_cached_child("spawn-folder", TextField)
         with folder.prevent(Input.Changed):
             folder.value = self._form.folder
         self._show_error("")
         self._show_folder_defaults()
-        self._load_folders_in_background(folder.value)
+        self._suggestions.load_folders_in_background(folder.value)
 
-    # -- folder --------------------------------------------------------------------------------------------------------
+    # -- folder and suggestions ----------------------------------------------------------------------------------------
 
-    @work(group="folders", exclusive=True, exit_on_error=False)
-    async def _load_folders_in_background(self, typed: str) -> None:
-        await self._load_folders(typed)
+    @property
+    def _folders(self) -> FolderSuggestions:
+        return self._suggestions.folders
 
-    async def _load_folders(self, typed: str) -> None:
-        machine = self.window_state
-        folders = await machine.client.run_command(ListFolders(to_absolute_path(typed, get_known_environment(machine))))
-        if (
-            self.is_open
-            and machine is self.window_state
-            and typed == self.get_cached_child("spawn-folder", TextField).value
-        ):
-            # A key becomes part of a click action, so another machine must not be free to choose it.
-            agents = tuple(agent for agent in folders.agents if is_file_safe_handle(agent[0]))
-            self._folders, self._listed_path = replace(folders, agents=agents), typed
-            self._form.propose_agent(self._folders)
-            self._show_folder_defaults()
+    def _handle_folders_loaded(self) -> None:
+        self._form.propose_agent(self._folders)
+        self._show_folder_defaults()
 
     def _show_folder_defaults(self) -> None:
         """Show the agents, arguments and suggestions that the engine has reported for the folder."""
         form, group = self._form, self.get_cached_child("spawn-agent", RadioGroup)
         options = [*AGENTS, *(RadioOption(*agent) for agent in self._folders.agents)]
-        if form.chose_agent or self._listed_path is None or self._folders.fault:
+        if form.chose_agent or self._suggestions.listed_path is None or self._folders.fault:
             options += [option for option in group.options if option.key == form.agent]
         elif form.agent not in dict(options):
             form.agent = catalog.DEFAULT.key
@@ -235,170 +190,45 @@ class StartAgentDialog(Dialog[str]):
         self._show_applicable_fields()
         self._show_suggestions()
 
-    def _folder_suggestions(self) -> tuple[str, ...]:
-        """Return the completions for the folder field, or the recent projects if the user has not edited it."""
-        typed = self.get_cached_child("spawn-folder", TextField).value.strip()
-        matches = self._folders.names
-        if typed == self._form.prefilled == REMOTE_HOME:
-            matches = tuple(dict.fromkeys((*self._folders.recent, *matches)))
-        elif typed in {"", self._form.prefilled}:
-            matches = tuple(dict.fromkeys(filter(None, (typed, *self._folders.recent))))
-        return () if matches == (typed.rstrip("/"),) else matches
-
     def _show_suggestions(self) -> None:
-        if not self.is_open:
-            return
-        max_lines = _SHORT_WINDOW_SUGGESTION_LINES if self.app.size.height < 30 else _SUGGESTION_LINES
-        self._folder_autocomplete.show(self._folder_suggestions(), max_lines)
-        self._account_autocomplete.show(self._account_suggestions(), max_lines)
-        self._base_autocomplete.show(self._base_suggestions(), max_lines)
-        self._show_result()
-
-    def _paint_suggestion(self, folder: str, width: int, selected: bool) -> tuple[LineSpan, ...]:
-        text = show.sanitize(folder)
-        if show.cell_width(text) > width - 3:  # truncate the start: paths differ at the end
-            while show.cell_width(text) > width - 4:
-                text = text[1:]
-            text = show.ELLIPSIS + text
-        return (
-            LineSpan("▌ " if selected else "  ", "bar"),
-            LineSpan(show.fit_to_width(text, width - 3), "strong" if selected else ""),
-        )
-
-    def _handle_suggestion_key(self, key: str) -> bool:
-        """Handle Up, Down, Tab and Enter in a field that has suggestions."""
-        match key:
-            case "up":
-                self.action_suggestion_up()
-            case "down":
-                self.action_suggestion_down()
-            case "tab":
-                self.action_complete()
-            case _:
-                if self._form.folder.strip() in {"", self._form.prefilled} and not self._is_prefilled_folder_selected():
-                    self._folder_autocomplete.accept_selected()
-                self._focus_next_field()
-        return True
-
-    def _is_prefilled_folder_selected(self) -> bool:
-        """Return whether the folder field has focus and is still prefilled, with no other suggestion selected."""
-        field, marked = (
-            self.get_cached_child("spawn-folder", TextField),
-            self.get_cached_child("spawn-known", LineList).selected,
-        )
-        is_first = marked == field.value or self._listed_path != field.value
-        return field.has_focus and field.value == self._form.prefilled != REMOTE_HOME and is_first
-
-    @property
-    def _active_autocomplete(self) -> Autocomplete:
-        """The suggestions of the base branch or account field if it has focus, otherwise the folder suggestions."""
-        if self.get_cached_child("spawn-base", TextField).has_focus:
-            return self._base_autocomplete
-        return (
-            self._account_autocomplete
-            if self.get_cached_child("spawn-account", TextField).has_focus
-            else self._folder_autocomplete
-        )
+        if self.is_open:
+            self._suggestions.update_lists()
+            self._show_result()
 
     def action_suggestion_up(self) -> None:
-        self._active_autocomplete.select_previous()
+        self._suggestions.active.select_previous()
 
     def action_suggestion_down(self) -> None:
-        self._active_autocomplete.select_next()
+        self._suggestions.active.select_next()
 
-    @work(group=OPENING, exit_on_error=False)
-    async def action_complete(self) -> None:
-        """Accept the selected suggestion once the list has loaded or, if there is none, move to the next field."""
-        folder, keeps = self.get_cached_child("spawn-folder", TextField), self._is_prefilled_folder_selected()
-        if not keeps and self.focused is folder and self._listed_path != (typed := folder.value):
-            await self._load_folders(typed)
-            if not self.is_open or folder.value != typed:
-                return
-        if keeps or not self._active_autocomplete.accept_selected():
-            self._focus_next_field()
+    def action_complete(self) -> None:
+        self._suggestions.complete()
 
-    def _accept_folder_suggestion(self, folder: str) -> str:
-        """Accept a folder suggestion, adding a trailing slash so that completion continues inside it."""
-        self._form.folder = folder.rstrip("/") + "/"
-        return self._form.folder
-
-    @on(LineList.Clicked, "#spawn-known")
-    def _accept_clicked_folder(self) -> None:
-        self._folder_autocomplete.accept_clicked()
-
-    # -- account -------------------------------------------------------------------------------------------------------
-
-    def _account_suggestions(self) -> list[str]:
-        """Return the account names that start with the typed text."""
-        typed = self.get_cached_child("spawn-account", TextField).value.strip()
-        matches = [name for name in self._folders.accounts if name.startswith(typed)]
-        return [] if matches == [typed] else matches
-
-    def _accept_account_suggestion(self, account: str) -> str:
-        self._form.account = account
-        return account
-
-    @on(LineList.Clicked, "#spawn-accounts")
-    def _accept_clicked_account(self) -> None:
-        self._account_autocomplete.accept_clicked()
+    @on(LineList.Clicked)
+    def _accept_clicked_suggestion(self, event: LineList.Clicked) -> None:
+        self._suggestions.accept_clicked(event.control.id or "")
 
     @on(Input.Changed, "#spawn-folder")
     def _handle_folder_change(self, event: Input.Changed) -> None:
         if event.value != self._form.folder:
-            self._form.folder = event.value
+            self._form.change_folder(event.value)
             self._show_error("")
         self._show_applicable_fields()
-        self._load_folders_in_background(event.value)
+        self._suggestions.load_folders_in_background(event.value)
 
     def on_descendant_focus(self) -> None:
         """Update the suggestions, and highlight the label of the focused field."""
         self._show_suggestions()
+        self._form.visited_location |= self.focused is not None and self.focused.id in _LOCATION_FIELD_IDS
         for line in self.query(".spawn-line"):
             has_focus = self.focused is not None and self.focused in line.children
             line.query_one(".spawn-label").set_class(has_focus, "here")
-
-    # -- base ----------------------------------------------------------------------------------------------------------
-
-    @work(group="branches", exclusive=True, exit_on_error=False)
-    async def _load_branches(self, project: str) -> None:
-        self._branches = await self.window_state.client.run_command(ListBranches(project))
-        if self.is_open:
-            self.get_cached_child("spawn-base", TextField).placeholder = show.sanitize(self._branches.default)
-            self._show_suggestions()
-
-    def _base_suggestions(self) -> list[str]:
-        """Return the branches that contain the typed text, led by an exact match or else by the default."""
-        typed = self._form.base.strip()
-        matches = [name for name in self._branches.names if typed.lower() in name.lower()]
-        matches.sort(key=lambda name: name != (typed or self._branches.default))
-        return [] if matches == [typed or self._branches.default] else matches
-
-    def _handle_base_key(self, key: str) -> bool:
-        """Handle a key in the base branch field. Tab and Enter accept the selected branch and go to the next field.
-
-        If the field is empty and the default branch is selected, the field stays empty.
-        """
-        if key in {"up", "down"}:
-            return self._handle_suggestion_key(key)
-        if self._form.base or self.get_cached_child("spawn-bases", LineList).selected != self._branches.default:
-            self._base_autocomplete.accept_selected()
-        self._focus_next_field()
-        return True
-
-    def _accept_base_suggestion(self, branch: str) -> str:
-        self._form.base = branch
-        return branch
-
-    @on(LineList.Clicked, "#spawn-bases")
-    def _accept_clicked_base(self) -> None:
-        self._base_autocomplete.accept_clicked()
 
     @on(Input.Changed, "#spawn-base")
     def _handle_base_change(self, event: Input.Changed) -> None:
         self._form.base = event.value
         self._show_suggestions()
-        if suggestions := self._base_suggestions():
-            self.get_cached_child("spawn-bases", LineList).select(suggestions[0])
+        self._suggestions.select_best_base()
 
     # -- other fields --------------------------------------------------------------------------------------------------
 
@@ -445,23 +275,8 @@ class StartAgentDialog(Dialog[str]):
         self._show_error("")
 
     def _find_folder_occupant(self) -> str:
-        """Return the name of the agent already working in the typed folder, or "".
-
-        When starting a shell or a command, only the dashboard's own terminals (rows) count as a conflict.
-        """
-        fleet, project = self.window_state.fleet, self._folders.project
-        for line in (
-            self.window_state.overview.entries.values() if project and self._listed_path == self._form.folder else ()
-        ):
-            if row := rules.find_terminal(fleet, line.agent):
-                root = "" if row.beside or rules.describe_how_program_ended(row) else row.root
-            else:
-                has_ended = (link := fleet.links.get(line.agent.handle)) is not None and link.gone
-                counts = self._form.is_agent and line.agent.handle != fleet.operator and not has_ended
-                root = line.agent.root if counts and rules.is_local(fleet, line.agent) else ""
-            if root == project:
-                return line.name
-        return ""
+        project = self._folders.project if self._suggestions.is_up_to_date else ""
+        return project and find_folder_occupant(self.window_state, project, counts_outside_agents=self._form.is_agent)
 
     def _show_applicable_fields(self) -> None:
         """Show the fields that apply to the chosen agent. The account field appears only if there is a choice."""
@@ -471,15 +286,18 @@ class StartAgentDialog(Dialog[str]):
         )
         self.get_cached_child("spawn-command-line", Horizontal).display = self._form.agent == "command"
         self.get_cached_child("spawn-arguments-line", Horizontal).display = self._form.is_agent
+        project = self._folders.project if self._suggestions.is_up_to_date else ""
+        self.set_text("spawn-title", self._form.format_title(project))
         if self._starting:  # otherwise the new agent itself would count as occupying the folder
             return
-        where = self._form.where or (WORKTREE if self._folders.in_git and self._find_folder_occupant() else HERE)
+        where = self._form.choose_location(
+            is_in_git=self._folders.in_git if project else None, is_in_use=bool(self._find_folder_occupant())
+        )
         self.get_cached_child("spawn-where", RadioGroup).set_selected(where)
         self.get_cached_child("spawn-branch-line", Horizontal).display = where == WORKTREE
         self.get_cached_child("spawn-base-line", Horizontal).display = where == WORKTREE
-        if where == WORKTREE and self._folders.in_git and self._folders.project != self._branches_project:
-            self._branches_project = self._folders.project
-            self._load_branches(self._folders.project)
+        if where == WORKTREE:
+            self._suggestions.load_branches_in_background()
         self.get_cached_child("spawn-branch", TextField).placeholder = self._form.proposed_branch(
             self.window_state.fleet
         )
@@ -547,7 +365,7 @@ class StartAgentDialog(Dialog[str]):
         if self._starting:
             return
         where = self.get_cached_child("spawn-where", RadioGroup).selected_key
-        if self._listed_path != self._form.folder and self._form.folder.strip():
+        if not self._suggestions.is_up_to_date and self._form.folder.strip():
             self._load_folders_and_start(where)
         else:
             self._validate_and_start(where)
@@ -559,8 +377,13 @@ class StartAgentDialog(Dialog[str]):
         `where` is the location choice (such as a new worktree) that the form showed when the user pressed the key.
         """
         typed, machine = self._form.folder, self.window_state
-        await self._load_folders(typed)
-        if self.is_open and machine is self.window_state and not self._starting and self._listed_path == typed:
+        await self._suggestions.load_folders(typed)
+        if (
+            self.is_open
+            and machine is self.window_state
+            and not self._starting
+            and self._suggestions.listed_path == typed
+        ):
             self._validate_and_start(where)
 
     def _validate_and_start(self, where: str) -> None:
@@ -569,7 +392,7 @@ class StartAgentDialog(Dialog[str]):
             self._show_field_error(request.message, request.field)
             return
         if where == WORKTREE:
-            if self._listed_path == self._form.folder and self._folders.project and not self._folders.in_git:
+            if self._suggestions.is_up_to_date and self._folders.project and not self._folders.in_git:
                 self._show_field_error("A worktree needs a git repository, and this folder is not in one", "where")
                 return
             branch = "-".join(self._form.branch.split()).removeprefix(WORKTREE_BRANCH_PREFIX)
@@ -589,7 +412,7 @@ class StartAgentDialog(Dialog[str]):
                 await self._handle_agent_started(result, result.worktree or request.root)
                 return
             if result.code in FOLDER_IN_USE_CODES:
-                self._listed_path, self._folders = (
+                self._suggestions.listed_path, self._suggestions.folders = (
                     self._form.folder,
                     await self.window_state.client.run_command(ListFolders(request.root)),
                 )
@@ -604,6 +427,7 @@ class StartAgentDialog(Dialog[str]):
         )
         if result.worktree:  # a retry reuses this worktree instead of creating another
             self._form.folder, self._form.where, self._form.branch = result.worktree, "", ""
+            self._form.keeps_worktree = False
         if self.is_open and result.sentence.endswith(FATE_FOLLOWS):  # trying again could start a second agent
             self.window_state.show_error(message)
             self.dismiss("")

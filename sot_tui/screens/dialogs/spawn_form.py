@@ -10,9 +10,13 @@ from dataclasses import dataclass, field as dataclass_field
 from itertools import count
 from typing import TYPE_CHECKING, NamedTuple
 
+from textual.content import Content
+
 from sot_tui.agents import arguments, catalog
 from sot_tui.base.user_input import RemoteEnvironment, parse_path, split_command as command_words
 from sot_tui.engine.client import CreateRow
+from sot_tui.fleet import state as rules
+from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_for
 from sot_tui.wire.machines.status import format_failure
 
@@ -82,6 +86,12 @@ class StartAgentForm:
     """The name of the machine to start on; empty for this one."""
     prefilled_by_machine: dict[str, str] = dataclass_field(default_factory=dict)
     """The folders that were proposed on the machines that were chosen before."""
+    shown_location: str = dataclass_field(default=HERE, compare=False)
+    """The choice of folder or worktree that the form shows, whether the user made it or the form proposed it."""
+    visited_location: bool = False
+    """Whether the cursor has been in the fields about the worktree."""
+    keeps_worktree: bool = False
+    """Whether a proposed worktree stays selected, although the folder that it was proposed for has been changed."""
 
     @property
     def is_agent(self) -> bool:
@@ -102,6 +112,26 @@ class StartAgentForm:
         untouched = self.folder == self.prefilled and not (self.task or self.name or self.command or self.branch)
         if untouched or not self.folder:
             self.folder = self.prefilled = self._choose_default_folder(folder)
+            self.visited_location = self.keeps_worktree = False
+
+    def change_folder(self, folder: str) -> None:
+        """Set the folder. A proposed worktree stays selected if the user has filled in the form while it was shown."""
+        has_accepted = self.visited_location or bool(self.task.strip() or self.name or self.branch or self.base)
+        self.keeps_worktree |= has_accepted and self.shown_location == WORKTREE
+        self.folder = folder
+
+    def choose_location(self, *, is_in_git: bool | None, is_in_use: bool) -> str:
+        """Return the user's choice of `HERE` or `WORKTREE`, or else propose one. `is_in_git` is None if unknown."""
+        wants_worktree = is_in_git is not False and (is_in_use or self.keeps_worktree)
+        self.shown_location = self.where or (WORKTREE if wants_worktree else HERE)
+        return self.shown_location
+
+    def format_title(self, project: str) -> Content:
+        """Return the form's title, which names the project. If its root is not known, the typed folder is used."""
+        name = os.path.basename((project or self.folder.strip()).rstrip("/"))
+        place = f"{name}@{self.machine}" if name and self.machine else name
+        title = Content.styled("Start an agent" + " in " * bool(place), "b")
+        return title + show.safe_content(place, "b $primary")
 
     def _choose_default_folder(self, folder: str) -> str:
         with suppress(OSError):  # the working directory was deleted
@@ -152,6 +182,24 @@ class StartAgentForm:
             command=command,
             arguments=extra,
         )
+
+
+def find_folder_occupant(machine: WindowState, project: str, *, counts_outside_agents: bool) -> str:
+    """Return the name of the agent that is already working in a project's folder, or "".
+
+    Agents in terminals outside the dashboard count only with `counts_outside_agents`.
+    """
+    fleet = machine.fleet
+    for line in machine.overview.entries.values():
+        if row := rules.find_terminal(fleet, line.agent):
+            root = "" if row.beside or rules.describe_how_program_ended(row) else row.root
+        else:
+            has_ended = (link := fleet.links.get(line.agent.handle)) is not None and link.gone
+            counts = counts_outside_agents and line.agent.handle != fleet.operator and not has_ended
+            root = line.agent.root if counts and rules.is_local(fleet, line.agent) else ""
+        if root == project:
+            return line.name
+    return ""
 
 
 def explain_start_failure(

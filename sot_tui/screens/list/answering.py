@@ -263,5 +263,5 @@ class QuestionAnswerer:
     def select_next_waiting_agent(self, answered: str) -> None:
         """Select the next agent that needs the user, unless the user has already moved away from the answered agent."""
         if self._selection.key == answered and self._screen.list_has_focus():
-            self._selection.select(self._selection.find_next_waiting_agent(shown_only=True))
-            self._selection.by_user, self._advanced_at = False, monotonic()
+            self._selection.select_next_after_answer()
+            self._advanced_at = monotonic()

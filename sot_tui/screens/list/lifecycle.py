@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING
 from sot_tui.engine.client import GetResumeCommand, OpenShell, ResumeRow
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.state import work_folder
-from sot_tui.fleet.values import State
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.dialogs.spawn import StartAgentDialog
 from sot_tui.screens.list import wording
+from sot_tui.screens.list.start_folder import choose_start_folder
 from sot_tui.screens.list.terminal_focus import ReturnTarget
 
 if TYPE_CHECKING:
@@ -24,12 +24,10 @@ if TYPE_CHECKING:
 
 
 async def start_agent(
-    screen: BaseScreen[None], selection: AgentSelection, machine: WindowState, size: tuple[int, int]
+    screen: BaseScreen[None], selection: AgentSelection, size: tuple[int, int], machine: WindowState | None = None
 ) -> None:
-    """Open the start form in the selected agent's project, and select the agent that it starts."""
-    line = selection.line if selection.machine is machine else None
-    root = line.agent.root if line and line.state is not State.YOU and rules.is_local(machine.fleet, line.agent) else ""
-    dialog = StartAgentDialog(machine, root, size)
+    """Open the start form in the project that the user last chose, and select the agent that it starts."""
+    dialog = StartAgentDialog(*choose_start_folder(screen.window_state, selection, machine), size)
     if row := await screen.push_and_wait(dialog):
         selection.select(dialog.window_state.qualify_key(rules.terminal_list_key(row)))
 

@@ -146,6 +146,8 @@ class NavScreen(BaseScreen[None]):
         self._cockpit.refresh()
         self.get_cached_child("message", show.SafeText).set_class(self.pane.view.typing, "one-line")
         self.terminal.pane_updated()
+        if not self.list_has_focus():
+            self.selection.record_as_chosen()
         self.answerer.pane_updated()
 
     def show_push_inline(self, words: str, *, good: bool) -> bool:
@@ -221,6 +223,7 @@ class NavScreen(BaseScreen[None]):
     @on(LineList.Clicked, "#fleet")
     def _entry_clicked(self, event: LineList.Clicked) -> None:
         """Mark the clicked agent's finished work as seen. Selecting it by keyboard does not."""
+        self.selection.record_as_chosen()
         self._seen.mark_seen(self.window_state.find_entry(event.key))
 
     @on(LineList.Opened, "#fleet")
@@ -377,7 +380,7 @@ class NavScreen(BaseScreen[None]):
     # -- actions: the list -------------------------------------------------------------------------------------------
 
     def action_next_waiting(self) -> None:
-        self.go_to(self.selection.find_next_waiting_agent(shown_only=True))
+        self.go_to(self.selection.advance_to_waiting_agent(shown_only=True))
 
     def action_filter(self) -> None:
         self.selection.filter.open()
@@ -470,7 +473,7 @@ class NavScreen(BaseScreen[None]):
         from sot_tui.screens.list import lifecycle
 
         self.terminal.focus_list()
-        await lifecycle.start_agent(self, self.selection, self.selection.machine, self.terminal_size())
+        await lifecycle.start_agent(self, self.selection, self.terminal_size())
 
     @work(group=OPENING, exit_on_error=False)
     async def action_machines(self) -> None:
@@ -482,7 +485,7 @@ class NavScreen(BaseScreen[None]):
             state.show_error("This window shows one machine. Open sot-tui without --on to see them all")
         elif name := await self.push_and_wait(MachinesDialog(state, state.connections)):
             self.terminal.focus_list()
-            await lifecycle.start_agent(self, self.selection, state.machines[name], self.terminal_size())
+            await lifecycle.start_agent(self, self.selection, self.terminal_size(), state.machines[name])
 
     @work(group=OPENING, exit_on_error=False)
     async def action_shell(self) -> None:

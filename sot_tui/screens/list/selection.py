@@ -11,6 +11,7 @@ from sot_tui.screens import show
 from sot_tui.screens.actions import key_for
 from sot_tui.screens.list import layout
 from sot_tui.screens.list.agent_list import AgentList
+from sot_tui.screens.list.next_agent import ListedAgent, NextAgentChoice, choose_next_agent
 from sot_tui.screens.widgets.filter import FilterLine
 
 if TYPE_CHECKING:
@@ -40,6 +41,9 @@ class AgentSelection:
         """A stable id for the selected agent. It survives a change of key, as when a session joins in its terminal."""
         self.by_user = False
         """Whether the user chose this entry, as opposed to the selection moving by itself."""
+        self.last_chosen: AgentListEntry | None = None
+        """The entry that the user last picked or worked with, as it was then. It may no longer be listed."""
+        self._last_step = NextAgentChoice()
         self._follows_top_until = float("inf")
         self._followed_key: str | None = None
         """The entry that was selected for being on top. The list reports that move later, just like the user's."""
@@ -151,7 +155,7 @@ class AgentSelection:
 
     def _show_match_count(self, shown: list[AgentListEntry], total: int) -> None:
         hidden = self._window_state.all_agents.needs - overview.count_agents_needing_user(shown)
-        text = f"{len(shown)} of {total}" + (f" · {show.pluralize(hidden, 'need')} hidden" if hidden else "")
+        text = f"{len(shown)} of {total}" + (f" · hides {hidden} that need{'s' * (hidden == 1)} you" if hidden else "")
         error = filters.unknown_field_warning(self.filter.text)
         if self.lines.screen.size.width >= layout.BELOW_FROM:
             text = error or f"{text} · {key_for('back')} shows all"
@@ -164,7 +168,7 @@ class AgentSelection:
         line = self._window_state.find_entry(self.key)
         if line is not None and line.identity != self.identity:
             if self.key != self._followed_key:
-                self.by_user = True
+                self.by_user, self.last_chosen = True, line
                 self.stop_selecting_top_entry()
             if self.lines.has_held_entries:
                 self.refresh()
@@ -180,6 +184,7 @@ class AgentSelection:
                 self.refresh()
             self.lines.select(line.key)
             self.cursor_moved()
+            self.record_as_chosen()
 
     def select_exact_match(self) -> None:
         """Select the entry whose full name equals the filter text, if there is one."""
@@ -187,9 +192,37 @@ class AgentSelection:
         if named := [key for key in self.lines.keys if key in lines and lines[key].name == self.filter.text]:
             self.select(named[0])
 
+    def record_as_chosen(self) -> None:
+        """Record that the user has picked the selected entry, or is working with it."""
+        self.last_chosen = self.line or self.last_chosen
+
     def find_next_waiting_agent(self, *, shown_only: bool, after_this: bool = True) -> str:
-        """Return the key of the next agent that needs the user, wrapping around. Empty if there is none."""
+        """Return the key of the next agent that needs the user, questions first. Empty if there is none."""
+        return self._choose_next(shown_only=shown_only, after_this=after_this).key
+
+    def advance_to_waiting_agent(self, *, shown_only: bool, after_this: bool = True) -> str:
+        """Like `find_next_waiting_agent`, but remember that the user skips the selected agent's question."""
+        self._last_step = self._choose_next(shown_only=shown_only, after_this=after_this)
+        return self._last_step.key
+
+    def select_next_after_answer(self) -> None:
+        """Select the next agent that needs the user. Any open question comes first, even one that was skipped."""
+        chosen, self._last_step = self.last_chosen, NextAgentChoice()
+        self.select(self.find_next_waiting_agent(shown_only=True))
+        self.by_user, self.last_chosen = False, chosen
+
+    def _choose_next(self, *, shown_only: bool, after_this: bool) -> NextAgentChoice:
         lines = self._window_state.all_agents.entries
-        keys = [key for key in (self.lines.keys if shown_only else lines) if key in lines]
-        start = keys.index(self.key) + 1 if after_this and self.key in keys else 0
-        return next((key for key in keys[start:] + keys[:start] if lines[key].why), "")
+        agents = [
+            ListedAgent(key, line.why is not None, line.sort_key[2] if self._has_open_question(line) else None)
+            for key in (self.lines.keys if shown_only else lines)
+            if (line := lines.get(key)) and (line.why or key == self.key)
+        ]
+        selected = (after_this and self.key) or ""
+        # From anywhere but the end of the last step, the questions that were skipped come first again.
+        skipped = self._last_step.skipped if selected == self._last_step.key else frozenset()
+        return choose_next_agent(agents, selected, skipped)
+
+    def _has_open_question(self, line: AgentListEntry) -> bool:
+        machine = self._window_state.for_entry(line)
+        return line.why is rules.NeedReason.BLOCKED and machine.answered_at(line.agent.handle) is None

@@ -120,7 +120,7 @@ class TerminalFocus:
 
     def go_to_next_waiting_agent(self) -> None:
         """Go to the next agent that needs the user, from any screen. If there is none, stay."""
-        if key := self._selection.find_next_waiting_agent(shown_only=False, after_this=self._screen.is_active):
+        if key := self._selection.advance_to_waiting_agent(shown_only=False, after_this=self._screen.is_active):
             self.go_to_entry(key)
         else:
             self._window_state.show_success(format_nobody_needs_you(self._window_state))

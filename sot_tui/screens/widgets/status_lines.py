@@ -38,7 +38,8 @@ class MessageLine(show.SafeText):
 
     def update_text(self) -> None:
         status = self._window_state.current_status_message(
-            in_list=getattr(self.screen, "active_context", None) is actions.KeyContext.AGENTS
+            in_list=getattr(self.screen, "active_context", None) is actions.KeyContext.AGENTS,
+            ignored=getattr(self.screen, "earlier_outcome", None),
         )
         self.set_class(status is not None and not status.good, "bad")
         self.set_content(show.safe_content(status.sentence) if status is not None else Content(" "))

@@ -18,7 +18,8 @@ from sot_tui.engine.client import CreateRow, FolderSuggestions, ListFolders, Sta
 from sot_tui.fleet import state as rules
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.help import HelpScreen
-from sot_tui.screens.dialogs.spawn import StartAgentDialog, StartAgentForm
+from sot_tui.screens.dialogs.spawn import StartAgentDialog
+from sot_tui.screens.dialogs.spawn_form import StartAgentForm
 from sot_tui.screens.list.nav import NavScreen
 from sot_tui.screens.show import SafeText
 from sot_tui.screens.widgets.lines import LineList
@@ -188,7 +189,7 @@ async def test_folder_when_the_form_opens_then_is_the_selected_project_above_the
             recent=("/old",), agents=(("copilot", "GitHub Copilot CLI"),)
         )
         for keys, folder in (
-            ("n shift+tab tab", "/src/a"),
+            ("j k n shift+tab tab", "/src/a"),
             ("j n shift+tab enter", "/src/b"),
             ("G n", os.getcwd()),
             ("n shift+tab down enter", "/old/"),
@@ -197,6 +198,36 @@ async def test_folder_when_the_form_opens_then_is_the_selected_project_above_the
             assert left(opened).folder == folder
             assert all(name in opened.screen_text() for name in ("○ GitHub Copilot CLI", "○ a command", "^s start"))
             await press(opened, "escape")
+
+
+@pytest.mark.parametrize(
+    ("keys", "folder", "makes_worktree"),
+    [
+        ("t shift+tab", "/src/free", True),
+        ("tab tab tab shift+tab shift+tab shift+tab shift+tab", "/src/free", True),
+        ("shift+tab", "/src/free", False),
+        ("t shift+tab", "/plain", False),
+    ],
+)
+async def test_worktree_when_the_folder_is_corrected_then_it_stays_if_the_user_had_gone_on(
+    keys, folder, makes_worktree
+):
+    async def listed(asked):
+        is_project = asked.prefix in {"/src/a", folder}
+        return FolderSuggestions(project=asked.prefix * is_project, in_git=is_project and "src" in asked.prefix)
+
+    async with cockpit({"a": "o"}) as opened:
+        opened.engine.answers[ListFolders] = listed
+        opened.engine.answers[CreateRow] = StartRowResult(good=True, sentence="", row="a")
+        opened.nav.select("a-box")
+        await press(opened, "n")
+        await opened.until(lambda: "● a new worktree" in opened.says("#spawn-where"))
+        await press(opened, *keys.split(), "end", "ctrl+u", *folder)
+        await opened.until(lambda: ("● a new worktree" in opened.says("#spawn-where")) == makes_worktree)
+        await press(opened, "ctrl+s")
+        await opened.until(lambda: opened.engine.asked_for(CreateRow))
+        request = opened.engine.asked_for(CreateRow)[0]
+        assert (request.root, bool(request.worktree)) == (folder, makes_worktree)
 
 
 async def test_keys_when_typed_behind_the_start_then_wait_for_the_new_agent(monkeypatch):

@@ -51,7 +51,7 @@ async def test_filter_when_typed_then_shows_what_fits_and_says_so_and_esc_shows_
         everyone = handles(opened)
         await opened.pilot.press("slash", *"state:work")
         await opened.until(lambda: handles(opened) == ["busy", "far"], "only who works")
-        assert "2 of 5 · 2 needs hidden · esc shows all" in opened.screen_text()
+        assert "2 of 5 · hides 2 that need you · esc shows all" in opened.screen_text()
         await opened.pilot.press("space", *"!host:lap")
         await opened.until(lambda: handles(opened) == ["busy"], "both words count")
         await opened.pilot.press("enter")

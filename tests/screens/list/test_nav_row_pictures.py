@@ -46,6 +46,12 @@ def fill(pilot: Pilot[None], filled: StartAgentForm) -> None:
     pilot.app.window_state.form = filled
 
 
+@pytest.fixture(autouse=True)
+def outside_any_project(monkeypatch):
+    """Have the form propose the selected agent's folder rather than this checkout."""
+    monkeypatch.chdir("/")
+
+
 @EXTREMES
 async def test_form_when_opened(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """The task has focus, and the rest has defaults."""

@@ -1,0 +1,221 @@
+"""Suggestions for the folder, account and base fields of the "Start an agent" form.
+
+The chosen machine's engine completes folder names. Until the user types one, recent projects are suggested.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from functools import partial
+from typing import TYPE_CHECKING
+
+from textual.containers import Horizontal
+
+from sot_tui.comm.names import is_file_safe_handle
+from sot_tui.engine.client import BranchSuggestions, FolderSuggestions, ListBranches, ListFolders
+from sot_tui.screens import show
+from sot_tui.screens.base_screen import OPENING
+from sot_tui.screens.dialogs.spawn_form import REMOTE_HOME, get_known_environment, to_absolute_path
+from sot_tui.screens.widgets.field import TextField
+from sot_tui.screens.widgets.lines import LineList, LineSpan
+from sot_tui.screens.widgets.suggestions import Autocomplete
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sot_tui.screens.base_screen import Dialog
+    from sot_tui.screens.dialogs.spawn_form import StartAgentForm
+
+_MAX_LINES, _SHORT_WINDOW_MAX_LINES = 6, 3
+"""Maximum number of visible suggestions, in a normal window and in a short one."""
+_LIST_OF_FIELD = {"folder": "known", "account": "accounts", "base": "bases"}
+"""The name of each field's list of suggestions, as used in the widgets' ids."""
+
+
+def paint_suggestion(suggestion: str, width: int, selected: bool) -> tuple[LineSpan, ...]:
+    text = show.sanitize(suggestion)
+    if show.cell_width(text) > width - 3:  # truncate the start: paths differ at the end
+        while show.cell_width(text) > width - 4:
+            text = text[1:]
+        text = show.ELLIPSIS + text
+    return (
+        LineSpan("▌ " if selected else "  ", "bar"),
+        LineSpan(show.fit_to_width(text, width - 3), "strong" if selected else ""),
+    )
+
+
+class StartFormSuggestions:
+    """Fetches the form's suggestions, shows them below the focused field, and handles the keys that pick one."""
+
+    def __init__(
+        self,
+        dialog: Dialog[str],
+        form: StartAgentForm,
+        *,
+        on_folders_loaded: Callable[[], None],
+        focus_next_field: Callable[[], None],
+    ) -> None:
+        self._dialog, self._form = dialog, form
+        self._on_folders_loaded, self._focus_next_field = on_folders_loaded, focus_next_field
+        self.folders = FolderSuggestions()
+        self.listed_path: str | None = None
+        """The value of the folder field for which `folders` was fetched."""
+        self._branches = BranchSuggestions()
+        self._branches_project = ""
+        """The project for which `_branches` was requested."""
+        self._autocompletes: dict[str, Autocomplete] = {}
+
+    def attach_to_fields(self) -> None:
+        """Connect the fields to their lists. Call it once the dialog is mounted."""
+        for name, list_name in _LIST_OF_FIELD.items():
+            field = self._field(name)
+            field.intercepted_keys = frozenset({"tab", "enter", "up", "down"})
+            field.key_handler = self._handle_base_key if name == "base" else self._handle_key
+            container = self._dialog.get_cached_child(f"spawn-{list_name}-line", Horizontal)
+            self._autocompletes[name] = Autocomplete(field, self._list(name), partial(self._accept, name), container)
+
+    def _field(self, name: str) -> TextField:
+        return self._dialog.get_cached_child(f"spawn-{name}", TextField)
+
+    def _list(self, field_name: str) -> LineList:
+        return self._dialog.get_cached_child(f"spawn-{_LIST_OF_FIELD[field_name]}", LineList)
+
+    # -- fetching ------------------------------------------------------------------------------------------------------
+
+    @property
+    def is_up_to_date(self) -> bool:
+        """Whether `folders` describes the folder that is in the form now."""
+        return self.listed_path == self._form.folder
+
+    def clear(self) -> None:
+        """Discard everything that was fetched, because another machine was chosen."""
+        self.folders, self.listed_path = FolderSuggestions(), None
+        self._branches, self._branches_project = BranchSuggestions(), ""
+        self._dialog.workers.cancel_group(self._dialog, "branches")
+        self._field("base").placeholder = ""
+
+    def load_folders_in_background(self, typed: str) -> None:
+        self._dialog.run_worker(partial(self.load_folders, typed), group="folders", exclusive=True, exit_on_error=False)
+
+    async def load_folders(self, typed: str) -> None:
+        """Fetch the completions and project defaults for a path. They are dropped if the form has changed meanwhile."""
+        machine = self._dialog.window_state
+        folders = await machine.client.run_command(ListFolders(to_absolute_path(typed, get_known_environment(machine))))
+        if self._dialog.is_open and machine is self._dialog.window_state and typed == self._field("folder").value:
+            # A key becomes part of a click action, so another machine must not be free to choose it.
+            agents = tuple(agent for agent in folders.agents if is_file_safe_handle(agent[0]))
+            self.folders, self.listed_path = replace(folders, agents=agents), typed
+            self._on_folders_loaded()
+
+    def load_branches_in_background(self) -> None:
+        """Fetch the branches of the listed project, unless they have been requested already."""
+        if self.folders.in_git and self.folders.project != self._branches_project:
+            self._branches_project = self.folders.project
+            job = partial(self._load_branches, self.folders.project)
+            self._dialog.run_worker(job, group="branches", exclusive=True, exit_on_error=False)
+
+    async def _load_branches(self, project: str) -> None:
+        self._branches = await self._dialog.window_state.client.run_command(ListBranches(project))
+        if self._dialog.is_open:
+            self._field("base").placeholder = show.sanitize(self._branches.default)
+            self.update_lists()
+
+    # -- display -------------------------------------------------------------------------------------------------------
+
+    def update_lists(self) -> None:
+        max_lines = _SHORT_WINDOW_MAX_LINES if self._dialog.app.size.height < 30 else _MAX_LINES
+        self._autocompletes["folder"].show(self._suggest_folders(), max_lines)
+        self._autocompletes["account"].show(self._suggest_accounts(), max_lines)
+        self._autocompletes["base"].show(self._suggest_bases(), max_lines)
+
+    def select_best_base(self) -> None:
+        if suggestions := self._suggest_bases():
+            self._list("base").select(suggestions[0])
+
+    def _suggest_folders(self) -> tuple[str, ...]:
+        """Return the completions for the folder field, or the recent projects if the user has not edited it."""
+        typed, matches = self._field("folder").value.strip(), self.folders.names
+        if typed == self._form.prefilled == REMOTE_HOME:
+            matches = tuple(dict.fromkeys((*self.folders.recent, *matches)))
+        elif typed in {"", self._form.prefilled}:
+            matches = tuple(dict.fromkeys(filter(None, (typed, *self.folders.recent))))
+        return () if matches == (typed.rstrip("/"),) else matches
+
+    def _suggest_accounts(self) -> list[str]:
+        """Return the account names that start with the typed text."""
+        typed = self._field("account").value.strip()
+        matches = [name for name in self.folders.accounts if name.startswith(typed)]
+        return [] if matches == [typed] else matches
+
+    def _suggest_bases(self) -> list[str]:
+        """Return the branches that contain the typed text, led by an exact match or else by the default."""
+        typed = self._form.base.strip()
+        matches = [name for name in self._branches.names if typed.lower() in name.lower()]
+        matches.sort(key=lambda name: name != (typed or self._branches.default))
+        return [] if matches == [typed or self._branches.default] else matches
+
+    # -- picking one ---------------------------------------------------------------------------------------------------
+
+    @property
+    def active(self) -> Autocomplete:
+        """The suggestions of the base branch or account field if it has focus, otherwise the folder suggestions."""
+        return self._autocompletes[next((name for name in _LIST_OF_FIELD if self._field(name).has_focus), "folder")]
+
+    def accept_clicked(self, clicked_list_id: str) -> None:
+        for name, autocomplete in self._autocompletes.items():
+            if self._list(name).id == clicked_list_id:
+                autocomplete.accept_clicked()
+
+    def _accept(self, field_name: str, suggestion: str) -> str:
+        """Store an accepted suggestion. A folder gets a trailing slash, so that completion continues inside it."""
+        if field_name == "folder":
+            self._form.change_folder(suggestion.rstrip("/") + "/")
+            return self._form.folder
+        setattr(self._form, field_name, suggestion)
+        return suggestion
+
+    def complete(self) -> None:
+        """Accept the selected suggestion once the list has loaded or, if there is none, move to the next field."""
+        self._dialog.run_worker(partial(self._complete), group=OPENING, exit_on_error=False)
+
+    async def _complete(self) -> None:
+        folder, keeps = self._field("folder"), self._is_prefilled_folder_selected()
+        if not keeps and self._dialog.focused is folder and self.listed_path != (typed := folder.value):
+            await self.load_folders(typed)
+            if not self._dialog.is_open or folder.value != typed:
+                return
+        if keeps or not self.active.accept_selected():
+            self._focus_next_field()
+
+    def _is_prefilled_folder_selected(self) -> bool:
+        """Return whether the folder field has focus and is still prefilled, with no other suggestion selected."""
+        field = self._field("folder")
+        is_first = self._list("folder").selected == field.value or self.listed_path != field.value
+        return field.has_focus and field.value == self._form.prefilled != REMOTE_HOME and is_first
+
+    def _handle_key(self, key: str) -> bool:
+        """Handle Up, Down, Tab and Enter in a field that has suggestions."""
+        match key:
+            case "up":
+                self.active.select_previous()
+            case "down":
+                self.active.select_next()
+            case "tab":
+                self.complete()
+            case _:
+                if self._form.folder.strip() in {"", self._form.prefilled} and not self._is_prefilled_folder_selected():
+                    self._autocompletes["folder"].accept_selected()
+                self._focus_next_field()
+        return True
+
+    def _handle_base_key(self, key: str) -> bool:
+        """Handle a key in the base branch field. Tab and Enter accept the selected branch and go to the next field.
+
+        If the field is empty and the default branch is selected, the field stays empty.
+        """
+        if key in {"up", "down"}:
+            return self._handle_key(key)
+        if self._form.base or self._list("base").selected != self._branches.default:
+            self._autocompletes["base"].accept_selected()
+        self._focus_next_field()
+        return True

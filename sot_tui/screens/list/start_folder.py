@@ -1,0 +1,53 @@
+"""Chooses the machine and folder that the "Start an agent" form proposes.
+
+The selection also moves by itself: at startup, after an answer, and when its agent is removed. Such a move must not
+change the project, or an agent would be started in the wrong repository.
+"""
+
+from __future__ import annotations
+
+import os
+from typing import TYPE_CHECKING
+
+from sot_tui.base.git.worktree_paths import split_worktree_path
+from sot_tui.fleet import state as rules
+from sot_tui.fleet.values import State
+
+if TYPE_CHECKING:
+    from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.screens.list.selection import AgentSelection
+    from sot_tui.screens.window_state import WindowState
+
+
+def choose_start_folder(
+    window_state: WindowState, selection: AgentSelection, machine: WindowState | None = None
+) -> tuple[WindowState, str]:
+    """Return the machine and folder of the agent that the user last chose. An empty folder means the form's default.
+
+    With `machine`, an agent on any other machine is disregarded.
+    """
+    entry = selection.last_chosen
+    if entry is None or entry.machine not in window_state.machines:
+        entry = selection.line if _may_replace_working_folder(window_state, selection.line) else None
+    machine = machine or window_state.for_entry(entry)
+    if entry is None or window_state.for_entry(entry) is not machine:
+        return machine, ""
+    listed = window_state.find_entry(entry.identity)
+    agent = (listed or entry).agent
+    if entry.state is State.YOU or not rules.is_local(machine.fleet, agent):
+        return machine, ""
+    # The worktree of an agent that has left the list may have been removed with it.
+    return machine, agent.root if listed else split_worktree_path(agent.root)[1] or agent.root
+
+
+def _may_replace_working_folder(window_state: WindowState, entry: AgentListEntry | None) -> bool:
+    """Return whether the dashboard's working folder names no project other than this agent's.
+
+    That is so in a folder above the agent's, such as the home folder, and if only another machine is shown.
+    """
+    if entry is None or entry.machine:
+        return bool(window_state.only_machine)
+    try:
+        return f"{entry.agent.root}/".startswith(f"{os.getcwd().rstrip('/')}/")
+    except OSError:  # the working folder was deleted
+        return True

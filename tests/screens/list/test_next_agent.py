@@ -1,0 +1,99 @@
+"""Which agent is selected next, and which project the start form proposes after such a move."""
+
+from itertools import product
+
+import pytest
+
+from sot_tui.engine.client import AnswerDialog
+from sot_tui.screens.list.next_agent import ListedAgent, NextAgentChoice, choose_next_agent
+from tests.screens.list.scenes import cockpit, press
+
+NEEDS = {"ask1": "? make", "ask2": "? make", "done1": "+ ok", "done2": "+ ok", "quiet": "o"}
+
+
+async def visit(opened, keys):
+    names = []
+    for key in keys.split():
+        await press(opened, key)
+        names.append(opened.nav.selected.name)
+    return " ".join(names)
+
+
+async def answer_second_question(opened):
+    await press(opened, "j")
+    await opened.until(lambda: opened.nav.pane.shown_question.fully_visible)
+    await press(opened, "1")
+    await opened.until(lambda: opened.nav.selected.name != "ask2" and opened.nav.pane.shown_question.fully_visible)
+
+
+async def test_answer_when_a_question_is_open_above_then_it_is_selected_but_a_hasty_digit_does_not_answer_it(
+    monkeypatch,
+):
+    monkeypatch.setattr("sot_tui.screens.requests.guards.is_too_soon_to_answer", lambda *_: True)
+    async with cockpit(NEEDS) as opened:
+        await answer_second_question(opened)
+        assert opened.nav.selected.name == "ask1"
+        await press(opened, "1")
+        assert "only just appeared" in opened.screen_text()
+        assert [command.row for command in opened.engine.asked_for(AnswerDialog)] == ["ask2"]
+
+
+@pytest.mark.parametrize("key", ["space", "f9"])
+async def test_next_when_pressed_again_and_again_then_questions_come_first_and_everybody_is_reached(key):
+    async with cockpit(NEEDS) as opened:
+        assert await visit(opened, "j" + f" {key}" * 6) == "ask2 ask1 done1 done2 ask1 ask2 done1"
+        assert await visit(opened, f"j {key}") == "done2 ask1"
+
+
+async def test_next_when_an_agent_asks_during_the_round_then_it_comes_before_finished_work():
+    async with cockpit(NEEDS) as opened:
+        assert await visit(opened, "space space") == "ask2 done1"
+        opened.engine.put("ask1", "? make again")
+        assert await visit(opened, "space") == "ask1"
+
+
+def test_next_when_the_list_is_in_any_order_then_every_agent_that_needs_the_user_is_reached():
+    for kinds, start in product(product("?+o", repeat=5), "01234"):
+        agents = [ListedAgent(str(key), kind != "o", 1.0 if kind == "?" else None) for key, kind in enumerate(kinds)]
+        step, reached = NextAgentChoice(start), set()
+        for _ in range(2 * len(agents)):
+            step = choose_next_agent(agents, *step)
+            reached.add(step.key)
+        assert reached == ({agent.key for agent in agents if agent.needs_user} or {""}), (kinds, start)
+
+
+async def proposed_folder(opened):
+    await press(opened, "n")
+    folder = opened.app.window_state.form.folder
+    assert opened.says("#spawn-title") == f"Start an agent in {folder.rpartition('/')[2]}"
+    await press(opened, "escape")
+    return folder
+
+
+async def test_start_form_when_an_answer_moved_the_selection_then_it_proposes_the_project_that_the_user_chose():
+    async with cockpit(NEEDS) as opened:
+        await answer_second_question(opened)
+        assert await proposed_folder(opened) == "/src/ask2"
+        await press(opened, "v", "escape")
+        assert await proposed_folder(opened) == "/src/ask1"
+
+
+async def test_start_form_when_nothing_was_chosen_then_it_proposes_the_working_folder_unless_that_is_above(
+    tmp_path, monkeypatch
+):
+    monkeypatch.chdir(tmp_path)
+    async with cockpit(NEEDS) as opened:
+        assert await proposed_folder(opened) == str(tmp_path)
+        monkeypatch.chdir("/")
+        assert await proposed_folder(opened) == "/src/ask1"
+
+
+async def test_start_form_when_the_chosen_agent_is_gone_then_it_proposes_the_repository_of_its_worktree():
+    name = "worktrees/shop-wt-cart"
+    async with cockpit({"notes": "o", name: "o"}) as opened:
+        opened.nav.select(f"{name}-box")
+        fleet = opened.engine.fleet
+        agents = {handle: agent for handle, agent in fleet.agents.items() if name not in handle}
+        opened.engine.show(fleet._replace(agents=agents, rows={"notes": fleet.rows["notes"]}))
+        await press(opened)
+        assert await proposed_folder(opened) == "/src/shop"
