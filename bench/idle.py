@@ -63,8 +63,8 @@ subprocess.run([{COMMAND!r}, "join"])
 time.sleep(9999)
 """
 _AGENTS, _NAMES = 60, 1000
-_REST_SECS, _ROUNDS = 10.0, 3
-"""A round holds a whole number of the ticks of two and of five seconds."""
+_REST_SECS, _ROUNDS = 30.0, 2
+"""The median of two rounds is their mean, so work that comes only once a minute counts too."""
 _SETTLE_SECS = 18.0
 """A new engine reads the screen of every row for ten seconds, and some reads outlast them."""
 _WINDOW_SECS = 1.5

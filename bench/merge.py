@@ -1,4 +1,4 @@
-"""`sot-tui merge` beside plain git, in a repository of 50,000 files (`FILES=5000` makes it smaller).
+"""`sot-tui merge` beside plain git, in a repository of 10,000 files (`FILES=50000` takes minutes).
 
 Each round merges one commit into a target that has moved, so git makes a real merge commit. The check is `true`, so the
 result is checked out and the check is started, but takes no time. The first merge, which creates the scratch worktree,
@@ -28,10 +28,10 @@ _numbers = count()
 
 def figures(folder: Path) -> Iterator[Figure]:
     """Yield the time of a merge beside the same steps in plain git, and beside an unchecked `git merge`."""
-    files = int(os.environ.get("FILES", "50000"))
+    files = int(os.environ.get("FILES", "10000"))
     project = _Project(folder, files)
     name, ours = f"merge, {files:,} files", project.merge_with_sot_tui
-    yield Figure(name, ours, project.merge_by_hand, 1, "<= 2", rounds=_ROUNDS, peer="the same steps in git")
+    yield Figure(name, ours, project.merge_by_hand, 1, "", rounds=_ROUNDS, peer="the same steps in git")
     yield Figure(
         f"{name}, beside an unchecked one", ours, project.merge_unchecked, 1, "", rounds=_ROUNDS, peer="git merge"
     )

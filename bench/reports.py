@@ -85,7 +85,7 @@ def _first(folder: Path, numbers: Iterator[int]) -> float:
     home = folder / f"home-{next(numbers)}"
     (home / ".claude/sessions").mkdir(parents=True)
     home.chmod(0o700)
-    said = {"sessionId": "1", "name": "there-before", "status": "busy"}
+    said = {"sessionId": "1", "cwd": "/src/there-before", "status": "busy"}
     (home / f".claude/sessions/{os.getpid()}.json").write_text(json.dumps(said))
     environ = {"HOME": str(home), "XDG_RUNTIME_DIR": str(home), "PATH": os.environ["PATH"], "TERM": "xterm-256color"}
     with Pane([COMMAND], environ, str(home)) as pane:
