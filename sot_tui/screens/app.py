@@ -330,6 +330,8 @@ class SotApp(App[None]):
         """Redraw what depends on time, once a second. State changes show at once; ages can wait (decision 0055)."""
         self._ticks += 1
         self._awake -= 1
+        if self._fleet_update.is_pending:  # it redraws everything, as soon as the keys allow
+            return
         previous, self._last_overview = self._last_overview, self.window_state.all_agents
         if due := self._ticks % _IDLE_TICKS == 0:
             self.window_state.sync_marks()

@@ -20,6 +20,7 @@ from textual.worker import Worker, WorkerState, get_current_worker
 from sot_tui.fleet.values import EngineRole, LockPhase
 from sot_tui.screens import actions, show
 from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.output.compositor import CroppingCompositor
 from sot_tui.screens.widgets.filter import FILTER_INPUT_ID, FilterLine
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine, StuckLockBanner, labelled_actions
@@ -69,6 +70,7 @@ class BaseScreen(Screen[T]):
 
     def __init__(self, window_state: WindowState) -> None:
         super().__init__()
+        self._compositor = CroppingCompositor()
         self.window_state = window_state
         self._parts: dict[str, Widget] = {}
         self.workers_awaiting_user: set[object] = set()

@@ -89,6 +89,10 @@ class PostponableUpdate:
         self._timer: asyncio.TimerHandle | None = None
         self._deadline = 0.0
 
+    @property
+    def is_pending(self) -> bool:
+        return self._timer is not None
+
     def request(self) -> None:
         """Run the update now or soon. Requests that have to wait are merged into one."""
         if self._timer is None:

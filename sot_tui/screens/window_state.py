@@ -240,8 +240,13 @@ class WindowState(_PerMachineState):
     def find_entry(self, key: str | None) -> AgentListEntry | None:
         """Return the list entry with this key or identity, or None if it is gone."""
         state, own_key = self.resolve_key(key or "")
-        agent = rules.find_agent(state.fleet, own_key) if state and own_key else None
-        return state.overview.entries.get(agent.handle) if state and agent else None
+        if state is None or not own_key:
+            return None
+        entries = state.overview.entries
+        if own_key in entries:
+            return entries[own_key]
+        agent = rules.find_agent(state.fleet, own_key)
+        return entries.get(agent.handle) if agent else None
 
     def update_marks(self, key: str, **values: object) -> None:
         """Change the user's marks on an agent, such as its pin, and save them unless this window is read-only."""

@@ -8,6 +8,7 @@ may raise on any text that a program prints.
 from __future__ import annotations
 
 import unicodedata
+from operator import attrgetter
 from typing import NamedTuple
 
 
@@ -45,6 +46,11 @@ PLAIN: CellAttributes = BLANK[1:]
 _NAMES = ("black", "red", "green", "yellow", "blue", "magenta", "cyan", "white")
 NAMED_COLORS = (*_NAMES, *(f"bright{name}" for name in _NAMES))
 """The sixteen colours that a theme defines, by index."""
+
+
+def join_cell_text(cells: tuple[Cell, ...]) -> str:
+    """Return the characters of a screen row. This is faster than a generator expression."""
+    return "".join(map(attrgetter("data"), cells))
 
 
 def _build_xterm_colors() -> tuple[str, ...]:

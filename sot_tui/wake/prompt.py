@@ -14,6 +14,8 @@ from enum import Enum
 from itertools import pairwise
 from typing import TYPE_CHECKING, NamedTuple
 
+from sot_tui.wake.cells import join_cell_text
+
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
@@ -147,9 +149,7 @@ def screen_lines(screen: ScreenSnapshot) -> tuple[str, ...]:
     rows, texts = _line_cache[0]
     if screen.rows is not rows:
         by_id = dict(zip(map(id, rows), texts, strict=True))
-        by_id |= {
-            id(row): "".join(cell.data for cell in row).rstrip(" ") for row in screen.rows if id(row) not in by_id
-        }
+        by_id |= {id(row): join_cell_text(row).rstrip(" ") for row in screen.rows if id(row) not in by_id}
         texts = tuple(by_id[id(row)] for row in screen.rows)
         _line_cache[0] = (screen.rows, texts)
     return texts

@@ -190,15 +190,12 @@ class ActionAvailability:
 
     def is_suggested(self, name: str) -> bool:  # noqa: C901, PLR0911  (one case for each action)
         """Return whether a possible action is useful enough to get a key hint."""
-        window_state, line, outside = (
-            self._selection.machine,
-            self._selection.line,
-            self._selection.session_in_other_terminal,
-        )
+        line = self._selection.line
+        window_state = self._selection.machine
         match name:
             case "open" if self._answerer.has_ticked_options:
                 return False
-            case "open" | "type" if outside:
+            case "open" | "type" if outside := self._selection.session_in_other_terminal:
                 return jumping.can_jump_to_tmux_pane(self._pane.app, outside)
             case "open":
                 return self._selection.can_type()
@@ -210,7 +207,7 @@ class ActionAvailability:
                 readable = sum(bool(session.transcript and not session.row) for session in sessions)
                 return sum(len(fleet.rows) for fleet in fleets) + readable > 1
             case "switch_view":
-                return not outside
+                return not self._selection.session_in_other_terminal
             case "drafts":
                 return bool(window_state.drafts.list_unsent())
             case "undo":

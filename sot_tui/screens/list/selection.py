@@ -60,7 +60,8 @@ class AgentSelection:
     @property
     def machine(self) -> WindowState:
         """The window state of the selected agent's machine, or of the dashboard's own if nothing is selected."""
-        return self._window_state.for_entry(self.line)
+        has_choice = len(self._window_state.machines) > 1  # the key line asks hundreds of times for each update
+        return self._window_state.for_entry(self.line if has_choice else None)
 
     def require_entry(self) -> AgentListEntry:
         """Return the selected entry. Raises LookupError if nothing is selected."""

@@ -190,6 +190,10 @@ class Pane(Horizontal):
         self._redraw_pane()
 
     @on(TerminalView.Changed)
+    def _terminal_changed(self, event: TerminalView.Changed) -> None:
+        event.stop()  # it comes with every frame, and would wake each container above
+        self._redraw_pane()
+
     @on(ConversationView.Changed)
     @on(RequestView.Scrolled)
     def _redraw_pane(self) -> None:

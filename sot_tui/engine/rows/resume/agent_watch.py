@@ -12,6 +12,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog, permission_modes
+from sot_tui.wake.cells import join_cell_text
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -73,7 +74,7 @@ class PermissionModeRecorder:
             return
         lines: list[str] = []
         for row in reversed(shown.rows):
-            if line := "".join(cell.data for cell in row).rstrip():
+            if line := join_cell_text(row).rstrip():
                 lines.insert(0, line)
             if len(lines) == permission_modes.FOOTER_LINES:
                 break

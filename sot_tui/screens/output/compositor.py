@@ -1,0 +1,30 @@
+"""Renders only the widgets that a screen update shows (decision 0082)."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from textual._compositor import Compositor
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from textual.geometry import Region
+    from textual.strip import Strip
+
+
+class CroppingCompositor(Compositor):
+    """Skips the widgets that lie beside the changed area or are hidden behind others there.
+
+    Textual (pinned) renders every widget whose parent touches that area, which is nearly all of them.
+    """
+
+    def _get_renders(self, crop: Region | None = None) -> Iterator[tuple[Region, Region, list[Strip]]]:
+        """Yield the region, clip and visible lines of each widget that shows in `crop`, front to back."""
+        for widget, (region, clip) in self.visible_widgets.items():
+            visible = region.intersection(clip)
+            if not visible or (crop and not crop.overlaps(visible)):
+                continue
+            yield region, clip, widget.render_lines(visible.translate(-region.offset))
+            if crop and visible.contains_region(crop):
+                return
