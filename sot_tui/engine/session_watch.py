@@ -1,4 +1,4 @@
-"""Keeps the list of this machine's agent sessions up to date, by polling and on file or server events.
+"""Keeps the list of this machine's agent sessions up to date, by polling and on file, server or exit events.
 
 It also tracks the current conversation in each agent terminal (row), for agents whose hooks do not.
 """
@@ -23,6 +23,7 @@ from sot_tui.engine.answers.plan_requests import CodexPlanRequests
 from sot_tui.engine.answers.server_requests import CodexServerRequests
 from sot_tui.engine.answers.subagent_dialogs import SubagentDialogCloser
 from sot_tui.engine.fleet_events import ServiceFailed, ServiceRecovered
+from sot_tui.engine.maintenance.process_exits import ProcessExitWatcher
 from sot_tui.engine.maintenance.watched_turns import FocusedTurnMarker
 from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.fleet import session_matching
@@ -51,6 +52,9 @@ PAUSE_SECS = 0.1
 FOLLOW_UP_SECS = 0.5
 """The delay of the extra scan after a change, because an agent writes its transcript shortly after its state."""
 
+IDLE_SESSIONS_PER_PAUSE = 8
+"""While all sessions are idle, each group of this many adds one pause between scans (decision 0082)."""
+
 
 class SessionWatcher:
     """The service that discovers agent sessions on this machine and publishes them to the dashboard."""
@@ -67,6 +71,9 @@ class SessionWatcher:
         self._core, self._tick_s = core, tick_s
         self._machine = SessionScanner(core.home, core.environ, more_folders)
         self._hint = asyncio.Event()
+        self._exits = ProcessExitWatcher(self._hint.set)
+        self._idle_pauses = 1
+        """How many pauses the last wait for a change in idle sessions could take."""
         self._row_conversations: dict[str, tuple[int, str]] = {}
         """The pid and conversation id last seen in each row."""
         self._fleet_summary: tuple[int, list[tuple[str, str]]] = (0, [])
@@ -139,12 +146,11 @@ class SessionWatcher:
                     await _cancel_folder_watcher(watcher)
                     watched, watcher = folders, asyncio.create_task(self._watch_folders(folders)) if folders else None
                     self._hint.set()  # catch changes made before the watcher starts
-                # The watcher reports everything except a kill, and an idle session's kill can wait one more tick.
-                all_idle = watcher and not watcher.done() and all(session.report.state == IDLE for session in sessions)
-                pause = 2 * self._tick_s if all_idle and folder_changes.REPORTS_OPEN_FILES else self._tick_s
-                await self._wait_for_change(min(pause, FOLLOW_UP_SECS) if has_changed else pause)
+                is_watching = watcher is not None and not watcher.done()
+                await self._wait_for_next_scan(sessions, has_changed=has_changed, is_watching_files=is_watching)
         finally:
             unsubscribe()
+            self._exits.close()
             await _cancel_folder_watcher(watcher)
             self._machine.close()
 
@@ -223,6 +229,26 @@ class SessionWatcher:
             }
         except OSError:
             return False
+
+    async def _wait_for_next_scan(self, sessions: list[Session], *, has_changed: bool, is_watching_files: bool) -> None:
+        """Wait for an event, or until polling is due. Many idle sessions are polled less and less often."""
+        pids = {session.pid for session in sessions} | {
+            link.pid for link in self._core.fleet.links.values() if not link.gone
+        }
+        is_watching_exits = self._exits.watch_only(pids - {0})
+        previous_pauses, self._idle_pauses = self._idle_pauses, 1
+        all_idle = all(session.report.state == IDLE for session in sessions)
+        if has_changed or not (all_idle and is_watching_files and folder_changes.REPORTS_OPEN_FILES):
+            await self._wait_for_change(min(self._tick_s, FOLLOW_UP_SECS) if has_changed else self._tick_s)
+            return
+        if is_watching_exits:
+            self._idle_pauses = max(1, min(2 * previous_pauses, len(sessions) // IDLE_SESSIONS_PER_PAUSE))
+        for pauses_left in reversed(range(self._idle_pauses)):
+            await self._wait_for_change(2 * self._tick_s)
+            if self._hint.is_set() or not pauses_left:
+                return
+            if await self._core.run_in_thread("sessions", self._machine.may_have_new_sessions):
+                return
 
     async def _wait_for_change(self, secs: float) -> None:
         loop, servers = asyncio.get_running_loop(), self._machine.descriptors

@@ -80,6 +80,8 @@ class SessionScanner:
         self._panes: dict[str, dict[str, tmux_panes.TmuxPane]] = {}
         self.watched_folders: set[str] = set()
         """The folders to watch for session changes, as of the last scan."""
+        self._missing_folders: set[str] = set()
+        """The folders that would be watched if they existed."""
         self.error = ""
         """The last scan's read error, if any."""
 
@@ -96,6 +98,17 @@ class SessionScanner:
     def request_process_scan(self) -> None:
         """Make the next scan check the process table, so that it finds agents that have just started."""
         self._scan_at = 0.0
+
+    def may_have_new_sessions(self) -> bool:
+        """Return whether a session may have started outside the watched folders. This is much cheaper than a scan."""
+        known = self._list_agent_processes()
+        self._scan_processes()
+        is_new = self._list_agent_processes() != known or any(map(os.path.isdir, self._missing_folders))
+        return is_new or bool(self._unannounced)  # such an agent's log appears only with its first prompt
+
+    def _list_agent_processes(self) -> tuple[list[int], list[tuple[str, str]]]:
+        """Return the pids of the known agents, and their config folders."""
+        return [pid for pid, identity in self._running.items() if identity], self._folders
 
     def scan_sessions(self) -> list[Session]:
         """Return all current sessions, except those that another session started for its own use."""
@@ -123,7 +136,8 @@ class SessionScanner:
         sessions += logged
         for gone in self.servers.keys() - self._reached:
             self.servers.pop(gone).socket.close()
-        self.watched_folders = set(filter(os.path.isdir, self.watched_folders))
+        self._missing_folders = {folder for folder in self.watched_folders if not os.path.isdir(folder)}
+        self.watched_folders -= self._missing_folders
         keys = [(session.id, session.pid) for session in sessions]
         for key in set(keys) - self._locations.keys():
             self._locations[key] = _find_process_terminal(key[1])

@@ -44,6 +44,8 @@ POLL_SECS = 2.0
 """Interval between polls of a row's capsule (docs/reference/socket.md)."""
 HEALTHY_POLL_SECS = 6.0
 """The longer poll interval for a healthy, connected capsule. An exit or crash closes the socket immediately."""
+HEALTHY_POLLS_PER_SEC = 2
+"""The most polls of all healthy capsules together. They only find a capsule that hangs (decision 0082)."""
 CRASH_PAUSES = (1.0, 3.0, 7.0, 15.0, 30.0)
 """Seconds before each successive restart of a crashed capsule (docs/reference/socket.md)."""
 
@@ -379,6 +381,7 @@ class RowManager(CapsuleManager):
                     # The handle's previous row gets no notice (DEL-07); only its file is updated.
                     if other is not managed and other.row.agent_handle == handle:
                         await self._save_terminal_changes(other, agent_handle="")
+                        await self._read_identity_files()
             except OSError as error:
                 return TerminalRequestRefused("persist_failed", error.strerror or "the row could not be saved")
         self._notify_listeners("agent_joined", managed.row)
@@ -485,7 +488,8 @@ class RowManager(CapsuleManager):
         """Poll an agent terminal's process until the terminal is removed. Errors are reported and polling continues."""
         while True:
             steady = managed.client is not None and managed.row.phase is TerminalPhase.READY
-            await wait_for_event(managed.poll_now, HEALTHY_POLL_SECS if steady else POLL_SECS)
+            healthy_secs = max(HEALTHY_POLL_SECS, len(self._rows) / HEALTHY_POLLS_PER_SEC)
+            await wait_for_event(managed.poll_now, healthy_secs if steady else POLL_SECS)
             managed.poll_now.clear()
             try:
                 pause = await self._check_capsule(managed)
@@ -514,10 +518,12 @@ class RowManager(CapsuleManager):
         managed.row = replace(managed.row, **changes)
 
     async def _read_identity_files(self) -> None:
-        ids = tuple(self._rows)
-        self._self_file_handles = await self._blocking(
-            lambda: row_handles.read_identity_file_addresses(self._home, self.engine_info, ids)
-        )
+        """Reread the identity files, except those of agents that have declared an address, which overrides them."""
+        if ids := [row_id for row_id, managed in self._rows.items() if not managed.row.agent_handle]:
+            handles = await self._blocking(
+                lambda: row_handles.read_identity_file_addresses(self._home, self.engine_info, ids)
+            )
+            self._self_file_handles |= {row_id: handles.get(row_id, "") for row_id in ids if row_id in self._rows}
 
 
 def _build_unknown_terminal_refusal(key: str) -> TerminalRequestRefused:
