@@ -84,7 +84,7 @@ TABLE = AgentDefinition(
     closed_doors="can be answered in any terminal, and gets messages once it is idle",
     without_hooks="it learns of messages only once it is idle",
     trial=("--sandbox", "read-only", "--ask-for-approval", "on-request"),
-    after_install="Codex runs a hook that is new only after you trust it: type /hooks there.",
+    after_install="At its next start, Codex asks you to review the new hooks: trust them.",
 )
 
 

@@ -146,6 +146,7 @@ class Engine:
             host=_get_host_name(home, environ),
             doubt_secs=doubt_secs,
             user_home=paths.home_folder(environ),
+            address_host=names.raw_host_name(environ, home.procs),
         )
         initial = initial._replace(stance=EngineRole.VIEWER, stance_why="the engine has not begun yet")
         if last is not None:

@@ -29,6 +29,7 @@ from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.fleet import session_matching
 from sot_tui.fleet.state_changes import SESSION_FILES_SERVICE
 from sot_tui.fleet.values import EngineRole
+from sot_tui.setup import missing_steps
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -186,7 +187,7 @@ class SessionWatcher:
     ) -> tuple[list[Session], dict[str, handle_links.HandleLink], list[tuple[CodexClient, CodexRequest]]]:
         home, environ = self._core.home, self._core.environ
         self._machine.track_requests = fleet.stance is EngineRole.HOST
-        sessions = self._machine.scan_sessions()
+        sessions = [missing_steps.add_missing_step(home, environ, item) for item in self._machine.scan_sessions()]
         self._watched = self._turns.mark_seen(sessions, away=fleet.away) if fleet.stance is EngineRole.HOST else []
         sessions = [item._replace(unseen=False) if item in self._watched else item for item in sessions]
         if fleet.stance is EngineRole.HOST:

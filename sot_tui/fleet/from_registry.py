@@ -67,6 +67,7 @@ def build_fleet(home: CommHome, environ: Mapping[str, str], settings: Config, sn
         registry=RegistryState(RegistryReadStatus.PRESENT, home.clock.now(), version=snapshot.version),
         live_secs=registry.liveness_timeout(),
         doubt_secs=settings.get_seconds("doubt_secs"),
+        address_host=names.raw_host_name(environ, home.procs),
     )
 
 

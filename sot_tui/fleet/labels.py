@@ -17,6 +17,8 @@ from sot_tui.agents.sessions.session import BY_SERVER
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import names
 from sot_tui.fleet import state as rules
+from sot_tui.fleet.machine_keys import qualify_key, split_key
+from sot_tui.fleet.user_marks import CONVERSATION
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -68,7 +70,7 @@ def build_label(fleet: Fleet, agent: Agent, marks: UserMarks | None = None) -> A
     A name that the user assigned is only used if `marks` is given.
     """
     row, session = rules.find_terminal(fleet, agent), rules.find_session(fleet, agent)
-    own_name = marks.for_agent(stable_agent_key(fleet, agent)).name if marks else ""
+    own_name = marks.for_agent(find_marks_key(fleet, agent, marks)).name if marks else ""
     kind = session.agent if session else (row.runs or row.agent * row.is_agent) if row else ""
     return AgentLabel(
         display_name(fleet, agent),
@@ -83,6 +85,22 @@ def stable_agent_key(fleet: Fleet, agent: Agent) -> str:
     """Return a key for the agent that does not change when sessions in its terminal register or unregister."""
     row = rules.find_terminal(fleet, agent) if fleet.rows else None
     return rules.terminal_list_key(row.id) if row else agent.handle
+
+
+def find_marks_key(fleet: Fleet, agent: Agent, marks: UserMarks, machine: str = "") -> str:
+    """Return the key under which the user's name, note and pin for an agent are stored.
+
+    Outside sot-tui's terminals they follow the conversation, which may get another address when it is resumed. A new
+    conversation takes over those of its address, unless their own conversation is still open.
+    """
+    own_key = qualify_key(machine, stable_agent_key(fleet, agent))
+    conversation = qualify_key(machine, rules.outside_conversation_key(fleet, agent)) if marks.by_key else ""
+    if not conversation:
+        return own_key
+    if key := marks.find_key_for_conversation(conversation):
+        return key
+    owner = marks.get_string(CONVERSATION, own_key)
+    return conversation if owner and rules.find_agent(fleet, split_key(owner)[1]) else own_key
 
 
 def display_name(fleet: Fleet, agent: Agent) -> str:
@@ -122,35 +140,37 @@ def project_name(fleet: Fleet, agent: Agent) -> str:
     if row and row.beside:
         owner = rules.find_agent(fleet, rules.terminal_list_key(row.beside))
         return f"{project_name(fleet, owner) if owner else os.path.basename(row.beside)}/shell"
+    hosts = (agent.host, fleet.address_host if rules.is_local(fleet, agent) else "")
     if row:
         handle = row.handle if agent.label else agent.handle
-        is_chosen = handle and _strip_host_suffix(handle, agent.host) == handle
+        is_chosen = handle and _strip_host_suffix(handle, hosts) == handle
         return _prefix_repository_name(handle if is_chosen else row.label or row.slug, row.root)
     session = rules.find_session(fleet, agent)
-    if session and (agent.label or _is_generated_handle(agent.handle, agent.host, agent.root)):
+    if session and (agent.label or _is_generated_handle(agent.handle, hosts, agent.root)):
         folder = session.folder or agent.root
         return _prefix_repository_name(os.path.basename(folder) or session.agent, folder)
-    if _is_generated_handle(agent.handle, agent.host, agent.root):
+    if _is_generated_handle(agent.handle, hosts, agent.root):
         return _prefix_repository_name(os.path.basename(agent.root), agent.root)
-    return _prefix_repository_name(_strip_host_suffix(agent.handle, agent.host), agent.root)
+    return _prefix_repository_name(_strip_host_suffix(agent.handle, hosts), agent.root)
 
 
 @lru_cache(8192)
-def _strip_host_suffix(handle: str, host: str) -> str:
-    """Strip the host suffix from an agent's address (handle).
+def _strip_host_suffix(handle: str, hosts: tuple[str, ...]) -> str:
+    """Strip the host suffix from an agent's address (handle). `hosts` are the names of the agent's machine.
 
     A long or unusual host name appears there truncated and followed by a hash.
     """
-    pieces = {names.sanitize_name(name, names.HOST_LIMIT) for name in (host, host.partition(".")[0])}
-    endings = "|".join(map(re.escape, sorted({host, host.partition(".")[0], *pieces})))
-    match = re.fullmatch(rf"(.+?)-(?:{endings})(?:-[0-9a-f]{{6}})?", handle, re.IGNORECASE) if host else None
+    spellings = {name for host in hosts if host for name in (host, host.partition(".")[0])}
+    spellings |= {names.sanitize_name(name, names.HOST_LIMIT) for name in spellings}
+    endings = "|".join(map(re.escape, sorted(spellings)))
+    match = re.fullmatch(rf"(.+?)-(?:{endings})(?:-[0-9a-f]{{6}})?", handle, re.IGNORECASE) if spellings else None
     return match[1] if match else handle
 
 
 @lru_cache(8192)
-def _is_generated_handle(handle: str, host: str, root: str) -> bool:
+def _is_generated_handle(handle: str, hosts: tuple[str, ...], root: str) -> bool:
     """Return whether an agent's address (handle) was generated from its folder name rather than chosen by the user."""
-    stem = _strip_host_suffix(handle, host)
+    stem = _strip_host_suffix(handle, hosts)
     parent, base = (
         names.sanitize_name(os.path.basename(path), names.BASE_LIMIT) for path in (os.path.dirname(root), root)
     )
@@ -172,7 +192,8 @@ def _short_host_name(agent: Agent) -> str:
 
 def _disambiguate_agent_names(fleet: Fleet, project: str, group: list[Agent]) -> dict[str, str]:
     """Assign unique names to agents that share a project name."""
-    local_roots = {agent.root for agent in group if rules.is_local(fleet, agent) and agent.root}
+    folders = {agent.handle: _folder_in_name(fleet, agent) for agent in group if rules.is_local(fleet, agent)}
+    local_roots = set(folders.values()) - {""}
     by_name: dict[str, list[Agent]] = {}
     for agent in group:
         if agent.handle in {project, fleet.operator}:  # commands match handles first, so this name cannot change
@@ -180,7 +201,7 @@ def _disambiguate_agent_names(fleet: Fleet, project: str, group: list[Agent]) ->
         elif not rules.is_local(fleet, agent):
             name = f"{project}@{_short_host_name(agent)}" if agent.host else agent.handle
         elif len(local_roots) > 1:
-            name = os.path.join(os.path.basename(os.path.dirname(agent.root)), project)
+            name = os.path.join(os.path.basename(os.path.dirname(folders[agent.handle])), project)
         else:
             name = project
         by_name.setdefault(name, []).append(agent)
@@ -193,6 +214,12 @@ def _disambiguate_agent_names(fleet: Fleet, project: str, group: list[Agent]) ->
             others.append(first)
         unique_names |= _add_unique_suffixes(fleet, name, others)
     return unique_names
+
+
+def _folder_in_name(fleet: Fleet, agent: Agent) -> str:
+    """Return the folder that an agent is named after. A session in a subfolder keeps it when it gets an address."""
+    session = None if rules.find_terminal(fleet, agent) else rules.find_session(fleet, agent)
+    return (session.folder if session else "") or agent.root
 
 
 def _name_precedence(fleet: Fleet, agent: Agent, name: str) -> int:
@@ -211,13 +238,18 @@ def _name_precedence(fleet: Fleet, agent: Agent, name: str) -> int:
 
 
 def _add_unique_suffixes(fleet: Fleet, name: str, agents: list[Agent]) -> dict[str, str]:
-    """Make names unique by appending the agent's kind, the end of its id, or its whole id, whichever suffices.
+    """Make names unique by appending the agent's kind, terminal, end of its id or whole id, whichever suffices.
 
     If none is unique, the agent's key is used as its name.
     """
 
     def kind(agent: Agent) -> str:
         return session.agent if (session := rules.find_session(fleet, agent)) else ""
+
+    def terminal(agent: Agent) -> str:
+        # Unlike a pid, it outlasts a restart. The terminal of a server's thread is only a guess.
+        session = None if rules.find_terminal(fleet, agent) else rules.find_session(fleet, agent)
+        return session.terminal.replace("/", "") if session and session.door != BY_SERVER else ""
 
     def lasting_id(agent: Agent) -> str:
         row, session = rules.find_terminal(fleet, agent), rules.find_session(fleet, agent)
@@ -226,7 +258,7 @@ def _add_unique_suffixes(fleet: Fleet, name: str, agents: list[Agent]) -> dict[s
         # Claude Code gets a new session id on /clear but keeps its pid. Threads of one server share a pid.
         return (str(session.pid) if session.pid and session.door != BY_SERVER else session.id) if session else ""
 
-    suffixes: tuple[Callable[[Agent], str], ...] = (kind, lambda agent: lasting_id(agent)[-4:], lasting_id)
+    suffixes: tuple[Callable[[Agent], str], ...] = (kind, terminal, lambda agent: lasting_id(agent)[-4:], lasting_id)
     unique_names: dict[str, str] = {}
     for suffix_of in suffixes:
         uses = Counter(map(suffix_of, agents))

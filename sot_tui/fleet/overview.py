@@ -123,19 +123,20 @@ def build_overview(fleet: Fleet, marks: UserMarks, now: float, machine: str = ""
     entries = []
     for agent in rules.list_agents(fleet):
         stable_key = qualify_key(machine, identity(fleet, agent))
-        mark = marks.for_agent(stable_key)
+        mark = marks.for_agent(labels.find_marks_key(fleet, agent, marks, machine))
         state, need = rules.get_state(fleet, agent, now), rules.get_attention_need(fleet, agent, now)
         why = need.why if need else None
         if mark.unseen and why is None and state not in _BUSY and not rules.is_snoozed(fleet, agent):
             state, why = State.DONE, NeedReason.DONE
-        # NUL sorts first, which keeps a repository next to its worktrees.
-        project = labels.project_name(fleet, agent).casefold().replace("/", "\0")
+        label = labels.build_label(fleet, agent)
+        # NUL sorts first, which keeps a repository next to its worktrees. Within a project the name decides, because
+        # the key changes when a session gets an address.
+        project = labels.project_name(fleet, agent).casefold().replace("/", "\0") + f"\0\0{label.name}"
         if why is not None:
             sort_key = (ListSection.NEEDS, _URGENCY[why], (need and need.since) or 0.0, project, agent.handle)
         else:
             rank = 2 if state is State.YOU else -1 if state is State.LIMITED else int(not mark.pinned)
             sort_key = (ListSection.WORKING if state in _BUSY else ListSection.QUIET, rank, 0.0, project, agent.handle)
-        label = labels.build_label(fleet, agent)
         if machine or mark.name:
             name = f"{label.name}@{machine}" if machine else label.name
             label = label._replace(name=name, title=mark.name or label.title)

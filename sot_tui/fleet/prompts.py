@@ -15,6 +15,7 @@ PLUGIN, SERVER, KEYS = "plugin", "server", "keys"
 """The values of `AgentDefinition.prompts_by`."""
 
 NO_QUEUE = PromptQueue()
+_PROCESS_KEY = "process:"
 
 
 def queue_key(fleet: Fleet, agent: Agent) -> str:
@@ -42,8 +43,13 @@ def session_queue_key(session: Session) -> str:
     """Return the prompt queue key of a session outside sot-tui's terminals, or "" if prompts cannot reach it."""
     route = "" if session.elsewhere else catalog.get_agent_definition(session.agent).prompts_by
     if route == PLUGIN:
-        return f"process:{session.agent}:{session.pid}"
+        return f"{_PROCESS_KEY}{session.agent}:{session.pid}"
     return f"thread:{session.agent}:{session.id}" if route == SERVER else ""
+
+
+def is_process_queue_key(key: str) -> bool:
+    """Return whether a prompt queue belongs to one process, and so ends when its agent is restarted."""
+    return key.startswith(_PROCESS_KEY)
 
 
 def accepts_prompts(fleet: Fleet, agent: Agent) -> bool:

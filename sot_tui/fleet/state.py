@@ -140,10 +140,14 @@ def find_agent(fleet: Fleet, key: str) -> Agent | None:
     """Return the agent with this key in the agent list, or None if it is gone.
 
     A terminal's key keeps working after a session in it has registered: it then returns the session's registry entry.
+    Likewise, a session's key finds the entry that now has its conversation.
     """
     agent = fleet.agents.get(key)
-    if agent is None and key.startswith(_SESSION_KEY) and key in fleet.sessions:
-        return _agent_from_session(fleet, key)
+    if agent is None and key.startswith(_SESSION_KEY):
+        if key in fleet.sessions:
+            return _agent_from_session(fleet, key)
+        holders = (listed for listed, session in fleet.sessions.items() if session_key(session) == key)
+        return next((find_agent(fleet, listed) for listed in holders), None)
     if agent is not None or not key.startswith(_ROW_KEY):
         return agent
     row = fleet.rows.get(key.removeprefix(_ROW_KEY))
@@ -168,6 +172,15 @@ def terminal_list_key(row: str) -> str:
 def session_key(session: Session) -> str:
     """Return the key in the agent list for an unregistered session that runs outside sot-tui's terminals."""
     return f"{_SESSION_KEY}{session.agent}:{session.id}"
+
+
+def outside_conversation_key(fleet: Fleet, agent: Agent) -> str:
+    """Return a key by which `find_agent` finds an agent's conversation, even after it is resumed in a new process.
+
+    Empty for an agent in a sot-tui terminal, whose key lasts anyway, and if no session is known.
+    """
+    session = find_session(fleet, agent)
+    return session_key(session) if session and not find_terminal(fleet, agent) else ""
 
 
 def is_standalone_session(agent: Agent) -> bool:

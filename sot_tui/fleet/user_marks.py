@@ -19,6 +19,8 @@ if TYPE_CHECKING:
 
 SCREEN = ":screen"
 """The key for dashboard-wide preferences. No agent has this key."""
+CONVERSATION = "conversation"
+"""The field that records for which conversation the preferences under an address were set."""
 
 
 class AgentMarks(NamedTuple):
@@ -53,6 +55,12 @@ class UserMarks(NamedTuple):
         """Return a stored preference as a string, or "" if it is missing or not a string."""
         value = self.by_key.get(key, {}).get(name)
         return value if isinstance(value, str) else ""
+
+    def find_key_for_conversation(self, conversation: str) -> str | None:
+        """Return the key of the preferences that were set for a conversation, or None if it has none."""
+        if conversation in self.by_key:
+            return conversation
+        return next((key for key, fields in self.by_key.items() if fields.get(CONVERSATION) == conversation), None)
 
     def with_values(self, key: str, values: Mapping[str, object]) -> UserMarks:
         """Return a copy with `values` merged into the preferences stored for `key`. Empty values are dropped."""

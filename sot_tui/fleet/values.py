@@ -427,6 +427,8 @@ class Fleet(NamedTuple):
     """The pull requests of this machine's agents, by the agent's folder."""
     user_home: str = ""
     """The user's home folder on this machine, which `~` stands for; empty if unknown."""
+    address_host: str = ""
+    """The host name that ends this machine's generated addresses. Unlike `host`, it ignores `SOT_SELF_HOST`."""
 
     def get_mail(self, handle: str) -> Mail:
         """Return the mail counts of an address (handle), or an empty `Mail` if its inbox has not been counted."""

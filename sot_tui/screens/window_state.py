@@ -15,10 +15,10 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import CommandOutcome
-from sot_tui.fleet import overview, state as rules
+from sot_tui.fleet import labels, overview, state as rules
 from sot_tui.fleet.machine_keys import qualify_key, split_key
 from sot_tui.fleet.overview import Overview
-from sot_tui.fleet.user_marks import MarksFile, UserMarks
+from sot_tui.fleet.user_marks import CONVERSATION, MarksFile, UserMarks
 from sot_tui.fleet.values import EngineRole, State
 from sot_tui.screens.actions import key_for
 from sot_tui.screens.list.overview_cache import OverviewCache
@@ -251,6 +251,12 @@ class WindowState(_PerMachineState):
     def update_marks(self, key: str, **values: object) -> None:
         """Change the user's marks on an agent, such as its pin, and save them unless this window is read-only."""
         key = self.qualify_key(key)
+        if entry := self.find_entry(key):
+            fleet = self.for_entry(entry).fleet
+            key = labels.find_marks_key(fleet, entry.agent, self.marks, entry.machine)
+            conversation = qualify_key(entry.machine, rules.outside_conversation_key(fleet, entry.agent))
+            if conversation not in {"", key} and any(values.values()):
+                values[CONVERSATION] = conversation
         self.marks = self.marks.with_values(key, values)
         self._unsaved.append((key, values))
         self.on_marks()

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import os
 import re
 
+from sot_tui.agents import claude
+from sot_tui.agents.sessions.session import BY_SIGNAL_FILE, RESTART, SET_UP
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.hooks import install_targets
 from sot_tui.notify import settings
@@ -11,6 +14,7 @@ from sot_tui.notify import settings
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from sot_tui.agents.sessions.session import Session
     from sot_tui.comm.home import CommHome
     from sot_tui.hooks.install_targets import InstallTarget
 
@@ -19,6 +23,25 @@ def find_targets_without_hooks(home: CommHome, environ: Mapping[str, str], *, no
     """Return the agents' settings folders that lack sot-tui's hooks. `notify` also requires the notification hooks."""
     targets = install_targets.existing_install_targets(environ)
     return [target for target in targets if install_targets.lacks_hooks(home, target, notify=notify)]
+
+
+def add_missing_step(home: CommHome, environ: Mapping[str, str], session: Session) -> Session:
+    """Record whether a Claude Code that asks in another terminal needs setup or a restart to be answered from here.
+
+    Other sessions are returned unchanged, without reading a file. For other agents, hooks alone are not enough.
+    """
+    if session.agent != claude.TABLE.key or not session.report.is_blocked or session.row or session.elsewhere:
+        return session
+    account = {claude.TABLE.folder_variable: session.account} if session.account else {}
+    target = install_targets.InstallTarget(claude.TABLE, {**environ, **account})
+    if install_targets.lacks_hooks(home, target, notify=False):
+        is_covered = any(
+            os.path.realpath(known.folder) == os.path.realpath(target.folder)
+            for known in install_targets.existing_install_targets(environ)
+        )
+        return session._replace(missing_step=SET_UP) if is_covered else session
+    # A session's hooks create its mail signal file when it starts.
+    return session if session.door == BY_SIGNAL_FILE else session._replace(missing_step=RESTART)
 
 
 def needs_push_setup(home: CommHome, environ: Mapping[str, str]) -> bool:

@@ -30,12 +30,12 @@ if TYPE_CHECKING:
 class SetupComponent(Enum):
     """A component that setup installs for an agent. Its value describes its purpose to the user."""
 
-    HOOKS = "report its state, take your answers, announce messages"
-    STATUS_LINE = "shows context and plan usage; your own status line still runs"
-    SKILLS = "teach it to send and read messages"
-    PLUGIN = "takes your prompts; each session gets an address and reads its messages without asking"
-    EXTENSION = "announces messages while it is idle"
-    SANDBOX_RULES = "sot-tui join, send, poll, status, ask and answer run outside its sandbox"
+    HOOKS = "It reports its state, takes your answers and hears of new messages."
+    STATUS_LINE = "It shows its context and plan usage. Your own status line still runs."
+    SKILLS = "It learns how to send and read messages."
+    PLUGIN = "It takes your prompts, gets an address and reads its messages without asking."
+    EXTENSION = "It hears of new messages while it is idle."
+    SANDBOX_RULES = "sot-tui join, send, poll, status, ask and answer run outside its sandbox."
 
     @property
     def label(self) -> str:

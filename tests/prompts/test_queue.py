@@ -125,6 +125,21 @@ def test_session_without_the_plugin_keeps_the_text_and_names_the_step(start_sess
     assert "sot-tui setup" in (session.paused() if outcome["good"] else outcome["sentence"])
 
 
+def test_session_without_the_plugin_when_setup_has_run_then_only_the_restart_is_asked_for(machine, start_session):
+    session = start_session(plugin=False)
+    machine.run("setup", "--yes")
+    outcome = session.prompt("hello")
+    reason = session.paused() if outcome["good"] else outcome["sentence"]
+    assert (reason.endswith("restart it"), "sot-tui setup" in reason) == (True, False)
+
+
+def test_queue_of_a_session_that_has_exited_becomes_drafts_for_its_conversation(machine, busy):
+    assert busy.prompt("later")["good"]
+    busy.close()
+    (draft,) = until(lambda: machine.do("load_drafts")["drafts"])
+    assert (draft["text"], draft["left"]) == ("later", [busy.line])
+
+
 def test_queue_of_an_agent_that_is_removed_becomes_drafts_and_the_next_inherits_nothing(machine):
     machine.write(".local/bin/pi", "#!/bin/sh\nexec cat").chmod(0o755)
     row = machine.row("pi")

@@ -110,6 +110,7 @@ def mapping(of: st.SearchStrategy[Any]) -> st.SearchStrategy[Mapping[str, Any]]:
 FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
     home=TEXT,
     user_home=TEXT,
+    address_host=TEXT,
     host=TEXT,
     operator=TEXT,
     revision=COUNT,

@@ -26,6 +26,8 @@ INTERRUPTED = "interrupted"
 """The `kind` of an `idle` report after the user interrupted a turn."""
 MENU = "menu"
 """The `kind` of a report while the user has a menu open."""
+SET_UP, RESTART = "setup", "restart"
+"""The values of `Session.missing_step`."""
 
 _MAX_TIMESTAMP = 1 << 35
 _MAX_PID = 1 << 22
@@ -76,6 +78,8 @@ class Session(NamedTuple):
     """The user has not seen the last answer."""
     worktree: str = ""
     """The top of the linked git worktree that contains `folder`; empty if there is none."""
+    missing_step: str = ""
+    """`SET_UP` or `RESTART`, if the session asks in another terminal and that step would let the user answer here."""
     turn_started: float = 0.0
     """When the last turn started; 0 if that is unknown, or if an earlier process ran it."""
 

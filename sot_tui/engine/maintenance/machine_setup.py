@@ -29,10 +29,15 @@ if TYPE_CHECKING:
     from sot_tui.hooks.install_targets import InstallTarget
     from sot_tui.setup.other_terminals import SetupPlan
 
-_GRANTED_PERMISSIONS = {
-    SetupComponent.PLUGIN: "Claude Code join and read its messages unasked",
-    SetupComponent.SANDBOX_RULES: "Codex message from outside its sandbox",
+_CHANGE_SUMMARIES = {
+    SetupComponent.HOOKS: ("Hooks", "You can answer agents from here."),
+    SetupComponent.SKILLS: ("Skills", "Agents learn to send messages."),
+    SetupComponent.PLUGIN: ("Plugin", "Claude Code takes your prompts and reads messages without asking."),
+    SetupComponent.STATUS_LINE: ("Status", "Claude Code shows its plan usage."),
+    SetupComponent.SANDBOX_RULES: ("Rules", "Codex may run the message commands outside its sandbox."),
+    SetupComponent.EXTENSION: ("Add-on", "Copilot gets messages when idle."),
 }
+"""A short label and one sentence for each component. Together they must fit on a small screen."""
 _SETTINGS_CHANGED = "The agents' settings have changed since you were asked, so nothing was set up. Please try again"
 
 
@@ -82,13 +87,12 @@ def _preview_hook_setup(home: CommHome, environ: Mapping[str, str]) -> HookSetup
 def _summarize_setup_plan(plan: SetupPlan, environ: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
     """Summarize a setup plan for the confirmation dialog. A plan for four agents fits in 50 columns by 20 lines."""
     parts = {part for change in plan.changes for part in change.parts}
-    added = [part.label for part in SetupComponent if part in parts] + ["script names"] * bool(plan.scripts)
-    folders = [change.target.folder for change in plan.changes] + [plan.scripts] * bool(plan.scripts)
-    rights = [text for part, text in _GRANTED_PERMISSIONS.items() if part in parts]
+    user_home = paths.home_folder(environ)
+    folders = ", ".join(paths.abbreviate_home(change.target.folder, user_home) for change in plan.changes)
+    files = (folders and f"Edits {folders}.", plan.scripts and "Adds comm-*.sh scripts.")
     lines = (
-        ("Adds", ", ".join(added).capitalize()),
-        ("In", ", ".join(paths.abbreviate_home(folder, paths.home_folder(environ)) for folder in folders)),
-        ("Lets", "; ".join(rights)),
+        *(summary for part, summary in _CHANGE_SUMMARIES.items() if part in parts),
+        ("Files", " ".join(filter(None, files))),
         ("Undo", "sot-tui setup --remove"),
     )
     return tuple(line for line in lines if line[1])
@@ -103,9 +107,7 @@ def _apply_hook_setup(home: CommHome, environ: Mapping[str, str], command: Apply
     except SotError as error:
         return CommandOutcome(good=False, sentence=error.message)
     names = _format_agent_names([change.target for change in result.done])
-    done = (
-        [f"Set up {names}. Restart running agents"] if names else [] if result.problems else ["Added the script names"]
-    )
+    done = [f"Set up {names}. Restart running agents"] if names else [] if result.problems else ["Added the scripts"]
     problems = (*plan.problems, *result.problems)
     messages = (*done, *problems, *result.next_steps, *plan.notes)
     return CommandOutcome(not problems, ". ".join(message.removesuffix(".") for message in messages))

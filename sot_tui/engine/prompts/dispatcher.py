@@ -59,6 +59,8 @@ class _QueueRunner:
     """Set when the next step to start has finished."""
     agent: Agent | None = None
     evidence: object = None
+    conversation: str = ""
+    """The key of the agent's last known conversation, if it runs outside sot-tui's terminals."""
 
 
 class PromptDispatcher:
@@ -158,9 +160,10 @@ class PromptDispatcher:
         delivered = self._queues.was_delivered(prompt.id)
         return PromptOutcome(True, self._format_send_result(key, name, delivered=delivered), prompt.id, delivered)
 
-    async def _save_as_draft(self, text: str, name: str, reason: str, prompt_id: str) -> str:
-        """Save a prompt as a draft. Return an error message, or "" on success."""
-        draft = SavedDraft(UNSENT_PROMPT + prompt_id, "", text, f"Prompt for {name}", reason)
+    async def _save_as_draft(self, text: str, name: str, reason: str, prompt_id: str, conversation: str) -> str:
+        """Save a prompt as a draft, for `conversation` if given. Return an error message, or "" on success."""
+        recipients = (conversation,) if conversation else ()
+        draft = SavedDraft(UNSENT_PROMPT + prompt_id, "", text, f"Prompt for {name}", reason, left=recipients)
         return await self._core.run_in_thread("desk", lambda: self._drafts.save_draft(draft))
 
     async def _is_agent_busy(self, runner: _QueueRunner) -> bool:
@@ -243,6 +246,8 @@ class PromptDispatcher:
             plugin = self.plugins.route_for_pid(session.pid) if session else None
             evidence = (queue, agent and rules.collect_state_evidence(fleet, agent), session, plugin and plugin.state)
             runner.agent = agent
+            if agent:
+                runner.conversation = rules.outside_conversation_key(fleet, agent)
             if evidence != runner.evidence:
                 runner.evidence = evidence
                 runner.wake.set()
@@ -265,7 +270,7 @@ class PromptDispatcher:
                 elif self._rows.has_started and (
                     self._is_terminal_removed(key) or self._clock.monotonic() > last_seen + GONE_SECS
                 ):
-                    await self._convert_queue_to_drafts(key)
+                    await self._convert_queue_to_drafts(key, runner.conversation)
             except RefusedError as refused:
                 self._queues.set_waiting_reason(key, refused.message, "")
                 pause = TICK_SECS
@@ -298,13 +303,13 @@ class PromptDispatcher:
         if owner and self._queues.all.get(key, StoredQueue()).owner not in {"", owner}:
             await self._convert_queue_to_drafts(key)
 
-    async def _convert_queue_to_drafts(self, key: str) -> None:
+    async def _convert_queue_to_drafts(self, key: str, conversation: str = "") -> None:
         """Turn a queue into drafts. The drafts are saved first, under the prompts' ids, so a crash loses nothing."""
         queue = self._queues.all[key]
         for prompt in queue.prompts:
             reason = "It may have been sent" if prompt.attempt else "Not sent"
             if error := await self._save_as_draft(
-                prompt.text, queue.name, f"{reason}: {queue.name} is gone", prompt.id
+                prompt.text, queue.name, f"{reason}: {queue.name} is gone", prompt.id, conversation
             ):
                 raise RefusedError(error)
         saved = {prompt.id for prompt in queue.prompts}

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
-from sot_tui.agents import catalog
+from sot_tui.agents import catalog, claude
 from sot_tui.agents.report import NO_REPORT, WORKING, StatusReport
 from sot_tui.agents.sessions import codex_turns
 from sot_tui.agents.sessions.session import BY_SERVER, INTERRUPTED
@@ -14,6 +14,7 @@ from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
 from sot_tui.engine.prompts.route import PromptReadiness
 from sot_tui.engine.rows.row import TerminalRequestRefused
 from sot_tui.fleet import prompts, state as rules
+from sot_tui.hooks.plugin import is_installed as is_plugin_installed
 from sot_tui.wake import input_box
 
 if TYPE_CHECKING:
@@ -36,6 +37,7 @@ SETTLE_SECS = {BY_KEYS: 2.0, "command": 8.0, "server": 0.3}
 """How long an agent may still appear idle after a delivery, by the prefix of `PromptRoute.attempt`."""
 
 _NO_PLUGIN = "this Claude Code runs without the sot-tui plugin: run sot-tui setup, then restart it"
+_PLUGIN_NOT_LOADED = "this Claude Code has not loaded the installed sot-tui plugin: restart it"
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,17 +76,32 @@ class TypingRoute:
 
 @dataclass(frozen=True, slots=True)
 class UnavailableRoute:
-    """A placeholder for an agent that cannot receive prompts, either for now (`obstacle`) or at all (`failure`)."""
+    """A placeholder for an agent that cannot receive prompts for now."""
 
-    obstacle: str = ""
-    failure: str = ""
+    obstacle: str
     attempt: str = "none"
 
     async def check_readiness(self) -> PromptReadiness:
         return PromptReadiness(obstacle=self.obstacle)
 
     async def deliver(self, prompt: StoredPrompt) -> DeliveryResult:  # noqa: ARG002
-        return DeliveryResult(DeliveryStatus.FAILED, self.failure)
+        return DeliveryResult(DeliveryStatus.FAILED, self.obstacle)
+
+
+@dataclass(frozen=True, slots=True)
+class MissingPluginRoute:
+    """A placeholder for a Claude Code in another terminal that runs without the plugin. It says which step is left."""
+
+    config_folder: str
+    work: ThreadRunner
+    attempt: str = "none"
+
+    async def check_readiness(self) -> PromptReadiness:
+        return PromptReadiness()
+
+    async def deliver(self, prompt: StoredPrompt) -> DeliveryResult:  # noqa: ARG002
+        is_set_up = await self.work(lambda: is_plugin_installed(self.config_folder))
+        return DeliveryResult(DeliveryStatus.FAILED, _PLUGIN_NOT_LOADED if is_set_up else _NO_PLUGIN)
 
 
 class PromptRouter:
@@ -124,7 +141,8 @@ class PromptRouter:
         ):
             return UnavailableRoute(obstacle="it is not ready yet")
         if row is None:
-            return UnavailableRoute(failure=_NO_PLUGIN)
+            folder = (session.account if session else "") or claude.TABLE.config_folder(self._core.environ)
+            return MissingPluginRoute(folder, self._work)
         return TypingRoute(self._rows, row.id, key, report._replace(kind=session.report.kind) if session else report)
 
     def _choose_codex_route(

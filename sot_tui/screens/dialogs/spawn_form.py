@@ -146,10 +146,12 @@ class StartAgentForm:
             self.folder, self.prefilled = proposed if self.folder in {"", self.prefilled} else self.folder, proposed
 
     def proposed_branch(self, fleet: Fleet) -> str:
-        """Suggest a short branch name from the agent's name or task, or else the first unused number."""
+        """Suggest a short branch name from the agent's name or task, or else from its kind, as in `codex-2`."""
         words = re.findall(r"[a-z0-9]{1,12}", (self.name or self.task)[:200].lower())
         used = {row.root.rpartition("-wt-")[2] for row in fleet.rows.values()}
-        return "-".join(words[:3]) or next(name for name in map(str, count(2)) if name not in used)
+        kind = "shell" if self.agent == catalog.SHELL.key else "-".join(re.findall(r"[a-z0-9]{1,12}", self.agent)[:3])
+        numbered = (f"{kind or 'agent'}-{number}" for number in count(2))
+        return "-".join(words[:3]) or next(name for name in numbered if name not in used)
 
     def build_request(
         self, folders: FolderSuggestions, environ: Mapping[str, str] = os.environ

@@ -179,7 +179,8 @@ class ActionAvailability:
                 or (name == "end" and not self.why_cannot_end(line))
                 or (name in {"scroll_back", "to_terminal"} and rules.is_terminal_on_other_machine(fleet, agent))
             )
-            return "" if is_possible else wording.describe_location(fleet, line)
+            explain = wording.ending_instructions if name == "end" else wording.describe_location
+            return "" if is_possible else explain(fleet, line)
         if name == "run_again" and not rules.describe_how_program_ended(row):
             return f"{line.name} is still running"
         return (

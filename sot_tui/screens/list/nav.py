@@ -7,6 +7,7 @@ banner above the last good list, never as an empty list. Other screens are impor
 from __future__ import annotations
 
 import asyncio
+from functools import partial
 from typing import TYPE_CHECKING
 
 from textual import on, work
@@ -32,7 +33,7 @@ from sot_tui.screens.list.seen import SeenWorkTracker
 from sot_tui.screens.list.selection import AgentSelection
 from sot_tui.screens.list.terminal_focus import TerminalFocus
 from sot_tui.screens.prompts.bar import PromptBar
-from sot_tui.screens.prompts.recipients import find_recipient_entry
+from sot_tui.screens.prompts.recipients import find_recipient_entry, refresh_recipient
 from sot_tui.screens.requests.questions import SUBMIT_KEY
 from sot_tui.screens.terminal import reserved_keys
 from sot_tui.screens.terminal.pane import Pane
@@ -434,7 +435,8 @@ class NavScreen(BaseScreen[None]):
             self.selection.stop_selecting_top_entry()
             self.prompt_bar.run_box_action("back")
             self.terminal.focus_list()
-            await self.prompt_bar.open(self.window_state.drafts.open_prompt(recipients))
+            refresh = partial(refresh_recipient, self.window_state)
+            await self.prompt_bar.open(self.window_state.drafts.open_prompt(recipients, refresh))
         elif takes_words and not self.selection.marked:
             self.answerer.open_free_text_answer()
         else:

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from textual.content import Content
 
+from sot_tui.agents.sessions.session import RESTART, SET_UP
 from sot_tui.base import paths
 from sot_tui.base.clock import format_age, parse_timestamp
 from sot_tui.base.program import executable_command
@@ -185,11 +186,19 @@ def answer_instructions(fleet: Fleet, line: AgentListEntry, now: float) -> str:
     """Return instructions for answering a question that the number keys cannot answer."""
     if rules.get_state_with_source(fleet, line.agent, now).fact == "question":
         return f"Press {key_for('reply')} to write your answer"
-    return (
-        f"Press {key_for('open')} to answer in its terminal"
-        if rules.find_terminal(fleet, line.agent)
-        else f"Answer in its own terminal. {describe_location(fleet, line)}"
-    )
+    if rules.find_terminal(fleet, line.agent):
+        return f"Press {key_for('open')} to answer in its terminal"
+    session = rules.find_session(fleet, line.agent)
+    if session and session.missing_step in {SET_UP, RESTART}:
+        set_up = f"press {key_for('set_up_terminals')}, then " if session.missing_step == SET_UP else ""
+        place = f" ({session.attach or session.place})" if session.attach or session.place else ""
+        return f"Answer in its own terminal{place}. To answer here next time, {set_up}restart it"
+    return f"Answer in its own terminal. {describe_location(fleet, line)}"
+
+
+def ending_instructions(fleet: Fleet, line: AgentListEntry) -> str:
+    """Return instructions for ending an agent that this dashboard did not start."""
+    return f"End it in its own terminal. {describe_location(fleet, line)}"
 
 
 def format_terminal_note(fleet: Fleet, line: AgentListEntry, now: float) -> Content:

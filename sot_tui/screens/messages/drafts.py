@@ -167,11 +167,14 @@ class DraftStore:
         fresh.name = f"{fresh.slot}{_WINDOW_SEPARATOR}{self._window_id}"
         return self._by_slot.setdefault(fresh.slot, fresh)
 
-    def open_prompt(self, recipients: tuple[str, ...]) -> Draft:
-        """Return the newest unsent prompt for exactly these recipients, else an empty one."""
+    def open_prompt(self, recipients: tuple[str, ...], refresh: Callable[[str], str] = str) -> Draft:
+        """Return the newest unsent prompt for exactly these recipients, else an empty one.
+
+        `refresh` brings a stored recipient up to date, since its agent may have been restarted.
+        """
         for draft in self.list_unsent():
             is_pending_edit = draft.slot.startswith(_EDIT) and not draft.send_error
-            if draft.is_prompt and draft.recipients == recipients and not is_pending_edit:
+            if draft.is_prompt and not is_pending_edit and set(map(refresh, draft.recipients)) == set(recipients):
                 return draft
         return self._create_prompt_draft(recipients)
 

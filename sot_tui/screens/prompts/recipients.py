@@ -2,7 +2,8 @@
 
 A recipient is a prompt queue's key (`fleet.prompts.queue_key`) for an agent that takes prompts, and an address (handle)
 for one that only has an inbox. A queue key belongs to one agent, whereas an address passes on to the next agent in the
-same folder. A recipient on another machine starts with that machine's name (`fleet/machine_keys.py`).
+same folder. If the queue belongs to a process, a space and the key of its conversation follow, so that a draft finds
+the agent after a restart. A recipient on another machine starts with that machine's name (`fleet/machine_keys.py`).
 """
 
 from __future__ import annotations
@@ -10,8 +11,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.comm.names import is_handle
+from sot_tui.fleet import state as rules
 from sot_tui.fleet.machine_keys import qualify_key, split_key
-from sot_tui.fleet.prompts import queue_key
+from sot_tui.fleet.prompts import is_process_queue_key, queue_key
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -23,7 +25,16 @@ if TYPE_CHECKING:
 
 def recipient_for_agent(fleet: Fleet, line: AgentListEntry) -> str:
     """Return the key of an agent's prompt queue, else its mail address. Empty if it can receive neither."""
-    return qualify_key(line.machine, queue_key(fleet, line.agent) or ("" if line.agent.label else line.agent.handle))
+    key = queue_key(fleet, line.agent)
+    if is_process_queue_key(key):
+        key = f"{key} {rules.outside_conversation_key(fleet, line.agent)}"
+    return qualify_key(line.machine, key or ("" if line.agent.label else line.agent.handle))
+
+
+def refresh_recipient(window_state: WindowState, recipient: str) -> str:
+    """Return what `recipient_for_agent` now gives for a stored recipient's agent; unchanged if the agent is gone."""
+    line = None if is_mail_recipient(recipient) else find_recipient_entry(window_state, recipient)
+    return recipient_for_agent(window_state.for_entry(line).fleet, line) if line else recipient
 
 
 def is_mail_recipient(recipient: str) -> bool:
@@ -36,9 +47,9 @@ def find_recipient_entry(window_state: WindowState, recipient: str) -> AgentList
     state, key = window_state.resolve_key(recipient)
     if state is None:
         return None
-    return state.find_entry(key) or next(
-        (line for line in state.overview.entries.values() if queue_key(state.fleet, line.agent) == key), None
-    )
+    queue, _, conversation = key.partition(" ") if is_process_queue_key(key) else (key, "", "")
+    owners = (line for line in state.overview.entries.values() if queue_key(state.fleet, line.agent) == queue)
+    return state.find_entry(queue) or next(owners, None) or state.find_entry(conversation)
 
 
 def format_recipient_names(window_state: WindowState, recipients: Iterable[str]) -> str:

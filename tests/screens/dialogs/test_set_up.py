@@ -81,6 +81,7 @@ async def test_preview_when_four_agents_are_here_then_it_is_whole_at_the_smalles
     assert "…" not in shown
     for words in ("Set up your other terminals?", "~/.copilot", "outside its sandbox", "setup --remove", "Cancel"):
         assert words in shown
+    assert "Claude Code takes your prompts and reads messages without asking." in shown
 
 
 async def test_offer_when_the_plugin_is_of_another_version_then_it_comes_at_every_start(claude, monkeypatch):

@@ -128,7 +128,7 @@ async def test_new_when_filled_by_clicks_then_its_row_runs(comm_home: Path, monk
 async def test_new_when_the_folder_is_taken_then_a_worktree_is_proposed_and_each_refusal_keeps_the_form(comm_home):
     folder, tree = comm_home.parent / "Api", comm_home.parent / "worktrees/Api-wt-fix-login"
     folder.mkdir()
-    for words in ("init", "commit --allow-empty -m first", "branch wt/2"):
+    for words in ("init", "commit --allow-empty -m first", "branch wt/command-2"):
         git = ["git", "-c", "user.name=a", "-c", "user.email=a@b", *words.split()]
         await asyncio.to_thread(subprocess.run, git, cwd=folder, check=True, capture_output=True)
     async with joined(comm_home, ROOMY) as opened:
@@ -147,7 +147,7 @@ async def test_new_when_the_folder_is_taken_then_a_worktree_is_proposed_and_each
         await opened.until(lambda: opened.says("#spawn-result") == "This folder is in use by Api")
         assert "● a new worktree" in opened.says("#spawn-where")
         await refused("Start in a new worktree", "where", "tab", "enter", *"nope", "enter", "left")
-        await refused("there is a branch wt/2 already", "branch", "right")
+        await refused("there is a branch wt/command-2 already", "branch", "right")
         await refused("a branch name has up to", "branch", *"../x")
         await refused("there is no branch v9 to start from", "base", "ctrl+u", *"x", "enter", *"v9")
         assert not tree.parent.exists()

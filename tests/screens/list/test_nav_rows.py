@@ -146,7 +146,7 @@ REFUSALS = [
     ("row:ws-notes-41", "y", "Notes cannot get messages until it runs sot-tui join"),
     ("row:ws-notes-41", "d", "Notes has no finished work to mark as seen"),
     ("row:ws-notes-41", "z", "There is nothing to snooze"),
-    ("Notes-box", "x", "Notes-box was started outside this dashboard"),
+    ("Notes-box", "x", "End it in its own terminal. Notes-box was started outside this dashboard"),
     ("operator-box", "x", "Select an agent first"),
 ]
 

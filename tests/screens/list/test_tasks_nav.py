@@ -243,7 +243,7 @@ async def test_remove_when_answered_then_no_leaves_all_and_yes_takes_the_entry_a
         assert inbox.read_text() == "x\n"
         await choose(opened, "busy")
         await refused(opened, "x", "end")
-        why = "busy was started outside this dashboard"
+        why = "End it in its own terminal. busy was started outside this dashboard"
         await opened.until(lambda: opened.says("#message") == why)
 
 

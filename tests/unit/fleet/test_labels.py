@@ -89,6 +89,29 @@ def test_names_when_they_would_clash_then_each_gets_its_own_and_commands_find_it
     assert tuple(agent_lookup.resolve_agent(home, fleet, f"@{name}") for name in expected) == rules.list_agents(fleet)
 
 
+@pytest.mark.parametrize("machine", ["vm", "Anns-MacBook-Pro"])
+def test_names_when_the_declared_host_is_not_the_one_in_addresses_then_neither_is_shown(machine):
+    root = "/src/worktrees/shop-wt-coupons"
+    row = ROW._replace(label="shop-wt-coupons", root=root, handle=names.derive_handle(root, machine, 1))
+    outside = Agent(f"notes-term-{names.host_suffix(machine)}", "box", root="/src/notes")
+    elsewhere = Agent(f"api-{machine}", "atlas", root="/srv/api")
+    fleet = fleet_of(row, outside, elsewhere)._replace(address_host=machine)
+    assert sorted(labels.display_names(fleet).values()) == [f"api-{machine}", "notes", "shop/coupons"]
+
+
+@pytest.mark.parametrize("folder", ["/src/shop", "/src/shop/web"])
+@pytest.mark.parametrize("other", [CODEX, SHOP._replace(id="bbbb", pid=4207, terminal="pts/4")])
+def test_names_and_order_when_one_of_two_is_restarted_and_joins_then_they_stay(folder, other):
+    def shown(fleet):
+        entries = overview.build_overview(fleet, UserMarks(), 0).entries.values()
+        return [(entry.name, rules.find_session(fleet, entry.agent).id) for entry in entries]
+
+    first, other = SHOP._replace(folder=folder, terminal="pts/3"), other._replace(folder=folder)
+    entry = Agent("shop-term-box", "box", root="/src/shop")
+    restarted = fleet_of(entry, other, joined={entry.handle: first._replace(pid=5000)})
+    assert shown(restarted) == shown(fleet_of(first, other))
+
+
 def test_suffix_when_a_session_is_cleared_then_it_stays():
     other = SHOP._replace(id="other", pid=4207)
     assert listed(SHOP._replace(id="new"), other) == listed(SHOP, other)

@@ -1,0 +1,98 @@
+"""Agents in the user's own terminals: what follows them through a restart, and the advice on setting them up."""
+
+import os
+from pathlib import Path
+
+import pytest
+
+from sot_tui.agents.report import BLOCKED, FILE, IDLE, StatusReport
+from sot_tui.agents.sessions.session import BY_SIGNAL_FILE, RESTART, SET_UP, Session
+from sot_tui.comm.home import current_home
+from sot_tui.engine.client import SendPrompt
+from sot_tui.fleet import state as rules
+from sot_tui.setup import missing_steps
+from sot_tui.verbs.installing import setup
+from tests.screens.fleets import NOW, agents, entry
+from tests.screens.list.scenes import cockpit, press
+
+FIRST = Session("claude", "aaaa", "/src/notes", report=StatusReport(IDLE, "", FILE, NOW), pid=4101, terminal="pts/3")
+SECOND = FIRST._replace(id="bbbb", pid=4102, terminal="pts/4")
+ASKING = FIRST._replace(report=StatusReport(BLOCKED, "approve: make", FILE, NOW), place="tmux 2:notes")
+ADDRESS, NEXT_ADDRESS = "notes-term-box", "notes-term2-box"
+
+
+async def show(one, *sessions, joined=None):
+    """List exactly these sessions; `joined` gives further ones by their addresses."""
+    joined = joined or {}
+    entries = {"operator-box": entry(at=None)} | {name: entry(state="idle", root="/src/notes") for name in joined}
+    listed = {rules.session_key(session): session for session in sessions} | joined
+    one.engine.show(one.engine.fleet._replace(agents=agents(entries), sessions=listed))
+    await one.until(lambda: set(one.lines.keys) == {"operator-box", *listed})
+
+
+def pinned(one):
+    return [key for key, line in one.app.window_state.overview.entries.items() if line.mark.pinned]
+
+
+@pytest.mark.parametrize("change", [{"pid": 5000}, {"id": "cccc"}], ids=["restarted", "cleared"])
+async def test_draft_when_its_agent_is_restarted_or_cleared_then_it_reaches_that_agent(change):
+    async with cockpit({}) as one:
+        await show(one, FIRST, SECOND)
+        one.nav.select(rules.session_key(FIRST))
+        await press(one, "r", *"go on", "escape")
+        await show(one, SECOND, joined={ADDRESS: FIRST._replace(**change)})
+        await press(one, "u")
+        assert "Prompt for notes~pts3" in one.screen_text()
+        assert "no agent" not in one.screen_text()
+        await press(one, "escape")
+        one.nav.select(rules.session_key(SECOND))
+        await press(one, "r")
+        assert one.nav.prompt_bar.draft.text == ""
+        await press(one, "escape")
+        one.nav.select(ADDRESS)
+        await press(one, "r", "enter")
+        await one.until(lambda: one.engine.asked_for(SendPrompt))
+        assert [(sent.to, sent.text) for sent in one.engine.asked_for(SendPrompt)] == [(ADDRESS, "go on")]
+
+
+async def test_pin_name_and_selection_when_a_session_gets_an_address_then_they_follow_it():
+    async with cockpit({}) as one:
+        await show(one, FIRST, SECOND)
+        one.nav.select(rules.session_key(SECOND))
+        await press(one, "p", "N", *"mine", "enter")
+        await show(one, FIRST, joined={ADDRESS: SECOND._replace(pid=5000)})
+        assert (pinned(one), one.lines.selected) == ([ADDRESS], ADDRESS)
+        await press(one, "N", "end", "2", "enter", "p")
+        assert (pinned(one), one.nav.selection.line.label.title) == ([], "mine2")
+
+
+async def test_pin_when_two_sessions_swap_addresses_then_it_stays_with_its_conversation():
+    async with cockpit({}) as one:
+        await show(one, joined={ADDRESS: FIRST, NEXT_ADDRESS: SECOND})
+        one.nav.select(ADDRESS)
+        await press(one, "p")
+        await show(one, joined={ADDRESS: FIRST._replace(id="cleared"), NEXT_ADDRESS: SECOND})
+        assert pinned(one) == [ADDRESS]
+        await show(one, joined={ADDRESS: SECOND, NEXT_ADDRESS: FIRST})
+        assert pinned(one) == [NEXT_ADDRESS]
+
+
+@pytest.mark.parametrize(("step", "advice"), [(SET_UP, "press H, then restart it"), (RESTART, "restart it")])
+async def test_answer_when_a_step_is_missing_then_only_that_is_named(step, advice):
+    async with cockpit({}) as one:
+        await show(one, ASKING._replace(missing_step=step))
+        one.nav.select(rules.session_key(ASKING))
+        await press(one, "1")
+        expected = f"Answer in its own terminal (tmux 2:notes). To answer here next time, {advice}"
+        assert one.app.window_state.last_outcome.sentence == expected
+
+
+def test_missing_step_when_setup_and_the_restart_are_done_then_each_is_no_longer_named():
+    def step(session):
+        return missing_steps.add_missing_step(current_home(), os.environ, session).missing_step
+
+    (Path.home() / ".claude").mkdir()
+    unknown_account = ASKING._replace(account=str(Path.home() / "other"))
+    assert [step(one) for one in (ASKING, FIRST, ASKING._replace(row="ws-1"), unknown_account)] == [SET_UP, "", "", ""]
+    assert setup.main(["--yes"]) == 0
+    assert [step(ASKING), step(ASKING._replace(door=BY_SIGNAL_FILE))] == [RESTART, ""]
