@@ -31,6 +31,8 @@ if TYPE_CHECKING:
 DEADLINE_S = 60
 _ROOMS = ("base", "comm", "agents", "wire", "work", "fleet", "session", "setup", "hooks", "verbs")
 _FITS_A_PIPE = 4096
+_SERVER_ENV = {name: value for name, value in os.environ.items() if name.startswith(("PYTHON", "LC_", "LANG", "LD_"))}
+"""Read before any test runs: the fork server outlives the test that starts it, and must not inherit its changes."""
 _idle: list[Forker] = []
 
 
@@ -53,12 +55,10 @@ class Forker:
     def __init__(self) -> None:
         self.line, theirs = socket.socketpair()
         self.line.settimeout(DEADLINE_S)
-        # It outlives the test that started it, so it carries nothing of that test's.
-        env = {name: value for name, value in os.environ.items() if name.startswith(("PYTHON", "LC_", "LANG", "LD_"))}
         with theirs:
             self.process = subprocess.Popen(
-                [sys.executable, "-P", __file__, str(theirs.fileno())], pass_fds=[theirs.fileno()], env=env,
-                stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, process_group=0,
+                [sys.executable, "-P", __file__, str(theirs.fileno())], pass_fds=[theirs.fileno()],
+                env=_SERVER_ENV, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, process_group=0,
             )  # fmt: skip
         atexit.register(self.close)
 
