@@ -76,6 +76,7 @@ mutants: $(STAMP) ## run mutation tests on the critical packages and list the su
 torture: $(STAMP) ## run the long stress tests (hours), or one PART=mail|lock|disk|daemon|bytes|install|walks|soak
 	-@$(BIN)/python -m pip install --quiet --disable-pip-version-check --only-binary :all: --group fuzz
 	-@$(BIN)/python -m pip install --quiet --disable-pip-version-check --group peers
+	$(if $(PART),,$(BIN)/python -m pytest -m "hypothesis and not torture and not live" --hypothesis-profile=thorough)
 	$(BIN)/python -m pytest -rP -m "$(or $(PART),torture)"
 
 live: $(STAMP) ## install the newest agents and test them against a fake API (ARGS=--pinned: the versions CI uses)

@@ -28,8 +28,9 @@ os.environ.pop("TEXTUAL_THEME", None)
 pytest.register_assert_rewrite("tests.screens.pictures")  # shows the details when a snapshot differs
 
 # No deadlines, because a flush can take any time. The `too_slow` check would only measure how busy the machine is. CI
-# uses the same examples in every run.
-settings.register_profile("here", deadline=None, suppress_health_check=[HealthCheck.too_slow])
+# uses the same examples in every run. `make torture` repeats the property tests with the `thorough` profile.
+settings.register_profile("thorough", max_examples=100, deadline=None, suppress_health_check=[HealthCheck.too_slow])
+settings.register_profile("here", settings.get_profile("thorough"), max_examples=30)
 settings.register_profile("ci", settings.get_profile("here"), derandomize=True, print_blob=True)
 settings.load_profile("ci" if os.environ.get("CI") else "here")
 
@@ -56,8 +57,12 @@ gc.set_threshold(3_000_000, 2, 2)
 
 
 def pytest_collection_finish():
-    """Exclude the collected tests and their modules from garbage collection, where they would cost seconds per pass."""
-    gc.freeze()
+    """Prepare what all tests of this process share."""
+    if "textual.app" in sys.modules:
+        from tests.screens import style_cache  # imported late, because many runs need no Textual
+
+        style_cache.install()
+    gc.freeze()  # scanning the collected tests and their modules would cost seconds in each garbage collection
 
 
 def pytest_runtest_logfinish():

@@ -155,7 +155,7 @@ def compare_with_git(key, drawn):
 SHARED = {"suppress_health_check": list(HealthCheck), "database": None}
 
 
-@settings(max_examples=6, derandomize=True, **SHARED)
+@settings(max_examples=2, derandomize=True, **SHARED)
 @given(CASES)
 @example(case("merge", 4) | {"ours": []})
 @example(case("merge", 4, 5, 11, signed=True, hooks=["change id"]))

@@ -36,7 +36,7 @@ def seen(terminal, now):
 
 
 @pytest.mark.timeout(900)
-@few_or_many(150, 5000)
+@few_or_many(50, 5000)
 def test_output_when_fed_whole_then_screen_and_history_are_as_byte_by_byte(examples):
     for seed in range(examples):
         random = Random(seed)
@@ -56,7 +56,7 @@ def test_output_when_fed_whole_then_screen_and_history_are_as_byte_by_byte(examp
 
 
 @pytest.mark.timeout(900)
-@few_or_many(150, 5000)
+@few_or_many(50, 5000)
 def test_drawing_when_put_off_then_no_answer_or_title_is_late_and_the_screen_is_the_same(examples):
     for seed in range(examples):
         random, now = Random(seed), 0.0

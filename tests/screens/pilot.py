@@ -17,8 +17,6 @@ import textual.pilot
 from textual._compositor import Compositor
 from textual._context import active_app, visible_screen_stack
 from textual.command import CommandPalette
-from textual.css.model import RuleSet
-from textual.css.stylesheet import Stylesheet
 from textual.widgets import Button
 
 from sot_tui.engine.executors import GrowingThreadPool, SingleThreadExecutor
@@ -29,18 +27,15 @@ ANSWER_SECS = 0.5
 """A thread that works for longer than this is assumed to be blocked, such as on a lock, and is not waited for."""
 STEP_SECS = 0.03
 _asked_at = []
-_parsed = {}
 _paint = Compositor.render_update
 
 
 @pytest.fixture(autouse=True)
 def patient_pilot(monkeypatch, request):
-    """Make every pilot wait for an idle app, and cache parsed style sheets across apps."""
+    """Make every pilot wait for an idle app."""
     monkeypatch.setattr(textual.app, "wait_for_idle", settle)
     monkeypatch.setattr(textual.pilot, "wait_for_idle", settle)
     monkeypatch.setattr(textual.pilot.Pilot, "pause", _pause)
-    monkeypatch.setattr(Stylesheet, "_parse_rules", _once(Stylesheet._parse_rules))
-    monkeypatch.setattr(RuleSet, "__hash__", object.__hash__)  # also hashes by identity, but in C
     if "svg" not in request.fixturenames:  # a snapshot needs every frame to be painted
         monkeypatch.setattr(Compositor, "render_update", _paint_later)
     else:
@@ -60,16 +55,6 @@ def render_screen_lines(app):
 def _paint_later(compositor, full=False, **how):
     """Skip partial frames between pauses, as a slow terminal does. Dirty regions accumulate."""
     return _paint(compositor, full, **how) if full else None
-
-
-def _once(parse):
-    def parse_once(sheet, css, **how):
-        key = (css, *how.items(), *sheet._variables.values())
-        if key not in _parsed:
-            _parsed[key] = parse(sheet, css, **how)
-        return _parsed[key]
-
-    return parse_once
 
 
 def _watched(run):
