@@ -53,7 +53,8 @@ def _in_memory():
 
 
 _MEMORY = _in_memory()
-gc.set_threshold(3_000_000, 2, 2)
+_GC_THRESHOLDS = (3_000_000, 2, 2)
+gc.set_threshold(*_GC_THRESHOLDS)
 
 
 def pytest_collection_finish():
@@ -67,6 +68,7 @@ def pytest_collection_finish():
 
 def pytest_runtest_logfinish():
     """Collect garbage between tests, where the pause cannot make a test miss its deadline."""
+    gc.set_threshold(*_GC_THRESHOLDS)  # a command that the test ran in this process may have set its own
     young, passes, _ = gc.get_count()
     if young > 200_000:
         gc.collect(2 if passes >= 12 else 0)
