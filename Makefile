@@ -9,9 +9,9 @@ VENV := .venv
 BIN := $(VENV)/bin
 STAMP := $(VENV)/.made-from-pyproject
 
-# Tests mostly wait for processes and terminals, so use four workers per core. They start thousands of processes,
-# so keep the bytecode cache on.
-WORKERS ?= $(shell echo $$(( $$(nproc 2>/dev/null || getconf _NPROCESSORS_ONLN) * 4 )))
+# Tests spend nearly half their time waiting for processes and terminals. Three workers per core keep the cores busy;
+# more only slow each test down. Tests start thousands of processes, so keep the bytecode cache on.
+WORKERS ?= $(shell echo $$(( $$(nproc 2>/dev/null || getconf _NPROCESSORS_ONLN) * 3 )))
 unexport PYTHONDONTWRITEBYTECODE
 # In a fresh clone, compile the tests once (two halves in parallel) instead of in every worker.
 COMPILE := $(BIN)/python -m pytest --collect-only > /dev/null
@@ -52,7 +52,7 @@ test: $(STAMP) ## run all tests except the torture and live ones, on all cores (
 	@test -d tests/screens/__pycache__ || { $(COMPILE) $(HALF) & $(COMPILE) $(HALF:%=--ignore=%); wait; }
 	$(BIN)/python -m pytest -n $(WORKERS) --dist worksteal
 fast: $(STAMP) ## run the unit and protocol tests (under a minute)
-	$(BIN)/python -m pytest -n $$(( $(WORKERS) * 3 / 8 )) --dist worksteal -q tests/unit tests/contract
+	$(BIN)/python -m pytest -n $$(( $(WORKERS) / 2 )) --dist worksteal -q tests/unit tests/contract
 
 check: $(STAMP) ## check lint, format, types, portability, import layers and cycles, slow imports, protocol coverage, dependencies
 	$(BIN)/ruff check
