@@ -103,5 +103,5 @@ def end_of(terminal: Terminal) -> None:
     terminal.press("C-p")
     terminal.until(lambda: terminal.says("Find an action"), "the palette")
     terminal.type("end (x)")
-    terminal.until(lambda: terminal.says("End the agent"), "the action")
+    terminal.until(lambda: terminal.says("End this agent"), "the action")
     terminal.press("Enter")
