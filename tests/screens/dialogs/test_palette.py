@@ -268,6 +268,8 @@ async def test_key_line_when_there_is_little_room_then_leaves_out_what_is_wanted
             for action in actions.actions_for_context(KeyContext.AGENTS)
             if action.label and opened.nav.should_show_key(action.name)
         ]
+        first = opened.nav.list_most_useful_actions()
+        can.sort(key=lambda action: first.index(action.name) if action.name in first else len(first))
         named = [f"{actions.format_key(action.keys[0])} {opened.nav.label_for_action(action)}" for action in can]
         general = [
             f"{actions.format_key(a.keys[0])} {a.label}"

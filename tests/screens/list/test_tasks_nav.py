@@ -226,14 +226,14 @@ async def test_remove_when_answered_then_no_leaves_all_and_yes_takes_the_entry_a
         await choose(opened, "gone")
         before = (comm_home / "registry.json").read_bytes()
         for no in ("escape", "enter") if way == "keys" else ("#confirm-no",):
-            await opened.act(way, "x", "end")
+            await opened.act(way, "x", "remove")
             await until_on(opened, ConfirmDialog)
-            assert all(words in opened.screen_text() for words in ("Remove gone?", "off the list", "its messages"))
+            assert all(words in opened.screen_text() for words in ("Remove gone?", "off the list", "Its messages"))
             assert opened.app.focused is opened.app.screen.query_one("#confirm-no", Button)
             await (opened.pilot.press(no) if way == "keys" else opened.pilot.click(no))
             await opened.until(lambda: opened.app.screen is opened.nav)
             assert (comm_home / "registry.json").read_bytes() == before
-        await opened.act(way, "x", "end")
+        await opened.act(way, "x", "remove")
         await until_on(opened, ConfirmDialog)
         await (opened.pilot.press("right", "enter") if way == "keys" else opened.pilot.click("#confirm-yes"))
         await opened.until(lambda: not is_listed(home, "gone"))

@@ -140,7 +140,7 @@ async def test_copy_when_nothing_is_marked_then_wrapped_lines_are_whole_also_whe
 async def test_key_line_when_a_row_has_ended_then_it_names_what_can_be_done_with_it():
     async with cockpit({"api": "x"}, (80, 24)) as one:
         await press(one, "enter")
-        assert "a run again  x end  " in one.says("#keys")
+        assert "a run again  x remove  " in one.says("#keys")
         assert "type" not in one.says("#keys")
         await press(one, "x")
         assert "Remove api?" in one.says("#confirm-question")
