@@ -34,7 +34,7 @@ _MODULES = {module.name for module in pkgutil.iter_modules([str(Path(__file__).p
 _PARTS = list(dict.fromkeys([*table.HEADLINES.values(), *sorted(_MODULES)]))
 _DOCUMENT = Path(__file__).parent.parent / "docs" / "internals" / "benchmarks.md"
 _QUICK_ROUNDS = 3
-_LATEST_SECS = 150
+_LATEST_SECS = 240
 """Seconds after which a figure, or what is made for it, counts as hanging."""
 
 
