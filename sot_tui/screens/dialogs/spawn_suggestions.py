@@ -23,6 +23,8 @@ from sot_tui.screens.widgets.suggestions import Autocomplete
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from textual.worker import Worker, WorkType
+
     from sot_tui.screens.base_screen import Dialog
     from sot_tui.screens.dialogs.spawn_form import StartAgentForm
 
@@ -80,6 +82,9 @@ class StartFormSuggestions:
     def _list(self, field_name: str) -> LineList:
         return self._dialog.get_cached_child(f"spawn-{_LIST_OF_FIELD[field_name]}", LineList)
 
+    def _start_worker(self, job: WorkType[None], group: str, *, exclusive: bool = False) -> Worker[None]:
+        return self._dialog.run_worker(job, group=group, exclusive=exclusive, exit_on_error=False)
+
     # -- fetching ------------------------------------------------------------------------------------------------------
 
     @property
@@ -95,7 +100,7 @@ class StartFormSuggestions:
         self._field("base").placeholder = ""
 
     def load_folders_in_background(self, typed: str) -> None:
-        self._dialog.run_worker(partial(self.load_folders, typed), group="folders", exclusive=True, exit_on_error=False)
+        self._start_worker(partial(self.load_folders, typed), "folders", exclusive=True)
 
     async def load_folders(self, typed: str) -> None:
         """Fetch the completions and project defaults for a path. They are dropped if the form has changed meanwhile."""
@@ -111,8 +116,7 @@ class StartFormSuggestions:
         """Fetch the branches of the listed project, unless they have been requested already."""
         if self.folders.in_git and self.folders.project != self._branches_project:
             self._branches_project = self.folders.project
-            job = partial(self._load_branches, self.folders.project)
-            self._dialog.run_worker(job, group="branches", exclusive=True, exit_on_error=False)
+            self._start_worker(partial(self._load_branches, self.folders.project), "branches", exclusive=True)
 
     async def _load_branches(self, project: str) -> None:
         self._branches = await self._dialog.window_state.client.run_command(ListBranches(project))
@@ -176,7 +180,7 @@ class StartFormSuggestions:
 
     def complete(self) -> None:
         """Accept the selected suggestion once the list has loaded or, if there is none, move to the next field."""
-        self._dialog.run_worker(partial(self._complete), group=OPENING, exit_on_error=False)
+        self._start_worker(self._complete, OPENING)
 
     async def _complete(self) -> None:
         folder, keeps = self._field("folder"), self._is_prefilled_folder_selected()
