@@ -91,6 +91,8 @@ def inspect_lock(home: CommHome) -> LockSnapshot:
         )
     own_record = own_lock_identity(home).record
     judgement = check_process_liveness(content.record, own_record, home.procs.start_time)
+    if judgement.dead and read_lock_file(home, home.lock).record != content.record:
+        return inspect_lock(home)  # the holder released the lock and exited after it was read
     blocked = LockFailure(LockFailureKind.HELD, judgement.reason, content.record, content.record, judgement.liveness)
     leaked = is_current_process(content.record, own_record) and not is_in_use_by_this_process()
     return LockSnapshot(

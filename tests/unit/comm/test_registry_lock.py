@@ -1239,3 +1239,21 @@ def test_markers_when_the_folder_cannot_be_listed_then_their_number_is_not_known
             raise PermissionError(errno.EACCES, path)
 
     assert inspect_reclaim_markers(world.process(Unlisted()), None).others is None
+
+
+def test_inspection_when_the_holder_releases_and_exits_meanwhile_then_the_lock_is_not_called_dead(
+    tmp_path, monkeypatch
+):
+    world = World(tmp_path)
+    holder, observer = world.process(), world.process()
+    held = acquire(holder, RegistryTimeout.RULED)
+    start_time, pid = observer.procs.start_time, holder.procs.pid()
+
+    def exit_first(asked):
+        if asked == pid and os.path.exists(world.lock):
+            release(holder, held)
+            world.machine.end(pid)
+        return start_time(asked)
+
+    monkeypatch.setattr(observer.procs, "start_time", exit_first)
+    assert inspect_lock(observer).state is LockFileState.FREE
