@@ -60,7 +60,7 @@ class ConfirmationButton(Button):
         label = f"{self._text} ({key})" if key else self._text
         if len(key) == 1 and screen.is_in_text_field:
             label = self._text.center(len(label))
-        if self.label.plain != label:
+        if str(self.label) != label:
             self.label = Content(label)
             self.refresh(layout=True)
 

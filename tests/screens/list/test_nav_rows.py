@@ -93,8 +93,8 @@ async def test_row_when_ended_run_again_and_removed_then_each_is_asked_and_done(
         await ask(opened, way, "x", "end")
         said = asked(opened.app)
         assert "End Api?" in said
-        assert f"sh in {comm_home.parent}/src/Api and all it started" in " ".join(said.split())
-        assert "its recording" in said
+        for words in ("Stops sh and all it started", f"its files stay in {comm_home.parent}/src/Api", "Its recording"):
+            assert words in " ".join(said.split())
         await opened.pilot.press("enter")
         await opened.until(lambda: opened.app.screen is opened.nav)
         assert opened.fleet.rows[row].phase == "ready", "cancel has the focus"
