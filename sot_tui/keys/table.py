@@ -96,7 +96,7 @@ _ACTIONS = (
         "reply",
         ("r",),
         "prompt",
-        "Prompt this agent or all marked ones, or answer in words. What takes no prompts gets a message.",
+        "Prompt this agent or all marked ones, or answer in words. An agent that cannot be prompted gets a message.",
         writes=True,
     ),
     UserAction(KeyContext.AGENTS, "switch_view", ("t",), "conversation", _SWITCH),

@@ -226,7 +226,7 @@ class QuestionAnswerer:
             title, verb = f"Change the mode of {line.name}?", "Change mode"
             effect = "The mode decides what it may do without asking you."
         else:
-            title, verb = f"Give {line.name} lasting rights?", "Allow"
+            title, verb = f"Allow {line.name} from now on?", "Allow"
             effect = "This answer also covers later requests."
         about = (
             question.request.title

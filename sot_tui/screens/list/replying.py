@@ -38,7 +38,7 @@ def make_message_dialog(window_state: WindowState, selection: AgentSelection) ->
     line, window_state = selection.require_entry(), selection.machine
     if question := _question_answerable_by_mail(window_state, line):
         return compose.compose_answer(window_state, line.agent.handle, question)
-    return compose.compose_to_handle(window_state, line.agent.handle, "It takes no prompts, so this is a message")
+    return compose.compose_to_handle(window_state, line.agent.handle, "It cannot be prompted, so this is a message")
 
 
 def _question_answerable_by_mail(window_state: WindowState, line: AgentListEntry) -> str:

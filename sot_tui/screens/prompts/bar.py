@@ -105,7 +105,7 @@ class PromptBar(Vertical):
         if line is None:
             return draft.about, f"it has left the list; {key_for('back', KeyContext.PROMPT)} keeps the draft"
         if is_mail_recipient(draft.recipients[0]):
-            return f"Message to {line.name}", "it takes no prompts"
+            return f"Message to {line.name}", "it cannot be prompted"
         if line.state is State.ENDED:
             return f"Prompt for {line.name}", "it has ended; run it again first"
         is_busy = line.state in {State.WORKING, State.BLOCKED}

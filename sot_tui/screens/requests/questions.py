@@ -32,7 +32,7 @@ class AnswerOption(NamedTuple):
         """Return why this answer must be confirmed. Empty if it need not be."""
         if not effects.needs_confirmation(self.effect):
             return ""
-        return "changes the mode" if self.effect == effects.CHANGE_MODE else "grants lasting rights"
+        return "changes the mode" if self.effect == effects.CHANGE_MODE else "allows later requests"
 
 
 class AgentQuestion(NamedTuple):

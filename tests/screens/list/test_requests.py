@@ -147,7 +147,7 @@ async def test_request_in_a_row_when_a_number_is_pressed_then_it_does_what_is_sh
             scene.asked.clear()
             scene.viewers["shop"].typed.clear()
             await press(one, "2")
-            if wanted == "2":  # the agent's own 2 grants lasting rights
+            if wanted == "2":  # the agent's own 2 allows later requests
                 await press(one, "right", "enter")
             assert given(one) == [wanted]
 

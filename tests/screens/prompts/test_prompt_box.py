@@ -190,7 +190,7 @@ async def test_peer_when_it_only_has_an_inbox_then_r_writes_a_message_and_says_s
         one.engine.make_peers("a")
         one.nav.select("a-box")
         await press(one, "r", *"hi")
-        assert one.says("#compose-about") == "It takes no prompts, so this is a message"
+        assert one.says("#compose-about") == "It cannot be prompted, so this is a message"
         await press(one, "ctrl+s")
         assert (one.engine.asked_for(SendMessage), prompts(one.engine)) == ([SendMessage("a-box", "hi")], [])
 
