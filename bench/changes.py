@@ -11,15 +11,16 @@ import subprocess
 import time
 from functools import partial
 from itertools import count
-from pathlib import Path
 from typing import TYPE_CHECKING
 
+from bench.idle import wait_until_no_child_ends
 from bench.shared.fleets import COMMAND, IDLE, Fleet
 from bench.shared.measure import Figure, needs
 from bench.shared.pane import Pane
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
+    from pathlib import Path
 
 _WORKTREES, _FILES, _LINES, _ROUNDS = 30, 50_000, 10_000, 5
 _CONFLICTING = 4
@@ -42,7 +43,7 @@ def figures(folder: Path) -> Iterator[Figure]:
     with Pane([COMMAND], environ, str(folder)) as pane:
         pane.until("no changes")
         pane.until("conflicts")
-        _until_still(pane)
+        wait_until_no_child_ends(pane)
         forks = partial(float, _count_git_processes_at_rest(pane, folder / "git-trace"))
         yield Figure("git started in 10 s at rest, with conflicts predicted", forks, None, 1, "<= 0 forks", rounds=2)
         card, diff = partial(_card, pane, trees[0]), partial(_diff, pane, trees[0])
@@ -71,13 +72,6 @@ def _worktrees(fleet: Fleet) -> list[Path]:
     return trees
 
 
-def _until_still(pane: Pane, secs: float = 1.0) -> None:
-    """Wait until no child of the dashboard has ended for so long."""
-    was = None
-    while was != (was := Path(f"/proc/{pane.pid}/stat").read_text().rpartition(")")[2].split()[8]):
-        pane.drain(secs)
-
-
 def _count_git_processes_at_rest(pane: Pane, trace: Path) -> float:
     before = trace.read_text().count("built-in: git")
     pane.drain(10)
@@ -85,7 +79,7 @@ def _count_git_processes_at_rest(pane: Pane, trace: Path) -> float:
 
 
 def _timed(pane: Pane, key: bytes, pattern: str) -> float:
-    _until_still(pane, 0.3)
+    wait_until_no_child_ends(pane, 0.3)
     pane.forget()
     began = time.perf_counter()
     pane.press(key)

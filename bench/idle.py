@@ -65,7 +65,7 @@ time.sleep(9999)
 _AGENTS, _NAMES = 60, 1000
 _REST_SECS, _ROUNDS = 30.0, 2
 """The median of two rounds is their mean, so work that comes only once a minute counts too."""
-_SETTLE_SECS = 18.0
+_SETTLE_SECS = 14.0
 """A new engine reads the screen of every row for ten seconds, and some reads outlast them."""
 _WINDOW_SECS = 1.5
 _FORK_WINDOW_SECS = 6.0
@@ -87,6 +87,7 @@ def figures(folder: Path) -> Iterator[Figure]:
         panes = [stack.enter_context(Pane(*program, str(folder))) for program in programs]
         panes[0].until(f"{_AGENTS} inactive")
         panes[1].until("Project-")
+        wait_until_no_child_ends(panes[0], 3.0)  # a new dashboard runs git once in each folder
         _shares(panes, _SETTLE_SECS - _FORK_WINDOW_SECS)
         forks = _forks(panes[1], folder)
         rows, agents, daemon, app, watcher = zip(*(_shares(panes, _REST_SECS) for _ in range(_ROUNDS)), strict=True)
@@ -115,6 +116,13 @@ def _idle_rows(folder: Path, stack: ExitStack) -> Box:
     box.leave()
     (folder / "config/sot/tui.toml").write_text('on_leave = "never"\n')
     return box
+
+
+def wait_until_no_child_ends(pane: Pane, secs: float = 1.0) -> None:
+    """Wait until no child of the dashboard has ended for so long."""
+    was = None
+    while was != (was := Path(f"/proc/{pane.pid}/stat").read_text().rpartition(")")[2].split()[8]):
+        pane.drain(secs)
 
 
 def share(pane: Pane, secs: float = _WINDOW_SECS) -> float:
