@@ -140,9 +140,7 @@ class SessionWatcher:
                     core.apply_event(ServiceRecovered(SESSION_FILES_SERVICE))
                 await self._mark_watched_turns_seen()
                 mark_healthy()
-                folders = self._machine.watched_folders | (
-                    {handle_links.handle_links_folder(core.environ)} if linked else set()
-                )
+                folders = set(self._machine.watched_folders)
                 if folders != watched or (watcher and watcher.done() and watcher.result()):
                     await _cancel_folder_watcher(watcher)
                     watched, watcher = folders, asyncio.create_task(self._watch_folders(folders)) if folders else None
@@ -204,7 +202,11 @@ class SessionWatcher:
                     )
             self._row_conversations = {row: (item.pid, item.id) for row, item in by_row.items()}
         requests = [(server, item) for server in self.list_codex_servers() for item in server.requests.values()]
-        return sessions, handle_links.read_handle_links(home, environ, fleet.agents), requests
+        links = handle_links.read_handle_links(home, environ, fleet.agents)
+        # One missing folder would make the watch of all of them fail.
+        if links and os.path.isdir(links_folder := handle_links.handle_links_folder(environ)):
+            self._machine.watched_folders.add(links_folder)
+        return sessions, links, requests
 
     def _is_main_agent_of_terminal(self, session: Session, fleet: Fleet) -> bool:
         """Return whether a session is the agent that its terminal started, and not one that this agent ran as a tool.

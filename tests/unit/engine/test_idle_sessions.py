@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from sot_tui.agents.sessions import handle_links
 from sot_tui.agents.sessions.discovery import SessionScanner
 from sot_tui.comm.home import CommHome
 from sot_tui.engine import session_watch
@@ -97,3 +98,20 @@ async def test_exit_when_the_process_is_not_reaped_then_it_is_reported_once_and_
     for _ in range(10):
         await asyncio.sleep(0)
     assert exits == [1]
+
+
+async def test_session_files_when_addresses_are_linked_without_a_links_folder_then_they_are_still_watched(
+    comm_home, start_session, monkeypatch
+):
+    """A link can come from a terminal's stored conversation, before any hook has created that folder."""
+    monkeypatch.setattr(session_watch, "FOLLOW_UP_SECS", 900)
+    monkeypatch.setattr(handle_links, "read_handle_links", lambda *_: {"api": handle_links.HandleLink("other")})
+    start_session()
+    async with watching(comm_home, tick_s=900) as (watcher, core):
+        await watcher.rescan_and_wait()
+        await watcher.rescan_and_wait()
+        await watcher.rescan_and_wait()
+        process = start_session()
+        file = Path.home() / f".claude/sessions/{process.pid}.json"
+        # Touched repeatedly, because the watch may begin after the first write.
+        await until(lambda: file.touch() or len(core.fleet.sessions) == 2, "the second session")
