@@ -107,3 +107,22 @@ async def test_dialog_when_the_check_is_cancelled_or_the_push_refused_then_nothi
         await opened.until(lambda: lines_of(comm_home, "a"))
         assert lines_of(comm_home, "a")[0]["msg"].endswith("> line 1 is too short")
         assert not github.tip("wt/a")
+
+
+async def test_merge_key_when_a_pull_request_is_known_but_no_remote_is_on_github_then_it_plans_a_local_merge(
+    shop, github, comm_home
+):
+    shop.agent("a")
+    shop.report("a")
+    shop.git("config", "sot-tui.method", "pr")
+    async with joined(comm_home, (120, 40), reads_git=True) as opened:
+        screen = Dashboard(opened)
+        opened.nav.select("a")
+        await screen.press("M")
+        await screen.shows("Push and open (y)")
+        await screen.confirm("Opened")
+        await opened.until(lambda: any(status.pull for status in opened.fleet.pull_requests.values()))
+        assert github.tip("wt/a")
+        shop.git("remote", "remove", "origin")
+        await screen.press("M")
+        await screen.shows("Merge wt/a into main")

@@ -42,7 +42,13 @@ def open_merge_dialog(app: App[None], window_state: WindowState, entries: Sequen
     if len(entries) == 1 and pull and pull.state != CLOSED:
         key = identities[0]
         app.push_screen(
-            PullRequestDialog(machine, key, "", lambda: app.push_screen(MergeDialog(machine, key, prefers_local=True)))
+            PullRequestDialog(
+                machine,
+                key,
+                "",
+                lambda: app.push_screen(MergeDialog(machine, key, prefers_local=True)),
+                was_chosen=False,
+            )
         )
         return
 

@@ -16,6 +16,7 @@ from textual.content import Content
 from textual.widgets import Button, Input
 
 from sot_tui.engine.client import CancelPullRequestJob, CommandOutcome, PlanPullRequest, RunPullRequestStep
+from sot_tui.github.values import NOT_ON_GITHUB
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_for
 from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
@@ -57,10 +58,20 @@ class PullRequestDialog(YesNoDialog[None]):
     OFFERS = True
 
     def __init__(
-        self, window_state: WindowState, key: str, into: str = "", merge_locally: Callable[[], object] | None = None
+        self,
+        window_state: WindowState,
+        key: str,
+        into: str = "",
+        merge_locally: Callable[[], object] | None = None,
+        *,
+        was_chosen: bool = True,
     ) -> None:
-        """`key` identifies the agent's entry in the agent list, and `merge_locally` opens the merge dialog instead."""
+        """`key` identifies the agent's entry in the agent list, and `merge_locally` opens the merge dialog instead.
+
+        If a pull request was not chosen as the method, and the project is not on GitHub, that happens by itself.
+        """
         super().__init__(window_state)
+        self._was_chosen = was_chosen
         self._key, self._into, self._merge_locally = key, into, merge_locally
         self._plan: PullRequestPreview | None = None
         self._progress = self._error = self._hint = self._fix_prompt = self._running_job = ""
@@ -119,6 +130,9 @@ class PullRequestDialog(YesNoDialog[None]):
         else:
             job = await jobs.run_job(self.window_state, PlanPullRequest(line.agent.handle, self._into))
             self._plan, self._error = job.plan, "" if job.plan else job.sentence
+        if self._error == NOT_ON_GITHUB and not self._was_chosen and self.is_active:
+            self.action_merge()
+            return
         if plan := self._plan:
             if plan.opens and not self._has_text:
                 self.get_cached_child("pull-title", Input).value, self._has_text = plan.title, True

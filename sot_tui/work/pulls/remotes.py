@@ -12,10 +12,9 @@ import re
 from sot_tui.base import runner
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.github.values import GitHubRepository
+from sot_tui.github.values import NOT_ON_GITHUB, GitHubRepository
 from sot_tui.work import gh, git
 
-NOT_ON_GITHUB = "None of the repository's remotes is on a GitHub host that gh is signed in to"
 _PREFERRED_NAMES = ("upstream", "github", "origin")
 _URL = re.compile(
     r"(?:(?P<scheme>[\w+]+)://)?(?:[^@/]+@)?(?P<host>\w[\w.-]*)(?(scheme)(?::\d+)?/|:/?)"
