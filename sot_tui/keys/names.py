@@ -29,7 +29,7 @@ _LABELS = {
 
 
 class UnknownKeyError(ValueError):
-    """The text names no key that a terminal can send. The message continues a sentence that starts with that text."""
+    """The text names no key that a terminal can send. The message is worded to be shown right after that text."""
 
 
 def parse_key(text: str) -> str:

@@ -39,7 +39,7 @@ class _KeyEntry(NamedTuple):
 
 
 def get_section_name(context: KeyContext) -> str:
-    """Return the name of a context's table below `[keys]`. The prefix keeps it apart from the action names."""
+    """Return the table name for a key context, such as `in_changes`. The prefix avoids clashes with action names."""
     return "everywhere" if context is KeyContext.EVERYWHERE else f"in_{context.name.lower()}"
 
 
@@ -70,7 +70,7 @@ def load_keymap(settings: config.Config) -> tuple[Keymap, list[str]]:
 
 
 def _read_reserved_keys(settings: config.Config) -> dict[str, str]:
-    """Return the name of the setting that reserves each key."""
+    """Return a mapping from each key that a setting outside `[keys]` reserves to the name of that setting."""
     reserved = {}
     for name in _RESERVED_KEY_SETTINGS:
         with suppress(names.UnknownKeyError):
@@ -153,7 +153,11 @@ def _build_keymap(entries: list[_KeyEntry]) -> Keymap:
 
 
 def _find_conflict(entries: list[_KeyEntry]) -> tuple[_KeyEntry, str, str] | None:
-    """Find a `[keys]` entry that gives one key to two actions on a screen. Return it, a message and any advice."""
+    """Find a `[keys]` entry that gives one key to two actions on the same screen.
+
+    Return the entry, a description of the conflict and advice (which may be empty). Return None if there is no
+    conflict.
+    """
     keymap = _build_keymap(entries)
     sources = {action: index for index, entry in enumerate(entries) for action in entry.keys}
     for context in KeyContext:
@@ -177,7 +181,10 @@ def _find_conflict(entries: list[_KeyEntry]) -> tuple[_KeyEntry, str, str] | Non
 
 
 def _suggest_narrower_table(entry: _KeyEntry, conflicting: UserAction) -> str:
-    """If an entry conflicts on a screen other than its action's main one, advise limiting it to the main one."""
+    """Return advice to move an entry into the table of its action's main screen.
+
+    Return "" if the conflict is on that screen, or if the action is global.
+    """
     main = next(iter(entry.keys))
     is_elsewhere = main is not conflicting and main.where is not KeyContext.EVERYWHERE
     return f". To change it only {main.where.value}, use [keys.{get_section_name(main.where)}]" * is_elsewhere

@@ -12,7 +12,7 @@ from sot_tui.keys.contexts import KeyContext
 
 
 class UserAction(NamedTuple):
-    """A user action in one key context, with its keys and help text."""
+    """An action that the user can run in one key context (a screen or input mode), with its keys and help text."""
 
     where: KeyContext
     name: str
@@ -567,7 +567,7 @@ _BY_NAME = {(action.where, action.name): action for action in TABLE}
 
 
 def actions_for_context(context: KeyContext) -> tuple[UserAction, ...]:
-    """Return the actions of a key context, excluding the global ones."""
+    """Return the actions of a key context (a screen or input mode), excluding the global ones."""
     return tuple(action for action in TABLE if action.where is context)
 
 

@@ -69,7 +69,7 @@ class SendResult(NamedTuple):
 
     @property
     def log_suffix(self) -> str:
-        """The text that describes this result in the log of push decisions, after the decision's reason."""
+        """The text that is appended to the decision's reason in the log, to say how the send went."""
         if self.delivered or self.postponed:
             return self.postponed
         return f"{CAUSE_PREFIX}{self.cause}{NOT_SENT}" if self.cause else NOT_SENT

@@ -115,7 +115,10 @@ class PushQueueState(NamedTuple):
 def find_new_inbox_lines(
     seen: Sequence[InboxLineFingerprint], lines: Sequence[ScannedInboxLine]
 ) -> list[ScannedInboxLine] | None:
-    """Return the inbox lines added since the last read, or None if no previously read line is still present."""
+    """Return the inbox lines that follow the last line in `seen`, the fingerprints from the previous read.
+
+    Return None if `seen` is not empty but none of its lines is among `lines`.
+    """
     present = {line.at for line in lines}
     last = max((mark.line for mark in seen if mark in present), default=0)
     if seen and not last:
@@ -182,10 +185,11 @@ def queue_attention_pushes(ledger: PushQueueState, pushes: Iterable[QueuedPush],
 def record_pushed_dialogs(
     ledger: PushQueueState, dialogs: Iterable[tuple[str, str, bool]], *, has_buttons: bool
 ) -> PushQueueState:
-    """Record which agent dialogs count as pushed, so that none is pushed twice. Return the new ledger.
+    """Return the ledger with the keys of already pushed Codex dialogs added, so that none is pushed twice.
 
-    Each dialog has two deduplication keys (see `codex_dialog_push_keys`). Both are recorded if the ledger already has
-    one of them, or if the dialog is due and goes out as a push with answer buttons instead.
+    Each dialog has two deduplication keys (see `codex_dialog_push_keys`). Both are added if the ledger already has one
+    of them. With `has_buttons` they are also added once the dialog is due, because it then gets a separate push with
+    answer buttons.
     """
     known = ledger.needs
     for *keys, is_due in dialogs:

@@ -67,7 +67,7 @@ class NotifyEvent(NamedTuple):
 
 
 def classify_event(harness: str, source_event: str, notification_type: str) -> str:
-    """Map the event name that an agent program (harness) uses to one of our notification event kinds."""
+    """Convert the event name that an agent program (harness) uses to the matching kind of `NotifyEvent`."""
     if harness == PI:
         return COMPLETION if source_event == TURN_COMPLETE else IGNORED
     if source_event == STOP:

@@ -1,8 +1,8 @@
 """Validates the push bodies and session labels that the external summary program generates.
 
-Generated text never affects whether or how urgently we push (NFA-07). It is accepted only if it is one line that is
-safe to show: no control characters, bidirectional overrides, or Markdown that a phone would show raw. Bodies and labels
-differ only in their length limits. Text is accepted unchanged or rejected, never repaired.
+Generated text never affects whether or how urgently a push is sent (NFA-07). It is accepted only if it is one line that
+is safe to show: no control characters, bidirectional overrides, or Markdown that a phone would show raw. Bodies and
+labels differ only in their length limits. Text is accepted unchanged or rejected, never repaired.
 """
 
 from __future__ import annotations

@@ -120,7 +120,7 @@ class SessionLabelStore:
     def begin_update(self, event: NotifyEvent) -> LabelUpdatePlan:
         """Count a finished turn, and decide whether its session needs a new label. Raises LabelsUnavailable.
 
-        A repeat of the latest turn is not counted and requests no label.
+        If the event repeats the most recently counted turn, nothing is counted and no new label is requested.
         """
         with self._lock:
             previous = read_label_record(self._home, self._state_dir, event.harness, event.session_id)

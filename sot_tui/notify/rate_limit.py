@@ -34,7 +34,7 @@ class RateLimitPause(NamedTuple):
         return self.until - now if 0 < self.until - now <= PAUSES[-1] else 0.0
 
     def extend_after_refusal(self, now: float, retry_after: str) -> RateLimitPause:
-        """Return the longer pause that follows another HTTP 429. A 429 during a pause is not a new refusal."""
+        """Return the pause that follows an HTTP 429. Only a 429 outside a pause increases the backoff."""
         refusals = max(1, min(self.refusals + (not self.seconds_left(now)), len(PAUSES)))
         seconds = max(PAUSES[refusals - 1], _parse_retry_after(retry_after, now), self.seconds_left(now))
         return RateLimitPause(now + min(seconds, PAUSES[-1]), refusals)

@@ -29,7 +29,7 @@ _RECORD_BYTES = 1 << 16
 class TopicComparison(Enum):
     """Whether a running process pushes to the same ntfy topic as the current environment would.
 
-    `info` prints the value.
+    The values are the words that `sot-tui info` prints.
     """
 
     AS_HERE = "as here"

@@ -124,7 +124,7 @@ def close(home: CommHome, listening: NotifySocket) -> None:
 
 
 def is_socket_file_unchanged(home: CommHome, listening: NotifySocket) -> bool:
-    """Return whether the socket file is still the one we bound. Assume so if it cannot be checked."""
+    """Return whether the socket file is still the one that this process bound. True if it cannot be checked."""
     try:
         return not listening.path or home.disk.stat(listening.path).st_ino == listening.inode
     except FileNotFoundError:
@@ -302,8 +302,8 @@ class NotifyServer:
     def _poll_once(self, end: float | None = None) -> set[int]:
         """Poll once, until `end` at the latest, and acknowledge complete requests. Return the ready descriptors.
 
-        Waiting requests go before deliveries, because an acknowledgement is due within 250 ms but a push may take
-        seconds.
+        Incoming requests are read before accepted events are delivered, because an acknowledgement is due within 250 ms
+        but a push may take seconds.
         """
         ready = {number for number, _ in self._poll.poll(self._poll_timeout_ms(end))}
         if self._wakeup_reader.fileno() in ready:
@@ -466,7 +466,7 @@ class NotifyServer:
                         self._claims.release(accepted.key, accepted.token)
 
     def _call_logging_errors(self, work: Callable[[_T], None], argument: _T) -> None:
-        """Call `work`, so that an exception affects only its own connection.
+        """Call `work` and log any exception, so that one failing connection does not stop the server.
 
         Only the exception's type is logged, because its text may contain the request.
         """

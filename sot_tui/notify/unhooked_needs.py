@@ -43,12 +43,12 @@ def build_attention_pushes(
 ) -> Iterator[engine_pushes.QueuedPush]:
     """Yield a push for each agent that needs the user and whose hooks will not report it.
 
-    The same situation always gets the same push key. `hooks_push` returns whether the hook for an event sends pushes.
-    If `dialogs` is false, dialogs that can be answered from the phone are skipped, because they get a push with
-    buttons.
+    Each push has a deduplication key, which stays the same while the agent waits for the same reason. `hooks_push`
+    returns whether the hook for an event sends pushes. If `dialogs` is false, dialogs that can be answered from the
+    phone are skipped, because they get a push with buttons.
 
-    No dialog is pushed just after the engine has `started`. The engine learns that an agent is blocked before it
-    receives the dialog's request, and only the request shows whether the dialog was already pushed.
+    No dialog is pushed just after the engine's start time, `started`. The engine learns that an agent is blocked before
+    it receives the dialog's request, and only the request shows whether the dialog was already pushed.
     """
     for key in dict.fromkeys((*map(rules.terminal_list_key, fleet.rows), *fleet.sessions)):
         agent = rules.find_agent(fleet, key)
@@ -73,10 +73,10 @@ def build_attention_pushes(
 
 
 def codex_dialog_push_keys(fleet: Fleet, now: float) -> Iterator[tuple[str, str, bool]]:
-    """Yield the deduplication keys of each dialog that Codex's app server reports.
+    """Yield (push key, request key, whether the push is due) for each dialog that Codex's app server reports.
 
-    Each item is the push key, a key that survives restarts, and whether the push is due. The push key alone is not
-    enough: it depends on when the dialog opened, which Codex does not report, so each engine assigns a new time.
+    Both keys prevent duplicate pushes. The push key depends on when the dialog opened. Codex does not report that time,
+    so the key changes when the engine restarts. The request key is built from the request's id, and does not change.
     """
     for key in dict.fromkeys((*map(rules.terminal_list_key, fleet.rows), *fleet.sessions)) if fleet.requests else ():
         agent = rules.find_agent(fleet, key)

@@ -1,4 +1,4 @@
-"""Connects the action table to Textual, and names the keys that are in effect for hints and messages."""
+"""Builds Textual bindings from the action table, and formats the user's current keys for hints and messages."""
 
 from __future__ import annotations
 
@@ -27,9 +27,10 @@ def use_keymap(keymap: Keymap) -> None:
 
 
 def translate_key_event(event: Key, pressed: str, context: KeyContext, *, in_text_field: bool) -> Key | None:
-    """Translate a key that the user has rebound into an event for its action's default key, which screens bind.
+    """Translate a key that the user has rebound into an event for its action's default key.
 
-    Return `event` itself if the key `pressed` needs no translation, or None if the screen should not get it.
+    Screens bind only the default keys. Return `event` itself if the key `pressed` needs no translation, or None if the
+    screen should not get it.
     """
     key = _keymap.translate(pressed, context, in_text_field=in_text_field) if _keymap.changes else pressed
     if key is None or key == pressed:
@@ -84,9 +85,9 @@ def format_keys(action: UserAction) -> str:
 
 
 def format_main_and_other_keys(action: UserAction, max_cells: int) -> tuple[str, str]:
-    """Split an action's keys for the help: those for its key column, and those to mention in its description.
+    """Return an action's keys as two strings for the help: one for the key column, one for the description.
 
-    The latter are the substitutes for keys that need fn on a laptop, and any keys that do not fit in `max_cells`.
+    The second has the alternatives to keys that need Fn on a laptop, and any keys that do not fit in `max_cells`.
     """
     keys = _keymap.get_keys(action)
     if action.takes_key:
@@ -101,7 +102,7 @@ def format_main_and_other_keys(action: UserAction, max_cells: int) -> tuple[str,
 
 
 def format_primary_key(action: UserAction) -> str:
-    """Return the key for an action's key hint: its first key, or both arrows for `left`. Empty if it has none."""
+    """Return the key to show in an action's hint: its first key, or "←→" if that is Left. Empty if it has none."""
     first, *others = _keymap.get_keys(action) or ("",)
     if sys.platform == "darwin" and KEYS_WITHOUT_FN.get(first) in others:
         first = KEYS_WITHOUT_FN[first]
@@ -126,7 +127,10 @@ def key_for(name: str, context: KeyContext = KeyContext.AGENTS) -> str:
 
 
 def key_for_answer(default_key: str, context: KeyContext = KeyContext.AGENTS) -> str:
-    """Return the display name of the user's key for an answer. `default_key` is its digit, or `enter` to submit."""
+    """Return the display name of the key that gives an answer, after any rebinding by the user.
+
+    `default_key` is the answer's digit, or `enter` for submitting.
+    """
     if not default_key.isdecimal():
         return key_for("open", context)
     keys = _keymap.get_keys(find_action(context, "answer"))

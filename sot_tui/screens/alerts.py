@@ -140,9 +140,10 @@ class MachineAlerts:
         return previous != self._event_count
 
     async def read_toasts(self) -> tuple[list[tuple[str, bool]], bool]:
-        """Return the toasts for new pushes, and whether the event log has a new notice.
+        """Return the toasts for new pushes, and whether the event log has a new event of the `NOTICE` topic.
 
-        A notice may mean that the engine has turned queued prompts into drafts.
+        The caller needs the second value because such an event may mean that the engine has turned queued prompts into
+        drafts.
         """
         events = (await self._event_reader.read_new_events()).lines
         prefix = self.machine.machine and f"{self.machine.machine}: "

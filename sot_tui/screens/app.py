@@ -257,7 +257,10 @@ class SotApp(App[None]):
         self._fleet_update.request()
 
     def _should_keys_go_first(self) -> bool:
-        """Return whether the list is long and a key is in progress, unless that key itself waits for a task."""
+        """Return whether redrawing the agents should wait, because the list is long and a key is being handled.
+
+        Return False if that key is itself waiting for a task, such as a screen that is opening.
+        """
         return (
             (not self._keys.is_empty or monotonic() - self._key_delivered_at < _KEY_PRIORITY_SECS)
             and sum(len(machine.fleet.agents) for machine in self.window_state.machines.values()) > _LONG_LIST
@@ -371,7 +374,10 @@ class SotApp(App[None]):
             self._write_to_terminal(alerts.BELL)
 
     def _alert_sources(self) -> list[alerts.MachineAlerts]:
-        """Return the alert detector of each connected machine. Agents already waiting when it connects get no alert."""
+        """Return the alert detector of each connected machine, creating one when a machine is first connected.
+
+        Agents that are already waiting at that moment get no alert.
+        """
         for name, machine in self.window_state.machines.items():
             if not machine.outage and (name not in self._alerts or self._alerts[name].machine is not machine):
                 self._alerts[name] = alerts.MachineAlerts(machine)
@@ -474,7 +480,8 @@ class SotApp(App[None]):
 def main(*, readonly: bool = False, on: str = "") -> int:
     """Run the dashboard, with the engine in this process, and return the exit code.
 
-    The environment selects the shared data directory (comm home). `on` names the one other machine to show.
+    The environment selects the shared data directory (comm home). If `on` names another machine, only that machine's
+    agents are shown.
     """
     for name in () if os.environ.get("TEXTUAL_DRIVER") else ("COLUMNS", "LINES"):
         # A size exported by the shell goes stale on resize, so ask the terminal instead.

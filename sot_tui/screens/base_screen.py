@@ -190,7 +190,7 @@ class BaseScreen(Screen[T]):
 
     @on(ScreenResume)
     def _refresh_on_resume(self, event: ScreenResume) -> None:
-        """Update the top bar's draft count, since the closed screen may have left a draft."""
+        """Update the key hints, and the top bar's draft count: a screen that just closed may have left a draft."""
         if not self.stack_updates and len(self.app.screen_stack) == 1:
             event.refresh_styles = False  # first frame: every widget has just been styled
         self.update_key_line()
@@ -199,7 +199,7 @@ class BaseScreen(Screen[T]):
 
     @on(LineList.Missed)
     def _report_ignored_click(self) -> None:
-        """Explain that a click was ignored because the entry had only just moved under the pointer."""
+        """Tell the user that a click was ignored because the list moved just before it."""
         self.window_state.show_error("The list moved just as you clicked. Please click again")
 
     # -- the help ------------------------------------------------------------------------------------------------------

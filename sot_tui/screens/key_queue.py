@@ -79,9 +79,10 @@ class KeyQueue:
 
 
 class PostponableUpdate:
-    """Calls `update` on request, or a little later if `should_wait` says that keys come first.
+    """Calls `update` on request, but postpones it briefly while `should_wait` returns True.
 
-    A key waits until the app is idle, which it never is while slow updates follow each other.
+    This lets keys through. The next key is delivered only when the app is idle, so back-to-back slow updates would hold
+    it up indefinitely.
     """
 
     def __init__(self, update: Callable[[], object], should_wait: Callable[[], bool]) -> None:

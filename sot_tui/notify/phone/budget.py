@@ -63,7 +63,7 @@ class PushRateLimiter:
         return SendResult(delivered=False, postponed=OVER_LIMIT if self._held.hold(notice) else "")
 
     def send_digest(self, host: str) -> None:
-        """Send the queued pushes as a digest, if there are any and the rate limit allows it. Raises OSError."""
+        """Send the queued pushes as one summary, if there are any and the rate limit allows. Raises OSError."""
         now, interval = self._clock.now(), HOUR_SECS if self._sent_today >= DAILY_LIMIT else DIGEST_SECS
         if abs(now - self._digest_at) >= interval and self._held.count() and self.try_acquire(need=False, digest=True):
             self._digest_at = now

@@ -1,7 +1,7 @@
 """Builds the push for an agent's question or permission request, and chooses its buttons. No I/O.
 
-A permission can only be allowed once, and only if its full text reaches the phone. An answer that grants lasting
-rights, changes the mode or is not recognised gets no button.
+A button can allow a permission request for this one time only, and only if the request's full text reaches the phone.
+An answer that grants lasting rights, changes the agent's mode or is not recognised gets no button.
 """
 
 from __future__ import annotations

@@ -85,7 +85,10 @@ class _CommandChecker:
                 return self._is_on_allow_list(words)
 
     def _strip_wrapper_command(self, words: list[str]) -> list[str] | None:
-        """Return the command without its leading harmless wrapper program or option; None if it has neither."""
+        """Remove a harmless prefix such as `time` or `timeout 60`, or an option such as git's `--no-pager`.
+
+        Return the remaining words, or None if there is nothing to remove.
+        """
         match words:
             case [first, *rest] if first in {"time", "env", "nice"} or ALLOWED_ASSIGNMENTS.fullmatch(first):
                 return rest

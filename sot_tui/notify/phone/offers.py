@@ -100,7 +100,10 @@ class PushedButtonRegistry:
         return {offer.need for offer in self.all if offer.awaits_confirmation}
 
     def next_push_tag_number(self, need: str, waiting: Container[str]) -> int:
-        """Return a number to show on a push whose buttons could be confused with another push's, otherwise 0."""
+        """Return the number (such as 7 for `#7`) to show on the next push about the request `need`, or 0 for none.
+
+        A push is numbered if it asks for a confirmation, or if another unanswered request has buttons on the phone.
+        """
         others = [
             offer
             for offer in self.all
@@ -127,9 +130,10 @@ class PushedButtonRegistry:
         return match if match and message_id not in match.taps and len(match.taps) < MAX_TAPS else None
 
     def accept_button_tap(self, offer: PushedButtons, message_id: str, waiting: Container[str], now: float) -> str:
-        """Mark a push's buttons as used. Return an error message if the tap is too late, otherwise "".
+        """Mark a push's buttons as used. Return "" if the tap is accepted, or else the reason why it is not.
 
-        On success the caller must act on the tap and then call `finish_button_tap`.
+        A tap is refused if the buttons were already used or have expired, or if the request is gone. After an accepted
+        tap, the caller must act on it and then call `finish_button_tap`.
         """
         is_fresh = abs(now - offer.made) <= BUTTON_TTL_SECS
         reason = USED if offer.used else GONE if offer.need not in waiting else "" if is_fresh else EXPIRED

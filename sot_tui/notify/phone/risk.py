@@ -105,7 +105,8 @@ def _risk_from_warning_signs(signs: list[str], *, is_outside: bool) -> RiskAsses
 def _dialog_text(request: Request) -> str:
     """Return a dialog's text without its options and hints, which mention unrelated paths.
 
-    A copy joined into one line is appended, because the terminal may have wrapped a command across lines.
+    The text is returned twice, as shown and then joined into one line, because the terminal may have wrapped a command
+    across lines.
     """
     dialog = "\n".join(filter(None, (line.strip(" │─╌") for line in request.lines)))
     above = re.sub(rf"(?s)(.*)\n\W*1\. {re.escape(request.options[0])}.*", r"\1", dialog) if request.options else dialog

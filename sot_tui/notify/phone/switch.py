@@ -1,4 +1,4 @@
-"""Stores whether answering from the phone is enabled. Consent applies to one push topic only."""
+"""Stores whether answering from the phone is enabled. Changing the push topic requires the user's consent again."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The text field in which a review comment is written. It lies over blank rows that the diff keeps free for it."""
+"""The text field for writing a review comment. It is drawn over blank rows that the diff view reserves for it."""
 
 from __future__ import annotations
 

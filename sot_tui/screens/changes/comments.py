@@ -62,7 +62,7 @@ class ReviewComments:
         self._queue_review_write(comment.id, SaveReviewComment(self._folder, comment))
 
     def mark_seen(self, version: ReviewedVersion) -> None:
-        """Record which version of the diff the user has seen. The write is queued with the comment saves."""
+        """Record which version of the diff the user has seen, and save that in the background."""
         self._queue_review_write("seen", MarkChangesSeen(self._folder, version))
 
     def toggle_viewed(self, fingerprint: str) -> None:

@@ -400,7 +400,7 @@ class ChangesScreen(BaseScreen[None]):
         return super().refusal_reason(name) or next((reason for reason, applies in reasons.items() if applies), "")
 
     def should_show_key(self, name: str) -> bool:
-        """Show the hint for Enter only where it collapses or expands something."""
+        """Return whether to show an action's key hint. The hint for folding is hidden while the cursor is on code."""
         return super().should_show_key(name) and not (name == "fold" and self.diff.selected_code_rows())
 
     def label_for_action(self, action: UserAction) -> str:

@@ -28,7 +28,7 @@ _COUNTS_OTHERS_FROM = 100
 
 
 def find_agent_folder(fleet: Fleet, line: AgentListEntry | None) -> str:
-    """Return the folder that a listed agent works in. Empty if `fleet` is the snapshot of a different machine."""
+    """Return the folder that a listed agent works in. Empty if the agent is not on the machine that `fleet` covers."""
     is_agent_here = line and line.state is not State.YOU and rules.is_local(fleet, line.agent)
     return work_folder(fleet, line.agent) if line and is_agent_here else ""
 

@@ -63,7 +63,10 @@ class RemoteTranscriptReader(TranscriptReader):
                 self._error = None
 
     def expire_if_engine_changed(self) -> None:
-        """Call `expire` if the remote engine's state has changed, or else only rarely, to keep an idle link quiet."""
+        """Call `expire` if the remote engine's state has changed, or if `IDLE_CHECK_SECS` have passed.
+
+        This avoids constant requests over an idle connection.
+        """
         if self._client.fleet.revision != self._seen_revision or monotonic() - self._expired_at > IDLE_CHECK_SECS:
             self.expire()
 

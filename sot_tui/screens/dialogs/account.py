@@ -67,7 +67,7 @@ class AccountPicker(Dialog[str]):
         )
 
     def on_mount(self) -> None:
-        """Preselect the first account other than the current one. If that is unknown, assume it is the default."""
+        """Preselect the first account that is not the current one. An unknown current account counts as the default."""
         other = next(name for name in self._accounts if name != (self._current or self._accounts[0]))
         self.get_cached_child("accounts", LineList).show(self._accounts, first=other)
 

@@ -32,7 +32,10 @@ _OTHER_ROWS = 4
 
 
 class FullScreenQuestion(BaseScreen[str]):
-    """Shows a long question. Returns the chosen answer's key, `TERMINAL_KEY` for the terminal, or "" if cancelled."""
+    """Shows a long question.
+
+    Returns the chosen answer's key, `TERMINAL_KEY` to open the agent's terminal instead, or "" if cancelled.
+    """
 
     WHERE = KeyContext.QUESTION
     DEFAULT_CSS = """

@@ -110,7 +110,10 @@ def _format_entry(name: Content, description: str) -> Content:
 
 
 def _list_actions(context: KeyContext) -> list[UserAction]:
-    """Return a context's actions and the global ones, except those that depend on which of their keys is pressed."""
+    """Return a context's actions and the global ones, for the palette.
+
+    Actions that need to know which key was pressed, such as answering by number, are left out.
+    """
     own = actions.actions_for_context(context)
     names = {action.name for action in own}
     general = (action for action in actions.actions_for_context(KeyContext.EVERYWHERE) if action.name not in names)

@@ -1,9 +1,9 @@
-"""The dialog that clears a stale registry lock. It shows the holder and the proof that it has died.
+"""The dialog that clears a stale lock on the agent registry. It shows the holder and the proof that it has died.
 
 A timeout proves nothing, so a lock is cleared only if this machine can prove that its holder is dead. Clearing follows
 the protocol's steps for reclaiming a lock, and never just deletes it. Without such proof there is no button, and the
-dialog gives the same advice as the command line's FAILED message. Every process that writes the registry also reclaims
-stale locks, so the dialog reports it if another process clears the lock first.
+dialog gives the same advice as the command line's FAILED message. Any process that writes the registry may clear the
+stale lock first, and the dialog then says so.
 """
 
 from __future__ import annotations

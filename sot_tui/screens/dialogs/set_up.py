@@ -68,7 +68,10 @@ def _name_machine(window_state: WindowState, preposition: str) -> str:
 
 
 def _report_outcome(window_state: WindowState, outcome: CommandOutcome, completes: str = "") -> None:
-    """Show a setup result with its machine's name. After a local success, remove the setup hint named `completes`."""
+    """Show a setup result, naming the machine if it is a remote one.
+
+    If the setup succeeded on this machine, remove the hint that suggested it. `completes` is that hint's name.
+    """
     if window_state.machine and window_state.machine not in outcome.sentence.split(":")[0].split():
         outcome = CommandOutcome(outcome.good, f"{window_state.machine}: {outcome.sentence}")
     if outcome.good and not window_state.machine:

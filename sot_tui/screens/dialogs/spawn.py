@@ -177,7 +177,7 @@ class StartAgentDialog(Dialog[str]):
         self._show_folder_defaults()
 
     def _show_folder_defaults(self) -> None:
-        """Show the agents, arguments and suggestions that the engine has reported for the folder."""
+        """Show the agent programs, default arguments and path suggestions that the engine reported for the folder."""
         form, group = self._form, self.get_cached_child("spawn-agent", RadioGroup)
         options = [*AGENTS, *(RadioOption(*agent) for agent in self._folders.agents)]
         if form.chose_agent or self._suggestions.listed_path is None or self._folders.fault:

@@ -115,13 +115,20 @@ class StartAgentForm:
             self.visited_location = self.keeps_worktree = False
 
     def change_folder(self, folder: str) -> None:
-        """Set the folder. A proposed worktree stays selected if the user has filled in the form while it was shown."""
+        """Set the folder.
+
+        If the form was showing "new worktree" and the user has already filled in other fields, that choice is kept.
+        """
         has_accepted = self.visited_location or bool(self.task.strip() or self.name or self.branch or self.base)
         self.keeps_worktree |= has_accepted and self.shown_location == WORKTREE
         self.folder = folder
 
     def choose_location(self, *, is_in_git: bool | None, is_in_use: bool) -> str:
-        """Return the user's choice of `HERE` or `WORKTREE`, or else propose one. `is_in_git` is None if unknown."""
+        """Return where the agent will work: `HERE` (in the folder itself) or `WORKTREE`.
+
+        The user's choice wins. Otherwise a worktree is proposed if the folder is in use, or if an earlier proposal was
+        kept, unless the folder is known to be outside git. `is_in_git` is None if unknown.
+        """
         wants_worktree = is_in_git is not False and (is_in_use or self.keeps_worktree)
         self.shown_location = self.where or (WORKTREE if wants_worktree else HERE)
         return self.shown_location

@@ -1,4 +1,7 @@
-"""Resumes or forks a past conversation as a new agent, asking the user how to resolve conflicts (decision 0052)."""
+"""Resumes or forks a past conversation as a new agent (decision 0052).
+
+Asks the user how to proceed if, for example, its folder is in use or its worktree was removed.
+"""
 
 from __future__ import annotations
 

@@ -84,7 +84,7 @@ class AgentList(LineList):
         self._stepped_at = self._pointed_at = float("-inf")
 
     def set_entries(self, lines: Sequence[AgentListEntry], first: str = "") -> None:
-        """Show these entries. If the selected one is gone, select `first`."""
+        """Show these entries. If the selected entry is gone, select the one whose key is `first`."""
         self._lines = {line.key: line for line in lines}
         previous, self._sort_keys = self._sort_keys, {key: line.sort_key for key, line in self._lines.items()}
         self._sort_keys |= {
@@ -222,7 +222,7 @@ class AgentList(LineList):
     def _render_single_row(
         self, line: AgentListEntry, heading: ListEntryHeading, room: int, width: int
     ) -> list[LineSpan]:
-        """Render heading, summary and location side by side, in `room` of the row's `width` cells."""
+        """Render an entry's heading, summary and location side by side in `room` cells. `width` is the whole row's."""
         summary, location, narrow = self._summary_text(line), "", self.size.width < layout.BELOW_FROM
         column = columns.shared_heading_width(self._longest, width, titled=self._any_title)
         if not narrow:
@@ -274,7 +274,7 @@ class AgentList(LineList):
         return tail
 
     def _display_name(self, row: int, line: AgentListEntry) -> str:
-        """Return an entry's name. A worktree listed directly below its repository is drawn as a tree branch."""
+        """Return the name to show for an entry. A worktree listed below its repository is shown as `├ branch`."""
         project, _, branch = line.name.partition("/")
         if not branch or not project or self._list_row_at(row).section is ListSection.NEEDS:
             return line.name

@@ -34,7 +34,7 @@ class ListEntryHeading(NamedTuple):
         return show.cell_width(self.name) + (len(SEPARATOR) + show.cell_width(self.title) if self.title else 0)
 
     def fit_to_width(self, cells: int) -> tuple[str, str]:
-        """Return the name and the title in exactly `cells` cells. A title is dropped rather than cut to a stub."""
+        """Return the name and the title, together exactly `cells` wide. Drop the title if too little fits."""
         rest = cells - show.cell_width(self.name)
         if not self.title or (self.width > cells and rest < len(SEPARATOR) + _MIN_TITLE_CELLS):
             return _fit_name_keeping_machine(self.name, cells), ""
@@ -42,7 +42,7 @@ class ListEntryHeading(NamedTuple):
 
 
 def _fit_name_keeping_machine(name: str, cells: int) -> str:
-    """Shorten a name such as `shop/limits@atlas` before its `@`, unless the machine would take most of the room."""
+    """Shorten a name such as `shop/limits@atlas`, keeping the `@machine` part unless it would take most of the room."""
     project, at, machine = name.rpartition("@")
     room = cells - show.cell_width(at + machine)
     if show.cell_width(name) <= cells or not project or room < cells // 3:

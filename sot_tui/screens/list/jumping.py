@@ -1,4 +1,4 @@
-"""Handles `Enter` on a session in another terminal: switches to its tmux pane, or explains how to reach it."""
+"""Handles `Enter` on an agent running outside the dashboard: switches to its tmux pane, or says how to reach it."""
 
 from __future__ import annotations
 

@@ -63,7 +63,8 @@ class WindowSplit(NamedTuple):
 def choose_window_split(width: int, height: int, lines: int, needs: int) -> WindowSplit:
     """Choose the window layout for a list of `lines` entries.
 
-    `needs` is the number of agents waiting for the user. In a short window, the terminal pane shrinks to fit them.
+    `needs` is the number of agents waiting for the user. In a short window, the terminal pane shrinks so that the list
+    can show those agents.
     """
     if width >= BESIDE_FROM:
         cells = max(_LIST_CELLS[0], min(_LIST_CELLS[1], width - _TERMINAL_CELLS - 2))

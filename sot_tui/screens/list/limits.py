@@ -20,9 +20,9 @@ if TYPE_CHECKING:
 
 
 async def continue_agents(screen: BaseScreen[None], line: AgentListEntry | None, identity: str) -> None:
-    """Continue the selected agent if it is interrupted, else all stopped agents that can continue.
+    """Tell the selected agent to continue if it was interrupted. Otherwise tell all stopped agents that can continue.
 
-    Asks for confirmation if other agents were interrupted, or if no stopped agent's usage limit has reset yet.
+    Continuing all of them needs confirmation if any was interrupted, or if no usage limit has reset yet.
     """
     window_state = screen.window_state.for_entry(line)
     now = window_state.now()

@@ -105,7 +105,10 @@ class NavScreen(BaseScreen[None]):
 
     @property
     def is_current(self) -> bool:
-        """Whether the screen is visible. Textual's version is also true under an opaque screen, causing repaints."""
+        """Whether the screen is visible.
+
+        Textual's own property is also true while an opaque screen covers this one, which causes needless repaints.
+        """
         return super().is_current and all(screen.is_modal for screen in self.app.screen_stack[1:])
 
     def list_has_focus(self) -> bool:
@@ -346,7 +349,10 @@ class NavScreen(BaseScreen[None]):
         self.terminal.open_wall()
 
     def action_switch_view(self) -> None:
-        """Toggle between terminal and conversation. For an agent in another terminal, focus its conversation."""
+        """Switch the pane between the agent's terminal and its conversation.
+
+        An agent running outside the dashboard has no terminal to show, so its conversation is focused instead.
+        """
         is_outside = self.selection.session_in_other_terminal is not None
         if not is_outside:
             self.pane.switch_view(to_conversation=not (self.pane.shows_conversation and self.pane.display))

@@ -1,4 +1,4 @@
-"""Caches one machine's sorted agent list for as long as the passing of time will not change it."""
+"""Caches one machine's sorted agent list, until the agents change or enough time passes to alter the list."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _FREE_LOCK = LockState()
 
 
 class _CachedOverview(NamedTuple):
-    """A cached overview of the agents, with its inputs and the seconds for which it is valid."""
+    """A cached overview (the sorted agent list), with its inputs and the time range in which it is valid."""
 
     fleet: Fleet
     marks: UserMarks

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 def prompt_recipients(
     window_state: WindowState, selection: AgentSelection, *, accepts_free_text: bool
 ) -> tuple[str, ...]:
-    """Return the recipients of a prompt. There are none if `r` writes a message or an answer instead."""
+    """Return the agents that the reply key (`r`) sends a prompt to. Empty if it writes a message or an answer."""
     if marked := selection.marked:
         recipients = tuple(sorted(recipient_for_agent(window_state.for_entry(line).fleet, line) for line in marked))
         return () if all(map(is_mail_recipient, recipients)) else recipients
@@ -42,7 +42,10 @@ def make_message_dialog(window_state: WindowState, selection: AgentSelection) ->
 
 
 def _question_answerable_by_mail(window_state: WindowState, line: AgentListEntry) -> str:
-    """Return the agent's question that a message would answer, or "". A dialog in its terminal does not count."""
+    """Return the question that an agent is waiting on, if a message can answer it; otherwise "".
+
+    A message cannot answer a dialog in the agent's terminal.
+    """
     if line.why is not rules.NeedReason.BLOCKED or line.agent.label:
         return ""
     verdict = rules.get_state_with_source(window_state.fleet, line.agent, window_state.now())

@@ -33,11 +33,15 @@ class SeenWorkTracker:
 
     @property
     def is_latest_message(self) -> bool:
-        """Whether the status message about the last "seen" mark is still the most recent one."""
+        """Whether the latest status message is the one that reported marking an agent as seen."""
         return self._window_state.last_outcome is self._last_message
 
     def mark_seen(self, line: AgentListEntry | None, *, explicit: bool = True) -> None:
-        """Mark an agent's work as seen. Unless `explicit`, skip agents that this window cannot mark."""
+        """Mark an agent's finished work as seen.
+
+        `explicit` means that the user asked for it. Otherwise the agent is skipped unless its machine's engine may
+        write the registry and the agent runs on that machine.
+        """
         machine = self._window_state.for_entry(line)
         fleet = machine.fleet
         if (
@@ -68,7 +72,10 @@ class SeenWorkTracker:
         self._screen.update_key_line()
 
     def undo(self) -> str:
-        """Undo the last "seen" mark, and return the agent's identity. The registry's `done` state is not restored."""
+        """Undo the last "seen" mark, and return the agent's id in the list (its identity).
+
+        The work is shown as unseen again, but the agent's state in the registry is not set back to `done`.
+        """
         identity = self._history.pop()
         self._window_state.update_marks(identity, unseen=True)
         return identity

@@ -114,7 +114,7 @@ class AgentSelection:
             self.lines.repaint()
 
     def sync_with_cursor(self) -> AgentListEntry | None:
-        """Update `identity` from the entry under the cursor, and return that entry."""
+        """Remember the entry under the cursor as the selected agent, and return it. None if there is no such entry."""
         line = self._window_state.find_entry(self.key)
         self.identity = line.identity if line else ""
         return line
@@ -194,7 +194,7 @@ class AgentSelection:
             self.select(named[0])
 
     def record_as_chosen(self) -> None:
-        """Record that the user has picked the selected entry, or is working with it."""
+        """Remember the selected entry in `last_chosen`, because the user has picked it or is working with it."""
         self.last_chosen = self.line or self.last_chosen
 
     def find_next_waiting_agent(self, *, shown_only: bool, after_this: bool = True) -> str:
@@ -202,7 +202,7 @@ class AgentSelection:
         return self._choose_next(shown_only=shown_only, after_this=after_this).key
 
     def advance_to_waiting_agent(self, *, shown_only: bool, after_this: bool = True) -> str:
-        """Like `find_next_waiting_agent`, but remember that the user skips the selected agent's question."""
+        """Return the same key as `find_next_waiting_agent`, and remember that the selected agent was skipped."""
         self._last_step = self._choose_next(shown_only=shown_only, after_this=after_this)
         return self._last_step.key
 

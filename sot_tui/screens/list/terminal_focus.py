@@ -25,7 +25,11 @@ PAUSE_SECS = 0.7
 
 
 class ReturnTarget(NamedTuple):
-    """Where to return on leaving a terminal: the agent that a shell was opened from, or the terminal grid (wall)."""
+    """Where to go when the user leaves a terminal.
+
+    `line` is the list entry that a shell was opened from. `wall` lists the terminals of the side-by-side view that the
+    user came from.
+    """
 
     line: str = ""
     wall: tuple[str, ...] = ()

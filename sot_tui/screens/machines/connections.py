@@ -62,7 +62,7 @@ class MachineConnections:
         self._window_state.only_machine, self.is_loaded = machine.name, True
 
     async def follow_machine_list(self, after: asyncio.Event) -> None:
-        """Once `after` is set, connect and disconnect as the list of machines changes, until cancelled."""
+        """Wait for the event `after`, then keep the connections in step with the machine list until cancelled."""
         try:
             await after.wait()
             while True:

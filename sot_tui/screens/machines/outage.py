@@ -37,7 +37,10 @@ CONNECTING, OFFLINE, NEEDS_UPGRADE = "connecting", "offline", "needs an upgrade"
 
 
 def describe_unseen_machines(window_state: WindowState) -> list[str]:
-    """Return a few words on each machine where an agent could need the user without the list showing it."""
+    """Return a short problem text, such as "atlas: locked", for each machine whose agents may be out of date.
+
+    An agent on such a machine could be waiting for the user without the list showing it.
+    """
     now, connections = window_state.clock(), window_state.connections
     problems = ["list of machines unreadable"] if connections and connections.error else []
     for name, state in window_state.machines.items():

@@ -192,7 +192,7 @@ class MergeDialog(YesNoDialog[bool]):
         return "" if is_possible else reason
 
     def should_show_key(self, name: str) -> bool:
-        """Hide the letter keys while a text field would take them."""
+        """Return whether to show an action's key hint. While a text field has focus, only confirm and back get one."""
         is_typing = isinstance(self.focused, Input) and name not in {"confirm", "back"}
         return not is_typing and super().should_show_key(name)
 

@@ -48,7 +48,10 @@ def format_list_badge(fleet: Fleet, line: AgentListEntry) -> tuple[str, str] | N
 
 
 def format_list_summary(fleet: Fleet, line: AgentListEntry, now: float) -> str:
-    """Return the current step or the failure of an agent's merge, unless its own status is newer or more urgent."""
+    """Return the current step or the failure of an agent's merge, to show as the agent's summary in the list.
+
+    Return "" if the agent has no merge, or if the agent's own status is more urgent or is newer than a finished merge.
+    """
     merge = _find_merge(fleet, line)
     if merge is None or line.why not in {None, NeedReason.DONE} or line.state in {State.WORKING, State.BLOCKED}:
         return ""

@@ -46,7 +46,7 @@ class MergeProposal:
     """The message for each agent's uncommitted work, by the agent's key."""
 
     def set_previews(self, previews: tuple[MergePreview, ...]) -> None:
-        """Take new plans and keep the user's choices. The first plans set the defaults."""
+        """Replace the plans, keeping the user's choices. The first plans received set the default choices."""
         self.previews = previews
         for preview in previews:
             self.commit_messages.setdefault(preview.agent, preview.commit_message)
@@ -180,7 +180,10 @@ class MergeProposal:
         return preview.warning_if_committed if self.commits_leftovers else preview.warning
 
     def _list_facts(self, merge: PlannedMerge) -> list[tuple[str, str]]:
-        """Return a plan's facts, with its conflicts at its place in the queue instead of those of the branch alone."""
+        """Return the (label, text) lines that describe a planned merge.
+
+        If the merge queue predicts a conflict, its warning replaces the conflicts found for the branch alone.
+        """
         facts = list(merge.description.facts)
         if warning := self._queue_warning(merge.preview):
             return [("Conflicts", warning), *(fact for fact in facts if fact[0] != "Conflicts")]

@@ -46,7 +46,7 @@ BROADCAST_SLOT = "all"
 
 
 def draft_slot_for_handle(handle: str) -> str:
-    """Return the key (slot) of the draft to an address. The empty key is for a draft with no recipient yet."""
+    """Return the key (slot) under which the draft to an address is stored. It is "" if there is no recipient yet."""
     return f"to:{handle}" if handle else ""
 
 
@@ -168,9 +168,10 @@ class DraftStore:
         return self._by_slot.setdefault(fresh.slot, fresh)
 
     def open_prompt(self, recipients: tuple[str, ...], refresh: Callable[[str], str] = str) -> Draft:
-        """Return the newest unsent prompt for exactly these recipients, else an empty one.
+        """Return the newest unsent prompt for exactly these recipients, or else a new, empty one.
 
-        `refresh` brings a stored recipient up to date, since its agent may have been restarted.
+        `refresh` maps each recipient in a stored draft to its current value, which may differ if the agent was
+        restarted.
         """
         for draft in self.list_unsent():
             is_pending_edit = draft.slot.startswith(_EDIT) and not draft.send_error
@@ -326,7 +327,8 @@ class DraftStore:
     async def was_handled_elsewhere(self, draft: Draft) -> bool:
         """Return whether another dashboard window has already sent or deleted the draft.
 
-        If so, the draft gets a send error and no longer counts as stored, so a second attempt to send it goes through.
+        If so, set the draft's send error and mark it as not stored. This check then passes next time, so the user can
+        still send the draft by trying again.
         """
         if draft.stored is None:
             return False

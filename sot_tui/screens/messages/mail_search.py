@@ -299,7 +299,7 @@ class SentMessagesScreen(SingleAddressMailScreen):
         self.show_title(f"Sent by {self.display_name(self._owner)}", about)
 
     def name_column_text(self, message: InboxMessage) -> str:
-        """Return the recipient."""
+        """Return the recipient, which this screen shows in the name column."""
         return f"→ {message.inbox}{' (all)' if message.kind is MessageKind.BROADCAST else ''}"
 
     def symbol_legend(self) -> tuple[tuple[str, str], ...]:
