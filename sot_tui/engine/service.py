@@ -270,7 +270,7 @@ class Engine:
         return self.core.fleet
 
     def now(self) -> float:
-        """Return the current time, for computing ages."""
+        """Return the current time, against which callers compute how long ago something happened."""
         return self._home.clock.now()
 
     def listen(self, changed: Callable[[], None]) -> Callable[[], None]:
@@ -360,7 +360,7 @@ class Engine:
         return self.fleet.stance is EngineRole.HOST
 
     async def _wait_to_become_host(self, mark_healthy: Callable[[], None]) -> None:
-        """Take over the services when the dashboard that holds the daemon lock exits."""
+        """Wait until the dashboard that holds the daemon lock exits, then run its services in this process."""
         while self.fleet.stance is EngineRole.VIEWER:
             await asyncio.sleep(HOST_TRY_SECS)
             await self._try_to_become_host()

@@ -1,6 +1,7 @@
-"""Keeps the list of this machine's agent sessions up to date, by polling and on file, server or exit events.
+"""Keeps the list of this machine's agent sessions up to date.
 
-It also tracks the current conversation in each agent terminal (row), for agents whose hooks do not.
+It polls, and also rescans when a file changes, an agent's server sends an event or a process exits. For agents whose
+hooks do not report the current conversation, it tracks which one each terminal is in.
 """
 
 from __future__ import annotations
@@ -234,7 +235,11 @@ class SessionWatcher:
             return False
 
     async def _wait_for_next_scan(self, sessions: list[Session], *, has_changed: bool, is_watching_files: bool) -> None:
-        """Wait for an event, or until polling is due. Many idle sessions are polled less and less often."""
+        """Wait for an event, or until the next poll is due.
+
+        While all sessions are idle and unchanged, the interval between scans grows, up to a limit that rises with their
+        number.
+        """
         pids = {session.pid for session in sessions} | {
             link.pid for link in self._core.fleet.links.values() if not link.gone
         }

@@ -151,9 +151,9 @@ class EngineSocketClient:
                 await self._writer.wait_closed()
 
     async def handshake(self, host: str) -> str | None:
-        """Do the handshake, register as a window, and fetch the state of all agents (the fleet).
+        """Do the handshake, register as a dashboard window, and fetch the state of all agents.
 
-        Return the reason if the engine refuses.
+        If the engine refuses the connection, return its reason.
         """
         hello = {
             "client_id": "sot-tui",

@@ -142,10 +142,10 @@ class WakeService:
         return {handle: inbox.mailbox_fingerprint(self._home, handle) for handle in handles}
 
     def check_all_terminals_for_mail(self, signatures: Mapping[str, object]) -> None:
-        """Start a check for unread mail for each agent that has no check running.
+        """Start a check for unread mail for each agent that is not already being checked.
 
-        `signatures` identify the current version of each inbox's files. An agent is normally skipped if it had no
-        unread mail and its signature is unchanged.
+        `signatures` has a value for each inbox that changes when its files do. An agent is normally skipped if it had
+        no unread mail and its inbox has not changed.
         """
         claimed: dict[str, list[Row]] = {}
         for row in self._rows.list_rows():
@@ -289,7 +289,7 @@ class WakeService:
     ) -> AnnouncedInboxRange | None:
         """Type the line that wakes an agent, if its mail is still unread.
 
-        Return the range of inbox lines that this announces, or None if the line was not typed.
+        Return the range of inbox lines that the agent is woken for, or None if nothing was typed.
         """
         recounted = await self._blocking(partial(inbox.count_unread, self._home, handle))
         facts = await self._blocking(partial(self._read_wake_context, row, handle))

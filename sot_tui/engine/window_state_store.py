@@ -110,17 +110,20 @@ class WindowStateStore:
     # -- messages to the user that were listed but not opened ----------------------------------------------------------
 
     def get_unopened_messages(self, handle: str) -> tuple[UnopenedMessage, ...]:
-        """Return the messages to an address (handle) that were listed but not opened, in inbox order."""
+        """Return an address's messages that the user has seen in a list but not opened, in inbox order."""
         with self._lock:
             return tuple(self._load_unopened_messages().get(handle, {}).values())
 
     def get_all_unopened_messages(self) -> dict[str, tuple[UnopenedMessage, ...]]:
-        """Return the listed but unopened messages of every address (handle) that has any."""
+        """Return the messages that the user has seen in a list but not opened, by recipient address (handle)."""
         with self._lock:
             return {handle: tuple(messages.values()) for handle, messages in self._load_unopened_messages().items()}
 
     def add_unopened_messages(self, handle: str, messages: Iterable[InboxMessage]) -> str:
-        """Record the listed messages that are addressed to the user and not yet opened. Return the error, if any."""
+        """Record messages that were just shown in a list as unopened. Return the error, if any.
+
+        Messages that are not addressed to the user, or that were opened before, are skipped.
+        """
         with self._lock:
             marks = self._load_opened_marks()
             added = [
@@ -131,7 +134,7 @@ class WindowStateStore:
             return self._update_unopened_messages(handle, added, ())
 
     def remove_unopened_messages(self, handle: str, removed: Iterable[UnopenedMessage]) -> str:
-        """Remove messages from an address's list of listed but unopened mail. Return the error, if any.
+        """Stop tracking these messages as unopened. Return the error, if any.
 
         Use it for messages that have left the inbox, or that the inbox still counts as unread.
         """

@@ -168,9 +168,10 @@ def active_background_tasks(report: StatusReport, now: float) -> list[Background
 
 
 def _copy_listening_ports(report: StatusReport, session_report: StatusReport) -> StatusReport:
-    """Return `report` with the ports on which its background commands listen, taken from `session_report`.
+    """Return `report` with the listening ports of its background commands filled in from `session_report`.
 
-    `report` was sent to the terminal and has no pids to match by, so the ports are assigned to its oldest commands.
+    `report` came through the terminal and has no pids, so commands cannot be matched exactly. The ports go to its
+    oldest commands.
     """
     ports = [part.port for part in session_report.parts if part.port]
     if not ports:
@@ -208,8 +209,8 @@ def _derive_working_state(evidence: StateEvidence, report: StatusReport, busy: l
 def _derive_state_after_turn(evidence: StateEvidence, report: StatusReport) -> StateVerdict:
     """Derive an agent's state after its turn has ended.
 
-    If its hooks have recorded the turn, its registry entry decides. Otherwise the agent is DONE if it says so or the
-    user has not seen its answer.
+    If its hooks have recorded the turn, its registry entry decides. Otherwise the state is DONE if the agent reports
+    that it is done, or if the user has not seen its answer.
     """
     session = evidence.session
     state = State.DONE if (report.state == DONE or session.unseen) and not _is_turn_recorded(evidence) else State.IDLE
@@ -225,7 +226,7 @@ def _derive_state_after_turn(evidence: StateEvidence, report: StatusReport) -> S
 
 
 def _is_turn_recorded(evidence: StateEvidence) -> bool:
-    """Return whether the agent's registry entry covers its last turn, as it does while its hooks run."""
+    """Return whether the agent's registry entry is up to date with its last turn, which needs working hooks."""
     entry = evidence.entry
     if entry.state is not State.IDLE:
         return entry.state is not None

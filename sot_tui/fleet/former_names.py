@@ -58,7 +58,7 @@ def find_orphaned_data(home: CommHome, environ: Mapping[str, str], host: str) ->
 
 
 def find_window_state_folders(home: CommHome, state: str) -> dict[str, str]:
-    """Map each folder of drafts or read markers to the path of the mail folder (comm home) it belongs to."""
+    """Map each folder of drafts or opened-message marks to the mail folder (comm home) that it belongs to."""
     home_by_folder = {}
     for folder in _list_folder(home, state):
         with suppress(OSError):
@@ -123,7 +123,10 @@ def _find_previous_host_names(home: CommHome, environ: Mapping[str, str], host: 
 
 
 def _find_previous_home_folders(home: CommHome, environ: Mapping[str, str], host: str) -> Iterator[str]:
-    """Yield previous home folders: missing or symlinked paths whose projects now exist in the current home."""
+    """Yield the paths that the user's home folder had before it moved.
+
+    Such a path is now missing or a symlink, and a project recorded under it exists in the current home folder.
+    """
     current_home, snapshot = home.disk.real_path(paths.home_folder(environ)), registry.read(home)
     files = [path for path in _list_folder(home, paths.row_config_folder(environ, host)) if path.endswith(".toml")]
     rows = {jsonline.get_str(config.read_toml(path, home.disk)[0] or {}, "project_root") for path in files}

@@ -88,10 +88,11 @@ def stable_agent_key(fleet: Fleet, agent: Agent) -> str:
 
 
 def find_marks_key(fleet: Fleet, agent: Agent, marks: UserMarks, machine: str = "") -> str:
-    """Return the key under which the user's name, note and pin for an agent are stored.
+    """Return the key under which the user's name, note and pin for an agent (its marks) are stored.
 
-    Outside sot-tui's terminals they follow the conversation, which may get another address when it is resumed. A new
-    conversation takes over those of its address, unless their own conversation is still open.
+    Outside sot-tui's terminals, marks follow the conversation, because a resumed conversation may get another address.
+    A new conversation inherits the marks stored under its address, unless the conversation that they were set for is
+    still open.
     """
     own_key = qualify_key(machine, stable_agent_key(fleet, agent))
     conversation = qualify_key(machine, rules.outside_conversation_key(fleet, agent)) if marks.by_key else ""
@@ -217,7 +218,11 @@ def _disambiguate_agent_names(fleet: Fleet, project: str, group: list[Agent]) ->
 
 
 def _folder_in_name(fleet: Fleet, agent: Agent) -> str:
-    """Return the folder that an agent is named after. A session in a subfolder keeps it when it gets an address."""
+    """Return the folder that an agent is named after.
+
+    The session's own folder comes before the registered project root, so that getting an address does not rename a
+    session that runs in a subfolder.
+    """
     session = None if rules.find_terminal(fleet, agent) else rules.find_session(fleet, agent)
     return (session.folder if session else "") or agent.root
 

@@ -11,7 +11,7 @@ if TYPE_CHECKING:
 
 
 class MergeState(Enum):
-    """How far a merge in the queue has come."""
+    """The stage that a queued merge has reached."""
 
     WAITING = "waiting"
     RUNNING = "running"

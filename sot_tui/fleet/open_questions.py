@@ -1,6 +1,7 @@
 """Adds the questions that agents have mailed to the user to the user's mail count.
 
-Each question is shown as its sender waiting for the user, so it is not also counted as a new message.
+The agent list shows the sender of a question as waiting for the user, so the question is not also counted as a new
+message.
 """
 
 from __future__ import annotations

@@ -66,7 +66,7 @@ class ListSection(IntEnum):
 
     @property
     def label(self) -> str:
-        """The word that users read."""
+        """The section's name as shown to the user."""
         return "inactive" if self is ListSection.QUIET else self.name.lower()
 
 
@@ -150,8 +150,8 @@ def combine_overviews(local: Overview, remote: Iterable[tuple[Fleet, Overview, f
     """Merge the agent lists of several machines into one sorted list.
 
     Each item of `remote` has a machine's snapshot, its list, and the seconds by which its clock is behind this one's.
-    Only the agents that run on that machine are taken from its list. If machines share a registry, an agent's own
-    machine supplies its entry. The user's entry on another machine is listed only while it has new messages.
+    Each machine contributes only the agents that run on it, so machines that share a registry cause no duplicates. The
+    entry for the user's own inbox on another machine is listed only while it has new messages.
     """
     entries = {entry.key: entry for entry in local.entries.values()}
     for fleet, listed, clock_offset in remote:

@@ -48,7 +48,7 @@ def session_queue_key(session: Session) -> str:
 
 
 def is_process_queue_key(key: str) -> bool:
-    """Return whether a prompt queue belongs to one process, and so ends when its agent is restarted."""
+    """Return whether a prompt queue is tied to one process, so that it does not survive a restart of the agent."""
     return key.startswith(_PROCESS_KEY)
 
 

@@ -125,9 +125,9 @@ def format_agent_name(agent: Agent) -> str:
 
 
 def find_terminal(fleet: Fleet, agent: Agent) -> RowSnapshot | None:
-    """Return the local terminal (row) in which an agent runs, or None.
+    """Return the local terminal in which an agent runs, or None.
 
-    The row is found by the entry's `workspace_id` or, if that is empty, by its address (handle).
+    It is found by the `workspace_id` in the agent's registry entry or, if that is empty, by the agent's address.
     """
     if not is_local(fleet, agent):
         return None
@@ -177,7 +177,8 @@ def session_key(session: Session) -> str:
 def outside_conversation_key(fleet: Fleet, agent: Agent) -> str:
     """Return a key by which `find_agent` finds an agent's conversation, even after it is resumed in a new process.
 
-    Empty for an agent in a sot-tui terminal, whose key lasts anyway, and if no session is known.
+    Empty if the agent has no known session. Also empty if it runs in a sot-tui terminal, where its usual key already
+    survives a resume.
     """
     session = find_session(fleet, agent)
     return session_key(session) if session and not find_terminal(fleet, agent) else ""
@@ -306,7 +307,7 @@ def _registered_terminal_ids(fleet: Fleet) -> set[str]:
 
 
 def _has_registry_entry(fleet: Fleet, row: RowSnapshot, registered_rows: set[str]) -> bool:
-    """Return whether a registry entry refers to a terminal (row), by its id or, lacking one, by its address."""
+    """Return whether a registry entry refers to a terminal: by terminal id or, if the entry has none, by address."""
     own = fleet.agents.get(row.handle) if row.handle else None
     return row.id in registered_rows or (own is not None and is_local(fleet, own) and not own.workspace_id)
 
@@ -358,7 +359,7 @@ def _is_offline(fleet: Fleet, agent: Agent, now: float) -> bool:
 
 
 def is_local(fleet: Fleet, agent: Agent) -> bool:
-    """Return whether the agent runs on this machine. Only then does viewing it clear its `done` flag."""
+    """Return whether the agent runs on this machine. Viewing an agent clears its `done` flag only if it does."""
     return agent.host.lower() == fleet.host.lower()
 
 
@@ -405,9 +406,9 @@ def collect_state_evidence(fleet: Fleet, agent: Agent) -> StateEvidence:
 
 
 def _reports_finished_turns(row: RowSnapshot, session: Session) -> bool:
-    """Return whether the agent in a terminal reports when it finishes a turn.
+    """Return whether the agent in a terminal can be relied on to report the end of a turn.
 
-    Some agents do so only in newer versions. For those, this is true only if the terminal has received a report.
+    Some agents report it only in newer versions. They count only once the terminal has received a status report.
     """
     table = catalog.get_agent_definition(session.agent)
     return table.reports_done and (row.report.source == REPORT or not table.screen)
@@ -505,8 +506,8 @@ def is_working_state_uncertain(fleet: Fleet, derived: StateVerdict, now: float) 
 def has_unseen_result(fleet: Fleet, agent: Agent, now: float) -> bool:
     """Return whether the agent has finished work that the user has not viewed yet.
 
-    It has if its registry entry has the `done` flag, or if its terminal or transcript shows a finished turn that no
-    hook has recorded.
+    True if its registry entry has the `done` flag, or if its terminal or transcript shows a finished turn that no hook
+    has recorded.
     """
     is_unrecorded = agent.state in {None, State.IDLE}
     return agent.done or (is_unrecorded and get_state_with_source(fleet, agent, now).state is State.DONE)
@@ -657,7 +658,7 @@ def _is_first_to_hit_limit(fleet: Fleet, agent: Agent, now: float) -> bool:
 
 
 def collect_attention_needs(fleet: Fleet, now: float) -> tuple[Need, ...]:
-    """Return the agents and other items that need the user, oldest first, except that a stuck registry lock leads."""
+    """Return everything that needs the user: a stuck registry lock first, then agents, longest wait first."""
     needs = [agent_need for agent in list_agents(fleet) if (agent_need := get_attention_need(fleet, agent, now))]
     needs.sort(key=_oldest_first_sort_key)
     if fleet.lock.is_stuck:

@@ -57,7 +57,7 @@ class UserMarks(NamedTuple):
         return value if isinstance(value, str) else ""
 
     def find_key_for_conversation(self, conversation: str) -> str | None:
-        """Return the key of the preferences that were set for a conversation, or None if it has none."""
+        """Return the key under which a conversation's name, note and pin are stored, or None if it has none."""
         if conversation in self.by_key:
             return conversation
         return next((key for key, fields in self.by_key.items() if fields.get(CONVERSATION) == conversation), None)

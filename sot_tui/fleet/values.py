@@ -312,7 +312,7 @@ class LockState(NamedTuple):
     def is_stuck(self) -> bool:
         """Whether the lock has been held for two seconds or more.
 
-        This takes two inspections, because a single one may coincide with a brief write.
+        False until it has been inspected twice, because a single inspection may coincide with a brief write.
         """
         return (
             self.phase not in {LockPhase.UNKNOWN, LockPhase.FREE} and self.looks > 1 and self.age_s >= STUCK_LOCK_SECS
@@ -379,7 +379,7 @@ class EngineRole(Enum):
 
 
 class Fleet(NamedTuple):
-    """An immutable snapshot of everything the screens show. `engine.fleet_events` builds each new revision."""
+    """An immutable snapshot of everything the dashboard shows. `engine.fleet_events` builds each new revision."""
 
     home: str = ""
     """Path of the comm home."""

@@ -1,1 +1,1 @@
-"""What is known about pull requests on GitHub: the values, their wording and their cache. It runs no programs."""
+"""Value types, display text and a cache for GitHub pull requests. Nothing in this package runs a program."""

@@ -48,13 +48,19 @@ class FolderLink(NamedTuple):
 
 
 class CacheContents(NamedTuple):
-    """The cached repositories by their git folder, and the links by agent folder."""
+    """The contents of the pull request cache.
+
+    `repositories` is keyed by git folder. `links` maps each agent's folder to its pull request.
+    """
 
     repositories: dict[str, CachedRepository]
     links: dict[str, FolderLink]
 
     def status_by_folder(self) -> dict[str, PullRequestStatus]:
-        """Return the status of each folder that has a pull request or an error, without the long lists of commits."""
+        """Return the status of each agent folder that has a pull request or a fetch error.
+
+        The pull requests' commit lists are left out, because they are long.
+        """
         statuses = {}
         for folder, link in self.links.items():
             cached = self.repositories.get(link.git_dir, CachedRepository())
@@ -99,7 +105,7 @@ class PullRequestCache:
                 self._write_without_expired(contents)
 
     def mark_feedback_handled(self, folder: str, feedback_ids: tuple[str, ...]) -> None:
-        """Record that the user has sent or dismissed this feedback on a folder's pull request. Raises OSError."""
+        """Record that the user has dismissed this pull request feedback, or sent it to the agent. Raises OSError."""
         with self.editing() as contents:
             if (link := contents.links.get(folder)) and (cached := contents.repositories.get(link.git_dir)):
                 pulls = (

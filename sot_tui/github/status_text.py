@@ -27,7 +27,7 @@ def describe_pull_request(pull: PullRequest, *, name_checks: bool = True, is_at_
 
 
 def describe_status(status: PullRequestStatus, now: float, *, detailed: bool = False) -> str:
-    """Describe a folder's pull request, with its age once that is a minute or more. Empty if it has none.
+    """Describe a folder's pull request; empty if it has none. Data that is a minute old or more shows its age.
 
     `detailed` adds the names of failed checks, the link, and any error from GitHub.
     """
@@ -56,7 +56,7 @@ def describe_new_feedback(pull: PullRequest) -> str:
 
 
 def format_badge(status: PullRequestStatus) -> str:
-    """Return the number and a symbol for the checks, such as `#7✗`. `?` means that GitHub could not be asked."""
+    """Return a pull request's number with a symbol for its checks, such as `#7✗`. `?` means that the fetch failed."""
     if (pull := status.pull) is None:
         return ""
     if not pull.is_open:

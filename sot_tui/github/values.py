@@ -68,7 +68,7 @@ class PullRequest(NamedTuple):
 
     @property
     def is_open(self) -> bool:
-        """Whether it is open, as a draft or not."""
+        """Whether the pull request is open. A draft counts as open."""
         return self.state in {OPEN, DRAFT}
 
     @property
@@ -78,7 +78,7 @@ class PullRequest(NamedTuple):
 
     @property
     def is_ready_to_merge(self) -> bool:
-        """Whether it is approved, every check has passed and GitHub reports no obstacle."""
+        """Whether the pull request is approved, every check has passed and nothing on GitHub blocks a merge."""
         return (
             self.state == OPEN
             and self.review == APPROVED
@@ -88,7 +88,7 @@ class PullRequest(NamedTuple):
 
 
 class PullRequestStatus(NamedTuple):
-    """The pull request of one agent's folder, as last fetched, and why it could not be refreshed."""
+    """The pull request of one agent's folder as last fetched, with the error if the latest fetch failed."""
 
     pull: PullRequest | None = None
     local_head: str = ""

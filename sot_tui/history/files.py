@@ -138,7 +138,10 @@ class TranscriptArchive:
             self.skipped[path] = error.strerror or "it cannot be read"
 
     def may_contain(self, file: TranscriptFile, needle: bytes) -> bool:
-        """Return False if a small file certainly does not contain `needle`. Faster than checking line by line."""
+        """Quickly check whether a transcript could contain `needle`, to avoid searching it line by line.
+
+        False means that it certainly does not. Large files are not checked, and always give True.
+        """
         if not needle or file.size > _SMALL_FILE_BYTES:
             return True
         try:

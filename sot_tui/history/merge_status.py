@@ -1,4 +1,4 @@
-"""Looks up a past turn in git: its project, other files that it changed, and whether they were merged.
+"""Asks git about an agent's past turn: its project, the files it changed, and whether they were merged.
 
 Git is queried once per folder and branch. A deleted branch counts as merged only if there is evidence of the merge.
 """

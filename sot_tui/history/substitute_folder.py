@@ -1,6 +1,6 @@
 """Provides a substitute working folder for resuming a conversation whose own folder cannot be used.
 
-sot-tui may not start agents in a folder that contains its state root, as `~` does.
+For example, agents may not start in `~`, or in any other folder that contains sot-tui's state folder.
 """
 
 from __future__ import annotations

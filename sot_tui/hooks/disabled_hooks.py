@@ -1,6 +1,6 @@
 """Finds settings that stop an agent from running its installed hooks, and suggests a fix for each.
 
-They may be user, project or administrator settings, as listed in the agent's table. Nothing is changed here. Unreadable
+They may be user, project or administrator settings, as listed in the agent's definition. Nothing is changed. Unreadable
 files are skipped, since the agent reports those itself.
 """
 
@@ -62,7 +62,10 @@ def _project_folders() -> list[str]:
 
 
 def _find_disabling_keys(home: CommHome, path: str, switches: tuple[tuple[str, object], ...]) -> list[str]:
-    """Return the keys of `switches` (dotted key to disabling value) that have that value in the settings file."""
+    """Return the keys in a settings file that are set to a value that disables hooks.
+
+    `switches` maps each dotted key to its disabling value.
+    """
     contents: object = None
     with suppress(SotError):
         contents = (

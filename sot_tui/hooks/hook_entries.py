@@ -55,7 +55,10 @@ def desired_hook_entries(settings: Settings, agent: str, *, notify: bool) -> tup
 
 
 def required_hook_entries(settings: Settings, agent: str, *, notify: bool) -> tuple[HookSpec, ...]:
-    """Return the hook entries that must be present: `desired_hook_entries` minus optional ones not installed."""
+    """Return the hook entries that a complete install must have.
+
+    These are the `desired_hook_entries`, except for optional ones that an existing install lacks.
+    """
     present = {entry.words for entry, _, _ in find_installed_entries(settings, agent)}
     excused = set(WITH_HOOKS[agent].optional_hooks) - present if present else set()
     return tuple(entry for entry in desired_hook_entries(settings, agent, notify=notify) if entry.words not in excused)
@@ -130,7 +133,7 @@ def find_missing_hook_entries(settings: Settings, agent: str, program: str, *, n
 
 
 def has_old_format_hooks(settings: Settings, agent: str, program: str, *, notify: bool = False) -> bool:
-    """Return whether the settings hold a complete set of our hooks in the older format 1, which still works."""
+    """Return whether the settings hold all of sot-tui's hooks in the older format (version 1), which still works."""
     older = dict(WITH_HOOKS[agent].newer_hooks)
     old_entries = [
         entry._replace(words=older.get(entry.words, entry.words))
@@ -147,7 +150,7 @@ def entries_to_settings(entries: Iterable[HookSpec], agent: str, program: str) -
 
 
 def find_installed_entries(settings: Settings, agent: str) -> list[tuple[HookSpec, str, str]]:
-    """Find our hook entries of any version in the settings. Returns (entry, quoted program, command) for each.
+    """Return (entry, quoted program, command) for each hook in the settings that any version of sot-tui installed.
 
     Raises RefusedError for malformed settings.
     """
@@ -217,7 +220,7 @@ def _build_hook_handler(entry: HookSpec, agent: str, program: str) -> Settings:
 
 
 def _without_notify_option(handler: Settings) -> Settings:
-    """Return one of our handlers with its `--notify` option removed."""
+    """Return a sot-tui hook handler with its `--notify` option removed."""
     command = str(handler["command"])
     if not command.endswith(_NOTIFY_SUFFIX):
         return handler
@@ -226,9 +229,9 @@ def _without_notify_option(handler: Settings) -> Settings:
 
 
 def _transform_hook_handlers(settings: Settings, keep: Any, is_ours: Any = None) -> dict[str, list[Any]]:
-    """Return the settings' hooks by event, with each of our handlers replaced by `keep(event, matcher, handler)`.
+    """Return the settings' hooks by event, with each sot-tui handler replaced by `keep(event, matcher, handler)`.
 
-    Handlers for which `keep` returns None are dropped, as is anything that this leaves empty. Pass `is_ours` to visit
+    A handler for which `keep` returns None is dropped, and so is any group or event left empty. Pass `is_ours` to visit
     other handlers too.
     """
     table = settings.get("hooks", {})
@@ -250,7 +253,10 @@ def _transform_hook_handlers(settings: Settings, keep: Any, is_ours: Any = None)
 
 
 def _transform_group_handlers(event: str, group: Any, keep: Any, is_ours: Any) -> Any:
-    """Apply `keep` to our hook handlers in one group that shares a matcher. Returns None if the group ends up empty."""
+    """Apply `keep` to sot-tui's handlers in one group of hooks that share a matcher.
+
+    Returns None if the group ends up empty.
+    """
     if not isinstance(group, dict) or not isinstance(handlers := group.get("hooks", []), list):
         raise RefusedError(f'its "hooks" have a group under "{event}" that is none')
     matcher = group.get("matcher", "")
@@ -285,7 +291,7 @@ def _parse_handler_subcommand(handler: Any) -> str:
 
 
 def _are_hook_arguments(arguments: str) -> bool:
-    """Return whether the arguments after `hook` are just an event name and our options, from any version."""
+    """Return whether the arguments after `hook` are just an event name and options that some sot-tui version writes."""
     arguments = arguments.removesuffix(_NOTIFY_SUFFIX)
     event, option, agent = (*arguments.split(" "), "", "")[:3]
     is_event_name = event.replace("-", "").isalpha() and event.isascii()

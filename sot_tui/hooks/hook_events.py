@@ -159,7 +159,10 @@ def record_turn_failure(home: CommHome, context: SessionIdentity, event: HookInp
 
 
 def record_heartbeat(home: CommHome, context: SessionIdentity, session: str, *, resumes: bool) -> None:
-    """Refresh a running turn's timestamp, without waiting for the lock. With `resumes`, also mark any dialog closed."""
+    """Refresh a running turn's timestamp in the registry, without waiting for the registry lock.
+
+    With `resumes`, also record that the agent's dialog has closed.
+    """
 
     def closes_dialog(entry: dict[str, Any]) -> bool:
         return resumes and entry.get("dialog") is not None

@@ -1,4 +1,4 @@
-"""Finds our hooks in an agent's settings files, so that hooks passed on its command line do not run twice."""
+"""Finds sot-tui's hooks in an agent's settings files, so that those passed on its command line do not run twice."""
 
 from __future__ import annotations
 
@@ -32,7 +32,10 @@ def find_installed_commands(
     folder: str,
     sources: tuple[str, ...] = SETTING_SOURCES,
 ) -> dict[HookSpec, str]:
-    """Map each of our hooks that is installed, in any version and with a runnable program, to its command."""
+    """Map each sot-tui hook in an agent's settings files to its command.
+
+    Hooks from any version count, but only if their program can be run.
+    """
     files = [("user", f"{table.config_folder(environ)}/{table.hooks_file}")]
     files += zip(SETTING_SOURCES[1:], (f"{folder}/{name}" for name in table.project_settings), strict=False)
     files += [("local", f"{settings.project_root(folder)}/{name}") for name in table.project_settings[1:]]

@@ -21,8 +21,8 @@ if TYPE_CHECKING:
 def watch_mail_signal(home: CommHome, state: Mapping[str, str], event: HookInput) -> dict[str, object]:
     """Create the file that signals new mail to a session, and return the hook output that makes the agent watch it.
 
-    After `/clear`, the new session inherits the old one's record of announced mail, and its flag for a turn that was
-    interrupted with Esc.
+    After `/clear`, the new session inherits two things from the old one: the record of which mail was announced, and
+    the flag for a turn that was interrupted with Esc.
     """
     signal_file = mail_signals.get_mail_signal_file(home, state, event.session)
     previous_session = signal_file.create(handle_links.find_ancestor_agent(home.procs.pid())[0])
@@ -59,9 +59,9 @@ def build_notice_output(event: HookInput) -> dict[str, object]:
 
 
 def _is_nested_agent(pid: int) -> bool:
-    """Return whether two different kinds of agent are among the ancestors of `pid`.
+    """Return whether one agent started another: two different kinds of agent are among the ancestors of `pid`.
 
-    This is needed because the identity check recognizes only the agents that the protocol names.
+    The usual check of a session's identity can miss this, because it knows only the agents that the protocol names.
     """
     kinds = set()
     for ancestor in processes.iter_ancestors(pid):

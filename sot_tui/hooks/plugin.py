@@ -77,7 +77,10 @@ def agent_version(home: CommHome, table: AgentDefinition, environ: Mapping[str, 
 
 
 def managed_setting(home: CommHome, table: AgentDefinition, environ: Mapping[str, str], key: str) -> tuple[str, object]:
-    """Return the path of the administrator's file that enables `key`, and the value; ("", None) if none does."""
+    """Return the path of the administrator's settings file that enables `key`, and the key's value in it.
+
+    Returns ("", None) if no such file enables it.
+    """
     from glob import glob  # noqa: PLC0415  (no hook needs it)
 
     cached = start_options.get_start_options(table).cached_policy

@@ -150,7 +150,10 @@ def _allows_settings_hooks(home: CommHome, table: AgentDefinition, environ: Mapp
 
 
 def _hooks_to_pass(home: CommHome, table: AgentDefinition, environ: Mapping[str, str], folder: str) -> list[HookSpec]:
-    """Return the hooks to pass on the command line, omitting those already installed under a different command."""
+    """Return the hooks to pass on the agent's command line.
+
+    A hook that is already installed with a different command is left out, because both copies would run.
+    """
     installed, executable = (
         installed_hooks.find_installed_commands(home, table, environ, folder, _setting_sources(table)),
         settings.quoted_executable(environ),

@@ -42,7 +42,7 @@ class SkillFileState(Enum):
 
 
 def install_path(environ: Mapping[str, str], agent: str, name: str) -> str:
-    """Return the install path of a skill, or of another file that the agent's table names."""
+    """Return the install path of a skill, or of another file that the agent's definition lists."""
     return f"{WITH_HOOKS[agent].config_folder(environ)}/{f'skills/{name}/SKILL.md' if name in SKILLS else name}"
 
 
@@ -68,7 +68,10 @@ def render_skill_file(name: str) -> bytes:
 
 
 def has_content_hash(path: str) -> bool:
-    """Return whether a file has our hash marker (seal), meaning that we wrote it, even if it was edited since."""
+    """Return whether a file has sot-tui's content hash (seal), which shows that sot-tui wrote it.
+
+    The hash need not match, so a file that was edited afterwards counts too.
+    """
     with suppress(OSError):
         if os.path.isfile(path):
             with open(path, "rb") as file:

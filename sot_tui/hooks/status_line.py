@@ -90,7 +90,7 @@ def without_status_line(current: dict[str, Any]) -> dict[str, Any]:
 def status_line_arguments(
     home: CommHome, table: AgentDefinition, environ: Mapping[str, str], folder: str, session: str = ""
 ) -> tuple[str, ...]:
-    """Return the agent's command-line options that enable our status line; none if that might hide the user's own."""
+    """Return the command-line options that enable sot-tui's status line; none if it might hide the user's own."""
     if not table.status_line or any(arg.startswith("--setting") for arg in table.start):
         return ()
     shared, local = table.project_settings

@@ -1,8 +1,8 @@
-"""Records the notices with which our Stop hook kept a turn from ending (`state/stop-feedback-<key>.jsonl`).
+"""Records the notices with which the Stop hook kept a turn going (`state/stop-feedback-<key>.jsonl`).
 
-A turn that is held open is still the same turn (WAK-15). The agent passes a notice on like a prompt and stores it among
-the prompts in its transcript, so this record is needed to tell them apart. It also counts how often the turn was held.
-It is cleared when the next turn starts.
+A turn that is kept going is still the same turn (WAK-15). But the agent stores each notice in its transcript as if it
+were a prompt, so this record is needed to tell notices from real prompts. The record also shows how often the turn was
+extended. It is cleared when the next turn starts.
 """
 
 from __future__ import annotations

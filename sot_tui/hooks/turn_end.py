@@ -249,7 +249,8 @@ def _check_for_unannounced_mail(home: CommHome, handle: str, session: str) -> _T
 def _prepare_to_extend_turn(home: CommHome, end: TurnEndEvent, notice: _TurnExtensionNotice) -> TurnExtended | None:
     """Prepare the notice and the state files that keep the turn going.
 
-    Returns None if the turn was extended before and the files cannot be written, since it could then never end.
+    Returns None if the turn was extended before and the files cannot be written. Without them the same notice would
+    repeat, and the turn would never end.
     """
     attempts = [scratch.stage_file(home, name, text) for name, text in notice.state_files] if end.session else []
     staged_files = tuple(staged for staged in attempts if staged is not None)

@@ -76,7 +76,7 @@ def find_turn_report_marker(
     """Return the last `SITREP` marker of the turn that is about to end.
 
     `last_message` is the agent's final message, which may not be in the transcript yet. `since` is the timestamp of the
-    turn's start, if known. `notices` are the notices that have held this turn.
+    turn's start, if known. `notices` are the messages with which the Stop hook has kept this turn going.
     """
     marker = find_last_report_marker(last_message)
     if marker is not None or not transcript:

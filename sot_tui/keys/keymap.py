@@ -26,7 +26,10 @@ def get_default_keys(action: UserAction) -> tuple[str, ...]:
 
 @cache
 def list_active_actions(context: KeyContext) -> tuple[UserAction, ...]:
-    """Return all actions whose keys work in a context. If two have the same key, it triggers the earlier one."""
+    """Return all actions whose keys work on a screen or dialog (`KeyContext`).
+
+    If two actions have the same key, the one listed first wins.
+    """
     own = table.actions_for_context(context)
     lists = table.actions_for_context(KeyContext.LISTS)
     if context in contexts.DIALOGS | contexts.TYPING:

@@ -1,7 +1,7 @@
-"""Tells the terminal around the dashboard whether an agent needs the user, so that its tab can show it.
+"""Tells the terminal that the dashboard runs in whether an agent needs the user, so that its tab can show it.
 
-Every terminal gets a title with the counts. Those that understand program status reports (OSC 7501) also get a state.
-The others ignore the report, so the terminal is not asked first.
+The title carries the counts of agents and messages. A program status report (OSC 7501) carries the state. Terminals
+that do not support the report ignore it, so it is sent without checking for support.
 """
 
 from __future__ import annotations
@@ -63,9 +63,10 @@ def build_tab_content(window_state: WindowState) -> TabContent:
 
 
 def choose_program_status(agents: Overview, *, sees_all_agents: bool) -> ProgramStatus:
-    """Return the status of the most urgent agent. `idle` is reported only if no agent is hidden by an outage.
+    """Return the status of the most urgent agent. `idle` is reported only if `sees_all_agents` is set.
 
-    A terminal may notify the user of each report, so the message for a need has no ages or counts of working agents.
+    A terminal may notify the user whenever the status changes. So while an agent needs the user, the message leaves out
+    details that keep changing: ages and the number of working agents.
     """
     first = next(iter(agents.entries.values()), None)  # the list is sorted by urgency
     if first is not None and first.why is not None:
@@ -91,7 +92,10 @@ def _encode_status(status: ProgramStatus) -> str:
 
 
 class TerminalTab:
-    """Sends title and status to the terminal when they change, and withdraws them while another program has it."""
+    """Sends the dashboard's title and status to the terminal whenever they change.
+
+    Both are withdrawn while the dashboard is suspended and another program uses the terminal.
+    """
 
     def __init__(self, write: Callable[[str], None], environ: Mapping[str, str]) -> None:
         self._write, self._environ = write, environ
@@ -101,7 +105,7 @@ class TerminalTab:
         """None while the dashboard does not have the terminal."""
 
     def show(self, content: TabContent) -> None:
-        """Send the parts that have changed. While the dashboard is suspended, they are kept for `take_over`."""
+        """Send the title or status if it has changed. While the dashboard is suspended, save them for `take_over`."""
         self._wanted = content
         if self._sent is None:
             return

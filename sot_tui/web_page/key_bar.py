@@ -31,7 +31,11 @@ _FIXED_KEYS = {
 
 
 def render_key_bar(config: Config) -> str:
-    """Return the buttons as HTML. The leave, next and menu keys follow the settings, and are omitted if unbound."""
+    """Return the on-screen key buttons as HTML.
+
+    Three buttons use keys from the user's settings, and are omitted if unbound: leave the agent's terminal, go to the
+    next agent that needs the user, and open the command palette.
+    """
     reserved, _ = reserved_keys.read_reserved_keys(config)
     keymap, _ = load_keymap(config)
     palette_keys = keymap.get_keys(table.find_action(KeyContext.EVERYWHERE, "command_palette"))

@@ -135,7 +135,7 @@ class AgentRun:
         self._typed_at = self.clock.monotonic()
 
     def matches_snapshot(self, revision: int, inputs: int) -> bool:
-        """Return whether there has been no output or input since a client's snapshot.
+        """Return whether the terminal has had no output or input since a client took its snapshot of the screen.
 
         Pending output is read first, because it may be the echo of a key that the user pressed.
         """
@@ -166,9 +166,10 @@ class AgentRun:
     # -- loop steps ----------------------------------------------------------------------------------------------------
 
     def read_output(self, *, unseen: bool = False) -> bool:
-        """Read the agent's output. Return True if it was held back instead of passed to the terminal emulator.
+        """Read the agent's output and queue it for the terminal emulator.
 
-        Output is held back only if `unseen` is set, which means that nobody is viewing the terminal.
+        If nobody is viewing the terminal (`unseen`), output that only draws on the screen may be held back for later.
+        Returns True in that case.
         """
         data = self.child.read(once=unseen)
         now = self.clock.monotonic()

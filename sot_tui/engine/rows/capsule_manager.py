@@ -70,7 +70,10 @@ class ManagedTerminal:
 
 
 class CapsuleManager:
-    """Base class of `RowManager` that manages capsule processes. It never adds, saves or removes a terminal."""
+    """Base class of `RowManager` that manages the processes that host agent terminals (capsules).
+
+    It never adds, saves or removes a terminal.
+    """
 
     def __init__(
         self,
@@ -83,7 +86,10 @@ class CapsuleManager:
         log: Callable[[str, bool], None],
         crash_pauses: tuple[float, ...],
     ) -> None:
-        """`blocking` runs a disk operation in a thread. `starting` runs the start of a terminal host process in one."""
+        """`blocking` and `starting` both run a function in a thread.
+
+        `blocking` is for disk operations, and `starting` is for starting a terminal host process.
+        """
         self._crash_pauses = crash_pauses
         self.end_secs = STOP_TIMEOUT_SECS
         """Timeout for stopping a run."""
@@ -286,7 +292,7 @@ class CapsuleManager:
     async def _apply_run_record(self, managed: ManagedTerminal) -> bool:
         """Update an agent terminal's state from its `run.json`. Return True if the agent must not be restarted.
 
-        It must not be if it has ended, another implementation started it, or the file is unreadable.
+        That is the case if the agent has ended, another implementation started it, or the file is unreadable.
         """
         row = managed.row
         folder = paths.row_folder(self._environ, row.id)
@@ -376,7 +382,7 @@ class CapsuleManager:
     async def _has_capsule_exited(self, managed: ManagedTerminal) -> bool:
         """Return whether a terminal's host process has exited.
 
-        It holds the terminal's lock file for as long as it lives.
+        The lock file tells, because the process holds the terminal's lock for as long as it lives.
         """
         folder = self._terminal_folder(managed)
         if await self._blocking(lambda: capsule_start.is_row_locked(self._home.disk, folder)):

@@ -52,9 +52,8 @@ class CapsuleListenFailure(NamedTuple):
 def listen(disk: Disk, row: str) -> tuple[socket.socket, str] | CapsuleListenFailure:
     """Create a terminal host process's listening socket, and return it with its path.
 
-    The caller holds the terminal's lock.
-
-    An existing socket file is replaced: the lock was free, so the process that created the file is gone.
+    The caller must hold the terminal's lock. An existing socket file is replaced: since the caller got the lock, the
+    process that created the file is gone.
     """
     path = paths.capsule_socket_path(row)
     folder = os.path.dirname(path)

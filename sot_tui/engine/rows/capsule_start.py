@@ -72,7 +72,7 @@ def initial_terminal_size(size: tuple[int, int] | None) -> tuple[int, int]:
 
 
 def start(disk: Disk, request: CapsuleStartRequest) -> CapsuleStarted | CapsuleStartFailure:
-    """Start a terminal host process and wait for its report, blocking for at most `START_SECS`."""
+    """Start a terminal host process, and block for at most `START_SECS` until it reports success or failure."""
     program = f"{os.path.dirname(os.path.abspath(sys.executable))}/{processes.CAPSULE_PROGRAM}"
     flags = ["--run", request.run, "--cols", str(request.columns), "--lines", str(request.lines)]
     flags += ["--resume"] if request.resumes else []

@@ -77,9 +77,9 @@ class QueuedEmulator:
         self.lag += len(data)
 
     def defer_output(self, data: bytes, now: float) -> bool:
-        """Hold back output that only draws on the screen until `feed_deferred_output`. Return whether it was held back.
+        """Hold back output until `feed_deferred_output` is called, and return whether it was held back.
 
-        At most one batch is held.
+        Only output that does nothing but draw on the screen is held back, and at most `BATCH_BYTES` of it.
         """
         if self._queue or self.lag + len(data) > BATCH_BYTES or not self._model.is_output_drawing_only(data):
             return False

@@ -139,7 +139,7 @@ def plan_launch(
 ) -> LaunchPlan:
     """Work out how to start an agent, without writing anything. Raises AgentUnavailable.
 
-    With `resumes`, the terminal's previous conversation is continued, or a new one is started if that was empty.
+    With `resumes`, the agent continues the terminal's previous conversation, unless that conversation is empty.
     """
     known = custom_agents.load_agent_definitions(home.disk, environ)
     table = known.tables.get(row.agent)
@@ -272,7 +272,10 @@ def available_agents(known: custom_agents.LoadedAgents, environ: Mapping[str, st
 def _select_conversation(
     home: CommHome, row: Row, table: AgentDefinition, agent_env: dict[str, str], row_folder: str
 ) -> str:
-    """Return the id of the conversation to resume, or "", and point `agent_env` at the folder that stores it."""
+    """Return the id of the conversation to resume, or "" if there is none.
+
+    Also changes `agent_env` to point at the folder that stores the conversation.
+    """
     if row.past:
         if not any("{id}" in word for word in (table.fork if row.past.fork else table.resume)):
             raise AgentUnavailable(f"your {table.key}.toml has no {{id}} in {'fork' if row.past.fork else 'resume'}")

@@ -130,7 +130,7 @@ def build_terminal_spec(planned: spawning.SpawnPlan, request: CreateRow) -> NewT
 
 
 def list_folder_completions(environ: Mapping[str, str], fleet: Fleet, prefix: str) -> FolderSuggestions:
-    """Return the folder completions for a typed path, with the accounts and agents to choose from.
+    """Return the choices for the form that starts an agent: completions of a typed path, accounts and agents.
 
     Recent projects that have no agent terminal (row) are included too.
     """

@@ -93,14 +93,15 @@ class Row:
 
     @property
     def started_at(self) -> float:
-        """When the current run started, as its id records; 0 if there is no such id."""
+        """The time at which the agent was last started, decoded from its run id; 0 if the id holds no time."""
         match = re.match(r"([0-9a-f]{8})-([0-9a-f]{4})-7", self.run)
         return int(match[1] + match[2], 16) / 1000 if match else 0.0
 
     def is_obsolete_side_shell(self, ids: Container[str]) -> bool:
         """Return whether this is a shell that was opened next to an agent and is no longer needed.
 
-        That is the case if the shell has stopped, or the agent's terminal id is not in `ids`.
+        That is the case if the shell has stopped or the agent's terminal is gone. `ids` are the existing terminals'
+        ids.
         """
         is_orphan = not self.beside.startswith("/") and self.beside not in ids
         return bool(self.beside) and (is_orphan or self.phase in FINAL_PHASES or self.phase is TerminalPhase.STOPPED)

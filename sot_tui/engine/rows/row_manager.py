@@ -95,7 +95,7 @@ class RowManager(CapsuleManager):
     async def load(self) -> None:
         """Load the saved agent terminals.
 
-        Their mail addresses are reserved immediately, before it is known which of the agents are still running.
+        Their mail addresses are reserved at once, without waiting to learn which agents are still running.
         """
         rows, errors = await self._blocking(self._store.load)
         for error in errors:
@@ -170,9 +170,9 @@ class RowManager(CapsuleManager):
         return "" if any(other.agent_handle == name for other in others) else name
 
     def find_handle_holder(self, handle: str) -> str:
-        """Return the id of the agent terminal (row) that uses a mail address, or "" (docs/reference/socket.md).
+        """Return the id of the agent terminal that uses a mail address, or "" (docs/reference/socket.md).
 
-        A loaded row that has not been polled yet is included, because its session may still be running.
+        A terminal that was loaded from disk but not polled yet counts too, because its agent may still be running.
         """
         for managed in self._rows.values():
             if managed.row.phase not in FINAL_PHASES and handle and self.row_handle(managed.row) == handle:
@@ -518,7 +518,10 @@ class RowManager(CapsuleManager):
         managed.row = replace(managed.row, **changes)
 
     async def _read_identity_files(self) -> None:
-        """Reread the identity files, except those of agents that have declared an address, which overrides them."""
+        """Reread the files that store the agents' mail addresses (identity files).
+
+        Agents that have declared an address are skipped, because a declared address overrides the file.
+        """
         if ids := [row_id for row_id, managed in self._rows.items() if not managed.row.agent_handle]:
             handles = await self._blocking(
                 lambda: row_handles.read_identity_file_addresses(self._home, self.engine_info, ids)

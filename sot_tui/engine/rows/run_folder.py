@@ -144,7 +144,7 @@ def _parse_run_record(fields: dict[str, Any]) -> RunRecord:
 
 
 def mark_run_end_reported(disk: Disk, row: str, ended: RunRecord) -> bool:
-    """Record that an agent's exit has been reported. Return True unless that was already recorded.
+    """Record on disk that an agent's exit has been reported. Return False if that was already recorded.
 
     Each engine finds the ended agents again at startup, and uses this to avoid repeating the report. If the record
     cannot be written, the exit is reported again rather than lost.
@@ -241,7 +241,7 @@ class RunFolderWriter:
         )
 
     def prune_old_runs(self) -> None:
-        """Remove all but the newest `RUNS_KEPT` runs. An agent run that cannot be removed is retried next time."""
+        """Remove the folders of all but the agent's newest `RUNS_KEPT` runs. A failed removal is retried next time."""
         with suppress(OSError):
             runs = sorted(filter(RUN_ID.fullmatch, self.disk.listdir(f"{self.row}/voyages")), reverse=True)
             for run in [run for run in runs if run != self._run][RUNS_KEPT - 1 :]:

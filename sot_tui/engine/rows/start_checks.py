@@ -78,7 +78,7 @@ def validate_new_terminal(
 
 
 def find_ended_terminal(existing: Iterable[Row], root: str) -> Row | None:
-    """Return the project's terminal (row) if its agent has ended, in which case a new one may replace it."""
+    """Return the project's existing terminal if its agent has ended, so that a new terminal may replace it."""
     ended = (row for row in existing if row.phase in FINAL_PHASES and not row.beside)
     return next((row for row in ended if os.path.realpath(row.root) == os.path.realpath(root)), None)
 
@@ -111,8 +111,8 @@ def _resolve_address_conflict(
 ) -> Row | TerminalRequestRefused:
     """Keep a new agent from taking another agent's generated mail address (handle).
 
-    Returns the terminal, with a different address if needed, or a refusal. The check belongs here because this is the
-    only step that concurrent starts go through one at a time.
+    Returns the terminal, with a different address if needed, or a refusal. The check is part of validation because that
+    is the only step in which concurrent starts take turns.
     """
     tiers = [names.derive_handle(os.path.realpath(row.root), raw_host, tier) for tier in names.TIERS]
     if row.agent_name in tiers and any(row.agent_name in {other.agent_name, other.agent_handle} for other in others):

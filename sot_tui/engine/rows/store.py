@@ -168,7 +168,10 @@ def format_terminal_record(row: Row, other_tables: str = "") -> str:
 
 
 def extract_other_toml_tables(text: str) -> str:
-    """Return the TOML tables that other programs wrote, verbatim. One named like a key of sot-tui's is dropped."""
+    """Return, verbatim, the TOML tables that other programs wrote in a terminal's file.
+
+    A table that has the same name as one of sot-tui's keys is left out.
+    """
     ours = config.parse_toml(format_terminal_record(Row("", "", "", "", 0)))
     lines: list[str] = []
     is_other_table, depth = False, 0
@@ -182,10 +185,10 @@ def extract_other_toml_tables(text: str) -> str:
 
 
 def resolve_duplicate_addresses(rows: list[Row], registered: Mapping[str, str]) -> list[Row]:
-    """If several agent terminals (rows) claim one mail address (handle), let only the registered one keep it.
+    """If several agent terminals claim one mail address (handle), let only the registered one keep it.
 
-    `registered` maps each handle on this host to its row id in the registry. If it names none of the rows, they all
-    lose the handle, because its owner is unknown.
+    `registered` maps each address on this host to its terminal id in the registry. If the registry names none of the
+    rival terminals, they all lose the address, because its owner is unknown.
     """
     declared: dict[str, list[Row]] = {}
     for row in rows:

@@ -57,7 +57,7 @@ class EngineConnection:
         readonly: bool = False,
         why_not_user: Callable[[CommHome, int], str] | None = None,
     ) -> None:
-        """Tests pass `why_not_user` to replace the check that a window's process belongs to the user."""
+        """`why_not_user` is for tests. It replaces the check that the user, not an agent, started a dashboard."""
         self._home, self._environ, self._readonly, self._why_not_user = home, environ, readonly, why_not_user
         self.fleet = Fleet(home=home.path)
         """The newest fleet. It is replaced only between callbacks of the UI loop, never during one."""
@@ -145,11 +145,14 @@ class EngineConnection:
         await self.close()
 
     def now(self) -> float:
-        """Return the current time, for computing ages."""
+        """Return the current time, against which callers compute how long ago something happened."""
         return self._home.clock.now()
 
     def listen(self, changed: Callable[[], None]) -> Callable[[], None]:
-        """Call `changed` after visible changes, which may be coalesced. Return a function that unsubscribes."""
+        """Call `changed` when the agents' state visibly changes. Return a function that unsubscribes.
+
+        Several changes may result in one call.
+        """
         self._listeners.append(changed)
         return lambda: self._listeners.remove(changed)
 

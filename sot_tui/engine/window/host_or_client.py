@@ -39,7 +39,10 @@ RECONNECT_SECS = 1.0
 
 
 class EngineProvider:
-    """Provides one window with an engine until `closed` is set. Each new engine is passed to `use`."""
+    """Keeps one dashboard window supplied with an engine, either in this process or over a socket.
+
+    It calls `use` with each new engine, until the `closed` event is set.
+    """
 
     def __init__(
         self,

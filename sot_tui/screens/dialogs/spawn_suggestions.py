@@ -68,7 +68,7 @@ class StartFormSuggestions:
         self._autocompletes: dict[str, Autocomplete] = {}
 
     def attach_to_fields(self) -> None:
-        """Connect the fields to their lists. Call it once the dialog is mounted."""
+        """Connect the form's text fields to their suggestion lists. Call it once the dialog is mounted."""
         for name, list_name in _LIST_OF_FIELD.items():
             field = self._field(name)
             field.intercepted_keys = frozenset({"tab", "enter", "up", "down"})
@@ -89,7 +89,7 @@ class StartFormSuggestions:
 
     @property
     def is_up_to_date(self) -> bool:
-        """Whether `folders` describes the folder that is in the form now."""
+        """Whether the fetched completions (`folders`) are for the path that is now in the folder field."""
         return self.listed_path == self._form.folder
 
     def clear(self) -> None:
@@ -113,7 +113,7 @@ class StartFormSuggestions:
             self._on_folders_loaded()
 
     def load_branches_in_background(self) -> None:
-        """Fetch the branches of the listed project, unless they have been requested already."""
+        """Fetch the branches of the project in the folder field, unless they have been requested already."""
         if self.folders.in_git and self.folders.project != self._branches_project:
             self._branches_project = self.folders.project
             self._start_worker(partial(self._load_branches, self.folders.project), "branches", exclusive=True)
@@ -152,7 +152,10 @@ class StartFormSuggestions:
         return [] if matches == [typed] else matches
 
     def _suggest_bases(self) -> list[str]:
-        """Return the branches that contain the typed text, led by an exact match or else by the default."""
+        """Return the branches that contain the typed text.
+
+        An exact match comes first, or the default branch if nothing is typed.
+        """
         typed = self._form.base.strip()
         matches = [name for name in self._branches.names if typed.lower() in name.lower()]
         matches.sort(key=lambda name: name != (typed or self._branches.default))
@@ -179,7 +182,7 @@ class StartFormSuggestions:
         return suggestion
 
     def complete(self) -> None:
-        """Accept the selected suggestion once the list has loaded or, if there is none, move to the next field."""
+        """Accept the selected suggestion, waiting for the list to load. With no suggestion, move to the next field."""
         self._start_worker(self._complete, OPENING)
 
     async def _complete(self) -> None:

@@ -1,7 +1,7 @@
-"""What all confirmations share: `y` and `n`, buttons that name those keys, and arrow keys that move between buttons.
+"""Shared behavior of confirmation dialogs: `y` and `n`, buttons that show those keys, and arrow key navigation.
 
-`y` is also a letter, and text meant for an agent may land in the list, where `x` or `M` opens a confirmation. So `y`
-confirms only if it looks like an answer to the question rather than part of a word.
+The user may type text meant for an agent while the agent list has focus. An `x` or `M` in that text opens a
+confirmation, and a later `y` would accept it. So `y` confirms only if it looks like an answer, not part of a word.
 """
 
 from __future__ import annotations
@@ -52,7 +52,11 @@ class ConfirmationButton(Button):
         self.update_label()
 
     def update_label(self) -> None:
-        """Show the key in effect. While a text field would take it, show padding instead, so that no button moves."""
+        """Show the action's current key in the label.
+
+        While a text field has focus, a letter key would be typed into it. The key is then replaced by padding, so that
+        the buttons do not move.
+        """
         screen = self.screen if self.is_attached else None
         if not isinstance(screen, Dialog):
             return  # the dialog is closing
@@ -77,7 +81,7 @@ class YesNoDialog(Dialog[T]):
         self._delayed_yes: Timer | None = None
 
     def before_key(self, event: Key) -> None:
-        """Record what tells typed text from an answer."""
+        """Record when letters are typed, so that a `y` in the middle of a word is not taken as confirmation."""
         if self._delayed_yes is not None:
             self._delayed_yes.stop()
             self._delayed_yes, self._stray_text_at = None, event.time
@@ -89,7 +93,7 @@ class YesNoDialog(Dialog[T]):
                 self._stray_text_at = event.time
 
     async def action_act(self, name: str, key: str = "") -> None:
-        """Run an action, but confirm by a letter key only if the letter cannot be part of typed text."""
+        """Run an action. If a letter key confirms but may be part of typed text, wait briefly or ask for it again."""
         state = self.window_state
         if name != "confirm" or state.typed_at != self._letter_at or self.refusal_reason(name):
             await super().action_act(name, key)
@@ -120,7 +124,7 @@ class YesNoDialog(Dialog[T]):
             frame.border_subtitle = Content(text) if text else None
 
     def update_key_line(self) -> None:
-        """Update the buttons too: the keys that they name, and their padding, which goes if they do not fit."""
+        """Update the key hints and the keys in the button labels. Remove the buttons' padding if they do not fit."""
         super().update_key_line()
         keyed = list(self.query(ConfirmationButton)) if self.is_open else []
         for button in keyed:

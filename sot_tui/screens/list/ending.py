@@ -55,7 +55,10 @@ def _look_up(window_state: WindowState, entry: AgentListEntry) -> _AgentToEnd:
 async def end_agents(
     screen: BaseScreen[None], entries: Sequence[AgentListEntry], why_not: Callable[[AgentListEntry], str]
 ) -> None:
-    """Ask once, and then end or remove the agents. Those for which `why_not` gives a reason are listed as skipped."""
+    """Ask for one confirmation, then end or remove the agents.
+
+    An agent for which `why_not` returns a reason is left alone, and the dialog lists it as skipped.
+    """
     window_state = screen.window_state
     agents = [_look_up(window_state, entry) for entry in entries if not why_not(entry)]
     skipped = [("Skipped", reason) for reason in map(why_not, entries) if reason]
@@ -74,7 +77,7 @@ async def end_agents(
 
 
 async def _end_and_report(window_state: WindowState, agents: Sequence[_AgentToEnd], *, remove: bool) -> None:
-    """End the agents, and unmark those that ended. One failure does not stop the others."""
+    """End the agents, unmark them in the list and report the result. One failure does not stop the rest."""
     ended, errors = [], []
     shells = [agent for agent in agents if agent.terminal and agent.terminal.beside]
     # Side shells go first, because ending their agent would remove them.
@@ -122,7 +125,10 @@ def _describe_one(agent: _AgentToEnd) -> list[tuple[str, str]]:
 
 
 def _describe_several(agents: Sequence[_AgentToEnd]) -> list[tuple[str, str]]:
-    """Return the effects, and then one item for each agent, so that a long list does not push the effects away."""
+    """Return the confirmation's (label, text) lines for several agents.
+
+    The effects of ending and removing come before the agents, so that a long list cannot push them out of view.
+    """
     running = sum(agent.is_running for agent in agents)
     facts = []
     if running:
@@ -145,7 +151,10 @@ def _describe_several(agents: Sequence[_AgentToEnd]) -> list[tuple[str, str]]:
 
 
 def _describe_folder(agent: _AgentToEnd) -> str:
-    """Name the agent's folder, branch and uncommitted files. Git's status may be old, so never say there are none."""
+    """Describe the branch and files that stay on disk after the agent ends, and name their folder.
+
+    The text never claims that everything is committed, because the git status may be out of date.
+    """
     fleet, entry = agent.machine.fleet, agent.entry
     git = status_text.find_git_status(fleet, entry)
     folder = (git and git.top) or status_text.find_agent_folder(fleet, entry)

@@ -11,7 +11,7 @@ if TYPE_CHECKING:
 
 
 class ListedAgent(NamedTuple):
-    """What the choice of the next agent depends on."""
+    """One entry of the agent list, reduced to the fields that `choose_next_agent` needs."""
 
     key: str
     needs_user: bool
@@ -20,7 +20,7 @@ class ListedAgent(NamedTuple):
 
 
 class NextAgentChoice(NamedTuple):
-    """The agent to select, and the questions that the user has skipped on the way there."""
+    """The agent to select next, and the agents whose questions the user has skipped so far."""
 
     key: str = ""
     """Empty if no agent needs the user."""
@@ -28,9 +28,9 @@ class NextAgentChoice(NamedTuple):
 
 
 def choose_next_agent(agents: Sequence[ListedAgent], selected: str, skipped: frozenset[ListedAgent]) -> NextAgentChoice:
-    """Choose an open question that has not been skipped or, failing that, the next other agent that needs the user.
+    """Choose the next agent with a question that the user has not skipped, or else another that needs the user.
 
-    Skipped questions come up again after the end of the list, so repeating the choice visits every such agent.
+    Skipped questions come up again after the end of the list, so repeated calls visit every agent that needs the user.
     """
     start = next((index + 1 for index, agent in enumerate(agents) if agent.key == selected), 0)
     is_on_question = start > 0 and agents[start - 1].asking_since is not None

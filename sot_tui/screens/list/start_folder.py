@@ -1,7 +1,7 @@
 """Chooses the machine and folder that the "Start an agent" form proposes.
 
-The selection also moves by itself: at startup, after an answer, and when its agent is removed. Such a move must not
-change the project, or an agent would be started in the wrong repository.
+It follows the agent that the user last chose, because the list's selection also moves by itself: at startup, after an
+answer, and when the selected agent is removed. Following such a move could start an agent in the wrong repository.
 """
 
 from __future__ import annotations
@@ -41,9 +41,10 @@ def choose_start_folder(
 
 
 def _may_replace_working_folder(window_state: WindowState, entry: AgentListEntry | None) -> bool:
-    """Return whether the dashboard's working folder names no project other than this agent's.
+    """Return whether the form may propose this agent's folder instead of the dashboard's working folder.
 
-    That is so in a folder above the agent's, such as the home folder, and if only another machine is shown.
+    It may if the working folder contains the agent's folder, as the home folder usually does, or if the dashboard shows
+    only another machine.
     """
     if entry is None or entry.machine:
         return bool(window_state.only_machine)
