@@ -81,10 +81,10 @@ def _ignore_signal(*_: object) -> None:
 
 
 class TerminalOutput:
-    """The file that Textual's writer thread writes to. It drops output if the terminal is closed or the shell has it.
+    """The file that Textual's writer thread writes to.
 
-    It is unbuffered and avoids `sys.stderr`, because a thread that is blocked in `sys.stderr` holds a lock that the
-    interpreter needs to exit.
+    It drops output if the terminal is closed or the dashboard is a background job. It is unbuffered and avoids
+    `sys.stderr`, because a thread that is blocked in `sys.stderr` holds a lock that the interpreter needs to exit.
     """
 
     def __init__(self, descriptor: int, encoding: str, on_drained: Callable[[], None]) -> None:
@@ -170,7 +170,7 @@ class KeyParser(XTermParser):
 
 
 def _cursor_report_to_key(message: Message) -> Message:
-    """While typing to an agent, read a cursor position report as the key with the same bytes (Shift+F3)."""
+    """Turn a cursor position report into Shift+F3 while the user types to an agent. Both have the same bytes."""
     if isinstance(message, events.CursorPosition) and message.y == 0 and message.x > 0:
         key = key_values.parse_sequence(f"\x1b[1;{message.x + 1}R")
         if key is not None:
@@ -244,7 +244,7 @@ class TerminalDriver(LinuxDriver):
             self._key_thread.join()
 
     def disable_input(self) -> None:
-        """Stop reading keys, and discard pending input unless it belongs to the shell."""
+        """Stop reading keys. Discard pending input, unless the dashboard is in the background and it is the shell's."""
         if not _is_background_job(self.fileno):
             super().disable_input()
 

@@ -150,19 +150,19 @@ class WindowState(_PerMachineState):
 
     @property
     def local(self) -> WindowState:
-        """The state of the dashboard's own machine."""
+        """The `WindowState` of the machine that runs the dashboard."""
         return self.machines[""]
 
     def for_entry(self, entry: AgentListEntry | None) -> WindowState:
-        """Return the state of the machine that a listed agent runs on. Without an agent, the window's main machine."""
+        """Return the `WindowState` of the machine that a listed agent runs on; for None, the window's main machine."""
         name = entry.machine if entry else self.only_machine
         return self.machines.get(name) or self._removed_machines[name]
 
     def resolve_key(self, key: str) -> tuple[WindowState | None, str]:
-        """Split an agent list key into its machine's state (None if removed) and the key that this machine uses.
+        """Split an agent list key into its machine's `WindowState` and the key without the machine prefix.
 
-        When called on a remote machine's state, it resolves every key to that machine. The key may have come from that
-        machine, which is not trusted to refer to others.
+        The state is None if that machine has been removed. When called on a remote machine's state, it resolves every
+        key to that machine: the key may have come from that machine, which is not trusted to refer to others.
         """
         machine, own_key = split_key(key)
         if self.machine:
@@ -170,7 +170,7 @@ class WindowState(_PerMachineState):
         return self.machines.get(machine), own_key
 
     def prefix_with_machine(self, title: str) -> str:
-        """Return a dialog's title, preceded by this machine's name unless it is the dashboard's own."""
+        """Return a dialog's title, preceded by the machine's name if this state belongs to a remote machine."""
         return f"On {self.machine}: {title}" if self.machine else title
 
     def qualify_key(self, key: str) -> str:
@@ -190,7 +190,10 @@ class WindowState(_PerMachineState):
         return self.clicked_at == self.typed_at
 
     def now(self) -> float:
-        """Return the time on this machine's clock, used for its agents' ages. It stops while the machine is offline."""
+        """Return the time on the clock of this state's machine, for the ages of its agents.
+
+        The time stands still while that machine is offline.
+        """
         return self.outage.since_there if self.outage else self.client.now()
 
     def clock(self) -> float:
@@ -263,7 +266,7 @@ class WindowState(_PerMachineState):
         self.sync_marks()
 
     def sync_marks(self) -> None:
-        """Save the marks that this window put on agents in the background, and load those from other windows."""
+        """In the background, save this window's marks on agents (such as pins) and load those of other windows."""
         if self.marks_file is not None and (self._saving is None or self._saving.done()):
             self._saving = asyncio.create_task(self._save_and_load_marks(self.marks_file))
 
@@ -293,7 +296,7 @@ class WindowState(_PerMachineState):
             await self._saving
 
     def open_draft(self, fresh: Draft) -> Draft:
-        """Return the existing draft for the same machine and slot as `fresh`. Otherwise add and return `fresh`."""
+        """Return the existing draft with the same machine and `slot` as `fresh`; if none, add and return `fresh`."""
         fresh.slot = qualify_key(self.machine, fresh.slot or "new") if self.machine else fresh.slot
         return self.drafts.open(fresh)
 
@@ -351,7 +354,7 @@ class WindowState(_PerMachineState):
     def current_status_message(self, *, in_list: bool, ignored: CommandOutcome | None = None) -> CommandOutcome | None:
         """Return the status message to show: a recent result, an engine error, the merge queue or a setup hint.
 
-        `ignored` is a result that does not concern the screen which asks.
+        `ignored` is a command result that the calling screen does not want to show.
         """
         is_recent = self.last_outcome is not None and 0 <= self.clock() - self.last_outcome_at < MESSAGE_SECS
         if is_recent and self.last_outcome is not ignored:

@@ -1,8 +1,9 @@
 """Walks a process's ancestors to find the agents above it and the agent terminal (row) that it runs in.
 
-The walk ends at a row's host process (its capsule) or at the root of the process tree. A process with two agents
-(claude or codex) above it may not use an address (SUB-03). If its identity names a row, that row's capsule must be an
-ancestor (ROW-01). An incomplete walk means refusal (SUB-07). `analyze_ancestry` is pure, and the rest only reads.
+The walk ends at the process that hosts a terminal (`sot-capsule`), or at the root of the process tree. A process with
+two agents (claude or codex) above it may not use an address (SUB-03). If it claims to run in a terminal, that
+terminal's host process must be an ancestor (ROW-01). If the walk cannot be completed, the process is refused (SUB-07).
+`analyze_ancestry` is pure, and the rest only reads.
 """
 
 from __future__ import annotations
@@ -179,7 +180,8 @@ def _is_capsule_of_row(args: Sequence[str], row: str) -> bool:
 def read_ancestors(home: CommHome, pid: int) -> AncestorChain:
     """Read the ancestors of `pid` for an identity check.
 
-    Stops at a process whose command line is `!end`, or at a `sot-capsule` process that adopted an orphan (ROW-06).
+    Stops early at a process whose command line is `!end`, which the protocol treats as the root of the tree. Also stops
+    at a terminal's host process (`sot-capsule`) that adopted an orphan (ROW-06).
     """
     return _walk_ancestors(home, pid)
 
@@ -196,8 +198,8 @@ def read_process_and_ancestors(home: CommHome, pid: int) -> AncestorChain:
 def non_user_reason(home: CommHome, pid: int) -> str:
     """Return why the process `pid` may not act as the user; empty if it may.
 
-    Agents are recognized by name (SUB-06), and an incomplete walk means refusal (SUB-07). A process under an agent or
-    inside a terminal's capsule acts for that session, not for the user.
+    A process that descends from an agent, or runs in an agent terminal, acts for that session and not for the user.
+    Agents are recognized by name (SUB-06). A process whose ancestors cannot all be read is refused (SUB-07).
     """
     walk = read_process_and_ancestors(home, pid)
     analysis = analyze_ancestry(walk, "")

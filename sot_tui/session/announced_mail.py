@@ -1,7 +1,7 @@
 """Tracks which mail a session has been notified of, so that each batch is announced only once.
 
-All notification channels share the end-of-turn check's file `state/mail-<session>.tick`, which holds the inbox length
-at the last notice. A notifier first claims the batch under a lock.
+The file `state/mail-<session>.tick` holds the inbox length at the last notice. The end-of-turn hook and every other way
+of notifying a session share it. Each claims a batch of mail under a lock before announcing it.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Adjusts the environment of commands and hooks that Codex runs, and limits what they may start.
 
-On Codex's shared server, commands and hooks inherit the environment of the process that started the server. That
-environment may belong to another session's terminal (row). A session on the shared server is therefore identified only
-by its thread id, and gets its own identity file when it joins.
+Several Codex sessions can share one server process. Their commands and hooks inherit the environment of whichever
+process started that server, which may belong to another session's terminal (row). Such a session is therefore
+identified only by its Codex thread id, and gets its own identity file when it registers an address.
 """
 
 from __future__ import annotations

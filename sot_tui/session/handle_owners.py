@@ -50,9 +50,10 @@ class AddressOwnership:
         return next((root for root in self._owner_roots(snapshot, handle) if root != self.project.root), "")
 
     def find_inbox_sharer(self, snapshot: Registry, handle: str) -> str | None:
-        """Return an address in use that would share its inbox file with a new `handle`, on a disk that ignores case.
+        """Return an address in use whose inbox file a new `handle` would share, or None if there is none.
 
-        An address is in use if it is registered, or reserved by another project.
+        That happens on a case-insensitive disk, if the two differ only in letter case. An address is in use if it is
+        registered, or reserved by another project.
         """
         if snapshot.entry(handle) is not None:
             return None

@@ -1,9 +1,9 @@
 """Works out who this process is: its project, its agent terminal (row) and its address (handle).
 
 To use an address, a process needs an identity file (self file) that names this project, and at most one agent among its
-ancestors (SUB-03). To use an agent terminal's address, it must run in that terminal (ROW-01). The checks fail closed:
-an unreadable identity file or ancestry means refusal, and an address that the registry assigns to another terminal is
-not used. This module never sends a message or registers an address.
+ancestors (SUB-03). To use an agent terminal's address, it must run in that terminal (ROW-01). The checks fail closed: a
+process is refused if its identity file or ancestors cannot be read, and an address that the registry assigns to another
+terminal is not used. This module never sends a message or registers an address.
 """
 
 from __future__ import annotations
@@ -129,8 +129,8 @@ def resolve_identity(
 ) -> SessionIdentity:
     """Resolve this process's identity, creating the message folder if it is missing.
 
-    A refused process creates and reads nothing. With `rebind`, a process in a terminal gets its address (handle) even
-    if another terminal holds it, because its join will take the handle back.
+    If the process may not act as a session, nothing is created or read. `rebind` is for a caller that is about to
+    register again: a process in a terminal then gets its stored address (handle) even if another terminal holds it.
 
     Raises UnreadableError if the message folder cannot be created or the identity file cannot be read, UsageError for
     an invalid environment variable, and RefusedError if the machine has no name.
@@ -326,7 +326,8 @@ def shared_self_file_path(home: CommHome, environ: Mapping[str, str], host: str,
 def _parse_terminal_id_from_file_name(file: str, host: str) -> str:
     """Return the terminal (row) id in an identity file's name, `<host>__<id>.txt`. `nopane` means none (ROW-02).
 
-    A name with another host counts too: any process that claims a row must be verified to run in it.
+    The id is returned even if `<host>` is another machine, because any process that claims a terminal must be verified
+    to run in it.
     """
     if not file.endswith(".txt"):
         return ""
@@ -336,9 +337,9 @@ def _parse_terminal_id_from_file_name(file: str, host: str) -> str:
 
 
 def _load_self_file(home: CommHome, slot: SelfFile, raw_host: str, project: Project) -> SelfFile:
-    """Return `slot` with the contents of its identity (self) file filled in.
+    """Read the identity (self) file that `slot` locates, and return `slot` with the contents filled in.
 
-    If the file is missing, a legacy file named after the raw host name is used, provided that it names this project.
+    If the file is missing, a legacy file named after `raw_host` is used, provided that it names this project.
     """
     data = _read_self_file(home, slot.path)
     if data is not None:
@@ -419,10 +420,11 @@ def _resolve_handle(
 
 
 def _project_mismatch_reason(slot: SelfFile, project: Project, snapshot: Registry | RegistryReadFailed) -> str | None:
-    """Return why an identity file's handle does not belong to this project, or None if it does.
+    """Return why the address in an identity file does not belong to this project, or None if it does.
 
-    The file's `root=` decides. Legacy files have none, so the registry's root decides. If that is missing too, a
-    matching `repo=` is accepted for a session's own file but not for the shared one. The one-line format is rejected.
+    The project is compared with the file's `root=` line or, for a legacy file without one, with the root in the
+    registry. If both are missing, a matching `repo=` line is enough, except in the file that plain terminals share. A
+    file that holds only an address is rejected.
     """
     subject = f"self-file identity '{slot.handle}'"
     if slot.root:

@@ -1,8 +1,8 @@
 """Lets a session in a plain terminal register (join) without taking another's address (decision 0058).
 
-The protocol has one identity file (self file) for all plain terminals, and a join overwrites it. If it names another
-project, that identity first moves to a per-project file. If another session of this project uses it, the join gets its
-own file and handle.
+A plain terminal is one that sot-tui did not start. The protocol gives all of them one identity file (self file), which
+a join overwrites. If the file names another project, that identity first moves to a per-project file. If another
+session of this project uses it, the joining session gets its own file and address.
 """
 
 from __future__ import annotations
@@ -31,11 +31,10 @@ _MAX_SESSIONS = 100
 def join_environment(
     home: CommHome, environ: Mapping[str, str], cwd: str, name: str = ""
 ) -> Iterator[Mapping[str, str]]:
-    """Yield the environment to join with, which may set an identity file and an address (handle).
+    """Yield the environment variables to register with, which may select an identity file and an address.
 
-    `name` is the requested handle.
-
-    If the state folder is unusable, the join follows the plain protocol and warns about any takeover.
+    `name` is the requested address (handle). If the state folder is unusable, the session uses the shared identity file
+    as the protocol prescribes, with a warning if that displaces another session.
     """
     context = None
     with ExitStack() as stack:
@@ -102,10 +101,10 @@ def _is_attached_to_terminal() -> bool:
 
 
 def _join_needs_isolation(home: CommHome, environ: Mapping[str, str], cwd: str) -> bool:
-    """Return whether this join must be kept from overwriting another session's identity.
+    """Return whether this registration (join) must be kept from overwriting another session's identity.
 
-    That is so if it comes from an agent or an interactive terminal, or would displace one. If only scripts are
-    involved, the last join wins (LAY-15).
+    True if the caller is an agent or an interactive terminal, or if one of those uses the stored address. If only
+    scripts are involved, the last to register wins (LAY-15).
     """
     context = identity.resolve_identity(home, environ, cwd)
     if context.refusal:

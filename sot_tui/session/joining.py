@@ -1,8 +1,8 @@
-"""Joining and leaving sot-comm: choosing an address (handle), and writing its registry entry, identity file and inbox.
+"""Registers (joins) and unregisters a session: chooses its address, and writes its entry, identity file and inbox.
 
-A join derives a handle unless it is given one (VRB-02), and can take a terminal's handle only from inside that terminal
-(HLD-01). The handle is chosen under the registry lock, so concurrent joins never give one name to two projects. Nothing
-is written before that, and a failed join leaves no identity file or inbox.
+Unless an address (handle) is given, one is derived from the project (VRB-02). An agent terminal's address can be taken
+only from inside that terminal (HLD-01). The address is chosen under the registry lock, so concurrent joins never give
+one name to two projects. Nothing is written before that, and a failed join leaves no identity file or inbox.
 """
 
 from __future__ import annotations
@@ -309,7 +309,7 @@ def _handle_takeover_warning(state: _HandleChoiceInputs, handle: str) -> tuple[s
 
 
 def _choose_derived_handle(state: _HandleChoiceInputs, context: SessionIdentity) -> _HandleChoice:
-    """Choose the first free one of the project's three default addresses, noting why an earlier one was skipped.
+    """Choose the first of the project's three default addresses that is free, with a note if one was skipped.
 
     An address that another project owns is always skipped. One that an agent terminal (row) holds is skipped only if
     this process runs outside any agent terminal.
@@ -335,7 +335,7 @@ _FROM_OUTSIDE = "a session outside any row joins as @"
 
 
 class _SkippedAddressNote(NamedTuple):
-    """A message that an address was unavailable, split into the text before and after its replacement."""
+    """A message that an address was unavailable. The address chosen instead goes between `before` and `after`."""
 
     before: str
     after: str = ""
@@ -489,7 +489,7 @@ def leave(home: CommHome, context: SessionIdentity) -> LeaveSuccess | LeaveFailu
 def remove_entry(
     home: CommHome, context: SessionIdentity, handle: str, environ: Mapping[str, str] = os.environ
 ) -> LeaveSuccess | LeaveFailure:
-    """Remove only the registry entry of another session's address.
+    """Remove the registry entry of another session's address, and none of that session's files.
 
     The address of an agent terminal (row) is kept unless the daemon says that it is free.
     """

@@ -1,10 +1,10 @@
 """Asks the daemon whether an agent terminal (row) holds an address (handle), and tells it a terminal's new address.
 
 Only processes in a terminal may read or take that terminal's address (HLD-01). The daemon's answer overrides the
-registry. Without an answer, the terminal named in the registry holds the address: silence is never taken as permission.
+registry. If the daemon does not answer, the terminal named in the registry keeps the address.
 
-The daemon is asked before the registry lock is taken. An address therefore still counts as held if its entry has since
-moved to another terminal, or is on another machine.
+The daemon is asked before the registry lock is taken, so a "free" answer can be out of date. It is ignored if the
+address has since moved to another terminal, or is registered on another machine.
 """
 
 from __future__ import annotations
@@ -79,7 +79,7 @@ def ask_daemon_about_handles(
 def find_terminal_holding_address(
     snapshot: Registry, handle: str, context: SessionIdentity, clearance: DaemonAddressAnswers
 ) -> str:
-    """Return the id of the agent terminal (row) whose claim to `handle` blocks this process; empty if none."""
+    """Return the id of the agent terminal (row) that keeps this process from taking `handle`; empty if none."""
     ruling = clearance.rulings.get(handle)
     binding, row = identity.find_terminal_membership(snapshot, handle, context.row)
     if ruling is not None and ruling.held:

@@ -1,11 +1,11 @@
 """Parses and audits identity files (self files), which store a session's address (handle) and project.
 
-An identity file that names the wrong project sends its terminal's mail to the wrong reader. The audit therefore checks
-that the terminal named in a file's name matches the `repo=` inside it, allowing for a suffix or path added to make the
-name unique (VRB-06).
+An identity file that names the wrong project sends its terminal's mail to the wrong reader. The audit therefore
+compares the terminal name in the file name with the `repo=` line in the file. It allows for a suffix or path that was
+added to make the terminal name unique (VRB-06).
 
-This module also records, under the state root, which project last joined with each address. The record is needed
-because an inbox outlives its registry entry and identity file.
+This module also records, in this machine's state folder, which project last registered each address. The record is
+needed because an inbox outlives its registry entry and identity file.
 """
 
 from __future__ import annotations

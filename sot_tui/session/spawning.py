@@ -192,7 +192,10 @@ def _resolve_agent_arguments(
 def addresses_of_ended_agents(
     home: CommHome, environ: Mapping[str, str], snapshot: Registry, project: Project
 ) -> set[str]:
-    """Return a project's addresses whose agent ran in another terminal and has exited. New agents do not reuse them."""
+    """Return a project's addresses whose agent ran outside the dashboard and has exited.
+
+    New agents do not reuse these addresses.
+    """
     links = handle_links.read_handle_links(home, environ, snapshot.agents)
     return {
         name for name, link in links.items() if link.gone and (snapshot.entry(name) or {}).get("root") == project.root
@@ -208,9 +211,9 @@ def despawn(
     *,
     listed_row: Callable[[], str] = str,
 ) -> TerminalCommandSuccess | TerminalCommandFailure:
-    """Stop the agent terminal (row) with the given address, id, slug or label, and remove its registry entry.
+    """Stop the agent terminal (row) whose address, id, slug or label is `target`, and remove its registry entry.
 
-    If `target` matches none of those, `listed_row` supplies the id of the row that the dashboard lists by that name.
+    If nothing matches, `listed_row` is called for the id of the terminal that the dashboard lists under that name.
     """
     refused = _terminal_permission_error("comm-despawn.sh", context)
     if refused:

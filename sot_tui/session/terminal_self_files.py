@@ -1,6 +1,7 @@
-"""Private identity files (self files) for sessions in plain terminals, when the one shared file is not enough.
+"""Private identity (self) files, for sessions outside the dashboard that cannot all use the one shared file.
 
-A file named after a process expires with that process. A project's file persists, like the shared one (decision 0058).
+An identity file stores a session's address and project. A file named after a process expires with that process. One
+named after a project persists, as the shared file does (decision 0058).
 """
 
 from __future__ import annotations
@@ -46,7 +47,10 @@ def agent_self_file(home: CommHome, environ: Mapping[str, str], host: str) -> st
 
 
 def is_under_agent(home: CommHome, environ: Mapping[str, str]) -> bool:
-    """Return whether an agent runs this process, even one with no identity file because its start time is unknown."""
+    """Return whether an agent runs this process.
+
+    This is true even for an agent whose start time is unknown, for which `agent_self_file` returns no path.
+    """
     return _AGENT_PID_VARIABLE in environ or bool(handle_links.find_ancestor_agent(home.procs.pid())[0])
 
 
@@ -113,7 +117,10 @@ def join_lock(home: CommHome, environ: Mapping[str, str], host: str) -> Iterator
 
 
 def _find_ancestor_file(home: CommHome, files: list[str], suffix: str) -> str:
-    """Return the file with `suffix` that is named after this process's terminal or one of its ancestors."""
+    """Return the name in `files` that ends in `suffix` and belongs to this process's terminal or to an ancestor.
+
+    Empty if there is none, or if this process runs under Codex's shared server.
+    """
     pids = [os.getsid(0)]
     for pid in processes.iter_ancestors(home.procs.pid()):
         if codex.SHARED in processes.read_cmdline(pid):

@@ -1,7 +1,8 @@
-"""Records a session's current turn in `state/turn-<self slot>`, from its prompt until it stops (LAY-16).
+"""Records a session's current turn, from its prompt until it stops, in `state/turn-<self slot>` (LAY-16).
 
-The registry shows a running turn only if the entry existed when the prompt arrived. A session that joins during a turn
-learns from this file that the turn is running and who started it. The turn-end hook reads the start time from it.
+`<self slot>` stands for the session's identity file. The registry shows a running turn only if the entry existed when
+the prompt arrived. A session that registers during a turn learns from the turn file that the turn is running and who
+started it. The turn-end hook reads the start time from the same file.
 
 Sessions outside agent terminals (rows) share one identity file, and so one turn file. The record therefore includes the
 agent's session id: nothing is recorded without an id, and another session's record is ignored.

@@ -26,9 +26,10 @@ def find_targets_without_hooks(home: CommHome, environ: Mapping[str, str], *, no
 
 
 def add_missing_step(home: CommHome, environ: Mapping[str, str], session: Session) -> Session:
-    """Record whether a Claude Code that asks in another terminal needs setup or a restart to be answered from here.
+    """Return `session` with `missing_step` set if the dashboard cannot answer it until after setup or a restart.
 
-    Other sessions are returned unchanged, without reading a file. For other agents, hooks alone are not enough.
+    This applies only to a Claude Code session that waits for an answer outside the dashboard. Other sessions are
+    returned unchanged, without reading a file. Other agents get no such advice, as hooks alone would not be enough.
     """
     if session.agent != claude.TABLE.key or not session.report.is_blocked or session.row or session.elsewhere:
         return session
@@ -49,7 +50,7 @@ def needs_push_setup(home: CommHome, environ: Mapping[str, str]) -> bool:
 
 
 def why_push_setup_is_unavailable(environ: Mapping[str, str]) -> str:
-    """Return why a saved push address would have no effect in this environment; empty if it would."""
+    """Return why saving an ntfy URL for push notifications would have no effect here; empty if it would work."""
     if settings.is_disabled(environ):
         return "Pushes are turned off here by STEWARD_NTFY_DISABLED"
     name = settings.topic_override_env_var(environ)

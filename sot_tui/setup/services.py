@@ -286,7 +286,10 @@ def _read_unit_assignments(disk: Disk, service_file: ServiceFile, text: str) -> 
 
 
 def find_omitted_secrets(environ: Mapping[str, str]) -> tuple[str, ...]:
-    """Return the secret variables that are set without a `_FILE` variant, and so cannot go into a service file."""
+    """Return the environment variables that hold a secret directly instead of naming a file (`…_FILE`).
+
+    They cannot go into a service file.
+    """
     return tuple(name for name in _SECRETS if environ.get(name) and not environ.get(_secret_file_variable_name(name)))
 
 

@@ -1,7 +1,7 @@
 """`sot-tui away`: turn away mode on or off.
 
-Some agents show no dialog of their own while a hook runs. In away mode, those hooks wait for an answer from the
-dashboard.
+Some agents cannot show their own permission dialog while a hook runs, so their hooks normally do not wait. In away mode
+those hooks do wait, so that the request can be answered from the dashboard.
 """
 
 from __future__ import annotations

@@ -141,7 +141,10 @@ def _format_liveness(entry: dict[str, Any], now: float) -> str:
 
 
 def _format_status_line(fleet: Fleet, agent: Agent, now: float) -> str:
-    """Format an agent's status line. For a stale agent it has the last known status; a separate line says "stale"."""
+    """Format an agent's status line.
+
+    A stale agent gets its last known status here, and is marked "stale" on a separate line.
+    """
     if agent.handle == fleet.operator:
         return f"    [{State.YOU.value}]"
     verdict = rules.get_state_with_source(fleet, agent, now)

@@ -40,7 +40,7 @@ _MAX_FILE_BYTES = 1 << 20
 
 
 def text_after(_argv: list[str]) -> int:
-    """Return how many arguments precede the prompt: one, the agent. `cli` looks this function up by its name."""
+    """Return how many arguments precede the prompt: one, the agent's name. `cli` finds this function by name."""
     return 1
 
 

@@ -94,7 +94,11 @@ class MessageListScreen(BaseScreen[None]):
         return []
 
     def status_symbol(self, message: InboxMessage) -> str:
-        """Return a message's status symbol: new or opened in the user's inbox, read or unread in an agent's."""
+        """Return the symbol shown beside a message.
+
+        In the user's inbox it marks unopened messages. In an agent's inbox it shows whether the agent has read the
+        message.
+        """
         if message.inbox == self.window_state.fleet.operator:
             return "" if message.opened else show.NEW
         return show.READ if message.read else show.UNREAD
@@ -350,7 +354,7 @@ class MessageListScreen(BaseScreen[None]):
         self.window_state.open.open_sent_messages(self.owner_handle())
 
     def owner_handle(self) -> str:
-        """Return the address (handle) whose mail is shown; by default, the user's."""
+        """Return the address (handle) whose mail is shown; by default, the user's own."""
         return self.window_state.fleet.operator
 
     def action_copy(self) -> None:

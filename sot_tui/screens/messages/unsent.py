@@ -56,7 +56,7 @@ class DraftsScreen(BaseScreen[None]):
     # -- display -------------------------------------------------------------------------------------------------------
 
     def on_mount(self) -> None:
-        """Show the known drafts, then load those that other windows have saved or sent."""
+        """Show the drafts that are in memory, then reload them to pick up changes made by other dashboard windows."""
         self._show_drafts()
         self._reload_drafts()
 
@@ -219,7 +219,7 @@ class DraftsScreen(BaseScreen[None]):
             self.window_state.show_success(show.format_clipboard_notice("the draft"))
 
     def action_send(self) -> None:
-        """Send the selected draft. Open a broadcast or an invalid draft for editing instead."""
+        """Send the selected draft. If it is a broadcast or is invalid, open it for editing instead."""
         draft = self._selected_draft()
         if draft is None:
             return

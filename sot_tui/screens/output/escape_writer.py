@@ -73,7 +73,7 @@ class EscapeWriter:
             self._cursor = None
 
     def scroll(self, region: ScrollRegion, screen_width: int) -> None:
-        """Scroll a region, and reset the margins."""
+        """Add the sequences that scroll a region: set the terminal's scroll margins, scroll, and reset them."""
         top, bottom, left, right, distance = region
         if right - left < screen_width:
             sequence = f"\x1b[?69h\x1b[{left + 1};{right}s\x1b[{abs(distance)}{'S' if distance > 0 else 'T'}\x1b[?69l"

@@ -79,9 +79,9 @@ class FrameEncoder:
         return self._writer.take_frame()
 
     def _apply_update(self, update: ScreenUpdate, color_system: ColorSystem) -> dict[tuple[int, int], list[int]]:
-        """Store the update's cells, and return the numbers of the changed lines, grouped by column range.
+        """Store an update's cells for the next frame, and return which lines changed.
 
-        Each column range corresponds to one widget.
+        The result maps a (start, end) range of columns, which corresponds to one widget, to its changed line numbers.
         """
         changed_lines = defaultdict(list)
         for x, y, strip in _positioned_strips(update):

@@ -36,12 +36,15 @@ class ScrollRegion(NamedTuple):
 
 
 def may_be_misaligned(line: Sequence[OutputCell]) -> bool:
-    """Return whether the terminal may have put this line's characters in other columns than we expect."""
+    """Return whether the terminal may disagree about this line's character widths, and so draw it shifted."""
     return any(map(_HAS_UNCERTAIN_WIDTH, line))
 
 
 def find_moved_region(old: Lines, new: Lines, lines: range, left: int, right: int) -> ScrollRegion | None:
-    """Return the part of a rectangle that moved up or down. The distance is the one by which most lines moved."""
+    """Return the part of a rectangle that moved up or down.
+
+    If lines moved by different distances, the most common distance is used.
+    """
     before = {y: tuple(old[y][left:right]) for y in lines}
     after = {y: tuple(new[y][left:right]) for y in lines}
     old_position = {cells: y for y, cells in before.items()}

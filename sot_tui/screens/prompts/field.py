@@ -15,7 +15,10 @@ if TYPE_CHECKING:
 
 
 class SubmitField(SanitizedTextArea):
-    """A text area that posts `Acted` for keys bound to an action in the key context `where`. Other keys type text."""
+    """A text area in which some keys trigger actions instead of typing text.
+
+    `where` names the set of key bindings to use. Pressing one of those keys posts `Acted`.
+    """
 
     class Acted(Message):
         """Posted when the user presses a key that is bound to an action."""

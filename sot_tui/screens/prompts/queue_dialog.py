@@ -125,7 +125,7 @@ class QueueDialog(Dialog[None]):
         return ()
 
     def typing_context(self) -> KeyContext | None:
-        """Use the editor's keys while a prompt is being edited."""
+        """Switch to the prompt editor's key bindings while a prompt is being edited."""
         return KeyContext.EDIT_PROMPT if self._box.draft else None
 
     def label_for_action(self, action: UserAction) -> str:
@@ -148,7 +148,11 @@ class QueueDialog(Dialog[None]):
         )
 
     def should_show_key(self, name: str) -> bool:
-        """Show both move hints for every prompt, so that the key hints do not shift under the pointer."""
+        """Return whether to show a key hint.
+
+        "Move up" and "move down" show even on the first and last prompt, so that the hints do not shift under the
+        pointer.
+        """
         if name in {"move_up", "move_down"}:
             return len(self._queue.prompts) > 1 and super().should_show_key("edit")
         return super().should_show_key(name)

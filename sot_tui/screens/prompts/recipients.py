@@ -1,9 +1,11 @@
-"""Pure functions that map between agents in the list and the recipients of the user's text.
+"""Pure functions that convert between agents in the list and recipients, the strings that say whom a draft is for.
 
-A recipient is a prompt queue's key (`fleet.prompts.queue_key`) for an agent that takes prompts, and an address (handle)
-for one that only has an inbox. A queue key belongs to one agent, whereas an address passes on to the next agent in the
-same folder. If the queue belongs to a process, a space and the key of its conversation follow, so that a draft finds
-the agent after a restart. A recipient on another machine starts with that machine's name (`fleet/machine_keys.py`).
+For an agent that takes prompts, the recipient is its prompt queue's key (`fleet.prompts.queue_key`). For one that only
+has an inbox, it is its address (handle). A queue key belongs to one agent, whereas an address passes on to the next
+agent in the same folder.
+
+A queue key that names a process is followed by a space and the conversation's key, so that a draft still finds the
+agent after a restart. A recipient on another machine starts with that machine's name (`fleet/machine_keys.py`).
 """
 
 from __future__ import annotations
@@ -32,7 +34,10 @@ def recipient_for_agent(fleet: Fleet, line: AgentListEntry) -> str:
 
 
 def refresh_recipient(window_state: WindowState, recipient: str) -> str:
-    """Return what `recipient_for_agent` now gives for a stored recipient's agent; unchanged if the agent is gone."""
+    """Return an up-to-date recipient string for the agent that a stored one refers to.
+
+    A mail address, or the recipient of an agent that is no longer listed, is returned unchanged.
+    """
     line = None if is_mail_recipient(recipient) else find_recipient_entry(window_state, recipient)
     return recipient_for_agent(window_state.for_entry(line).fleet, line) if line else recipient
 

@@ -1,8 +1,8 @@
 """The pull request dialog: shows the next step for an agent's branch, and runs it when the user confirms.
 
-The engine does all the work. No commit is published and no command is run unseen: Cancel has focus at first, and if the
-plan does not fit, confirming shows its next page instead. Closing the dialog stops the project's check if it is
-running, but does not stop a push.
+The engine does all the work. The user must see each commit and command first: Cancel has the initial focus, and if the
+plan is longer than the dialog, confirming shows its next page instead. Closing the dialog stops the project's check
+command if it is running, but does not stop a push.
 """
 
 from __future__ import annotations
@@ -66,9 +66,12 @@ class PullRequestDialog(YesNoDialog[None]):
         *,
         was_chosen: bool = True,
     ) -> None:
-        """`key` identifies the agent's entry in the agent list, and `merge_locally` opens the merge dialog instead.
+        """`key` identifies the agent in the agent list.
 
-        If a pull request was not chosen as the method, and the project is not on GitHub, that happens by itself.
+        `merge_locally` is a callback that opens the local merge dialog.
+
+        `was_chosen` is false if the user did not explicitly ask for a pull request. In that case a project that is not
+        on GitHub goes straight to the local merge dialog.
         """
         super().__init__(window_state)
         self._was_chosen = was_chosen
@@ -110,7 +113,7 @@ class PullRequestDialog(YesNoDialog[None]):
         self._cancel_running_job()
 
     def _cancel_running_job(self) -> None:
-        """Stop the project's check if it is running."""
+        """Stop the project's check command if it is running."""
         if self._running_job:
             cancel = self.window_state.client.run_command(CancelPullRequestJob(self._running_job))
             self.app.run_worker(cancel, exit_on_error=False)

@@ -27,7 +27,7 @@ class PagedText(VerticalScroll, can_focus=False):
     def set_content(self, content: Content, *, from_end: bool = False) -> None:
         """Show a text.
 
-        If it differs from the current one, mark it unseen and scroll to its start or, if asked, its end.
+        A changed text counts as not yet seen, and is scrolled to its start (or to its end, if the caller asks).
         """
         if content != self._text.content:
             self._text.set_content(content)

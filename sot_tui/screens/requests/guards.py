@@ -1,4 +1,4 @@
-"""Checks that a key or click must pass before it answers an agent's question, in the list or full screen."""
+"""Checks that guard against answering an agent's question by mistake, from the agent list or a full-screen view."""
 
 from __future__ import annotations
 

@@ -52,7 +52,7 @@ class AgentQuestion(NamedTuple):
 
     @property
     def listed_answers(self) -> tuple[AnswerOption, ...]:
-        """The answers to display. 0 always refuses, but is left out if the agent offers a No of its own."""
+        """The answers to display. The built-in No (key 0) is left out if the agent offers its own, but still works."""
         has_own_no = any(answer.effect == effects.DENY and answer.key != NO_KEY for answer in self.answers)
         return tuple(answer for answer in self.answers if not (has_own_no and answer.key == NO_KEY))
 
@@ -68,7 +68,10 @@ class AgentQuestion(NamedTuple):
 
 
 def question_from_request(request: Request) -> AgentQuestion:
-    """Build the question for an agent's request. The key after the last option opens the free-text field."""
+    """Build the question for an agent's request.
+
+    If the request accepts free text, an extra answer after the last option opens the text field.
+    """
     if not request.options and not request.words:
         return AgentQuestion(request.lines or (request.title,), (), request)
     is_question = request.kind == QUESTION

@@ -170,7 +170,7 @@ def key_hints(
 ) -> list[tuple[Content, str]]:
     """Return the key hints for a question's answers.
 
-    While the number keys cannot answer yet, `next_step` is the label that says what they do instead.
+    Pass `next_step` while the number keys do something other than answer. It replaces the "answer" label.
     """
     if question is not None and not question.answers:
         return []

@@ -73,7 +73,10 @@ class RequestView(show.SafeText):
         *,
         gap: int = 0,
     ) -> None:
-        """Show a question in at most `room` rows, below `gap` empty ones. `waiting` counts other open requests."""
+        """Show a question in at most `room` rows, after `gap` blank rows.
+
+        `waiting` is the number of other open requests, shown as "2 more waiting".
+        """
         text, answers = self._text_rows(question, width), rows.render_answers(question, width, ticks)
         if room - 1 - len(answers) < min(len(text), _MIN_TEXT_ROWS):
             text, answers = (*text, rows.render_rule("", width, ""), *answers), []

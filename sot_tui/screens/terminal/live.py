@@ -45,7 +45,7 @@ class LiveTerminal(TerminalDisplay):
 
     @property
     def typing(self) -> bool:
-        """Whether keys go to the agent."""
+        """Whether the user's key presses are sent to the agent."""
         return False
 
     def attach(self, viewer: TerminalViewer) -> None:
@@ -82,7 +82,7 @@ class LiveTerminal(TerminalDisplay):
             self._connect_viewer(row.id, 0)
 
     def retry_connection(self) -> None:
-        """Reconnect to a terminal that should be running but has not answered."""
+        """Connect again if the agent's terminal is running but this view is neither connected nor connecting."""
         if self.row and self.row.phase in _RUNNING_PHASES and not (self.is_live or self.is_opening):
             self.is_opening = True
             self._connect_viewer(self.row.id, 0)

@@ -18,10 +18,10 @@ if TYPE_CHECKING:
 
 
 def refresh_changed_lines(widget: Widget, painted: Sequence[Hashable], changed: Mapping[int, Hashable]) -> list[int]:
-    """Refresh the lines in `changed`. Return the numbers of those reused from the cache, which skip `render_line`.
+    """Refresh the lines in `changed`, and return the numbers of those that were reused from Textual's cache.
 
-    `painted` and `changed` map line numbers to keys that determine how a line looks: `painted` as last rendered, and
-    `changed` as it is now. The widget must have no border or padding at its top.
+    Reused lines skip `render_line`. Both mappings go from a line number to a value that determines the line's look:
+    `painted` has the values last rendered, and `changed` the new ones. The widget must have no top border or padding.
     """
     cache = widget._styles_cache  # noqa: SLF001
     strips, dirty = cache._cache, cache._dirty_lines  # noqa: SLF001

@@ -1,8 +1,8 @@
 """The pane beside the list: the selected agent's header, its terminal or conversation, and its question.
 
-A question is never shown twice. A request that came through a hook or server replaces the agent's own dialog, except in
-a terminal that the user has entered. Any other dialog stays as the agent drew it if it fits, and is rewrapped if not.
-The divider beside a question turns thick once the whole question has been on the screen.
+A question is never shown twice. One that came through the agent's hook or server is drawn in place of the agent's own
+dialog, unless the user is typing in that terminal. Any other dialog stays as the agent drew it if it fits, and is
+rewrapped if not. The divider beside a question turns thick once the whole question has been on the screen.
 """
 
 from __future__ import annotations

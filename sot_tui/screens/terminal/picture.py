@@ -262,7 +262,10 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
             self.repaint()
 
     def to_window_rows(self, rows: range, columns: int) -> range:
-        """Map rows of the terminal's screen to window rows. Return an empty range unless all are fully visible."""
+        """Convert a range of the agent terminal's rows to rows of the dashboard window.
+
+        The result is empty unless all of those rows are fully visible.
+        """
         top = self._hidden_top_row_count if self._scroll_top is None else self._scroll_top - self._total
         if columns > self.size.width or rows.start < top or rows.stop > top + self.size.height:
             return range(0)

@@ -58,7 +58,10 @@ def find_dialog(screen: ScreenSnapshot) -> ScreenDialog | None:
 
 
 def _locate_lines(lines: tuple[str, ...], texts: tuple[str, ...]) -> dict[int, int]:
-    """Return the screen row of each non-empty line, searching from the bottom. Empty unless all are found."""
+    """Map the index of each non-empty line of a dialog to the screen row that shows it.
+
+    `texts` holds the screen's rows, which are searched from the bottom. The result is empty if any line is not found.
+    """
     row_of_line: dict[int, int] = {}
     above = len(texts)
     for index in reversed(range(len(lines))):

@@ -31,12 +31,12 @@ class ReservedKeys(NamedTuple):
 
     @property
     def leave_keys(self) -> tuple[KeyPress, ...]:
-        """The keys that leave a terminal."""
+        """The keys that stop typing into an agent's terminal and return to the dashboard."""
         return tuple(key for key in (self.leave_key, self.second_leave_key) if key)
 
     @property
     def next_need_keys(self) -> tuple[KeyPress, ...]:
-        """The keys that go to the next agent that needs the user. A Mac gets a second key, because F9 needs fn."""
+        """The keys that jump to the next agent that needs the user. Macs get a second key, as F9 needs the Fn key."""
         if sys.platform == "darwin" and self.next_need_key == _F9 and _BACKSLASH not in self:
             return (_BACKSLASH, _F9)
         return (self.next_need_key,) if self.next_need_key else ()

@@ -91,7 +91,10 @@ class TerminalView(LiveTerminal):
         self._start_sending_input()
 
     def show_static_screen(self, screen: ScreenSnapshot | None) -> None:
-        """Show a fixed screen. Input that is still queued goes to the terminal that it was typed for, and no other."""
+        """Show a fixed screen instead of the live terminal.
+
+        Input that is still queued is sent only to the terminal that it was typed into.
+        """
         self._pending = deque()
         self._held_button, self._claimed = "", None
         super().show_static_screen(screen)
@@ -110,7 +113,7 @@ class TerminalView(LiveTerminal):
 
     @property
     def typing(self) -> bool:
-        """Whether keys go to the agent."""
+        """Whether the user's key presses are sent to the agent."""
         return self._is_typing
 
     @typing.setter
@@ -237,7 +240,7 @@ class TerminalView(LiveTerminal):
     # -- the mouse ---------------------------------------------------------------------------------------------------
 
     def _agent_wants_mouse(self) -> bool:
-        """Return whether mouse events go to the agent. They do so only in typing mode: watching must not affect it."""
+        """Return whether mouse events go to the agent. They never do while the user is only watching the terminal."""
         screen = self._screen
         return (
             self._is_typing and self._viewer is not None and self._scroll_top is None and screen is not None

@@ -48,7 +48,10 @@ _HEADING_CELLS = 40
 
 
 def _can_show_on_wall(machine: WindowState, line: AgentListEntry) -> bool:
-    """Return whether an agent can get a tile: its terminal is running or, if it has none, its conversation is."""
+    """Return whether an agent can get a tile in the grid.
+
+    Its machine must be reachable and its terminal running. An agent without a terminal needs an ongoing conversation.
+    """
     fleet = machine.fleet
     row = rules.find_terminal(fleet, line.agent)
     return not machine.outage and (

@@ -221,7 +221,10 @@ class LineList(ScrollKeysMixin, ScrollView, can_focus=True):
         return self._keys
 
     def show(self, keys: Sequence[str], first: str = "") -> None:
-        """Replace the lines. The selection follows its key; if that is gone, select `first` or the nearest line."""
+        """Replace the lines, keeping the same key selected.
+
+        If that key is gone, select the key `first` or, failing that, the line nearest to the old position.
+        """
         new_keys = keys if isinstance(keys, NumberedKeys) else tuple(keys)
         if new_keys != self._keys:
             old_layout = self._layout_snapshot
@@ -362,7 +365,7 @@ class LineList(ScrollKeysMixin, ScrollView, can_focus=True):
     def watch_scroll_y(self, old_value: float, new_value: float) -> None:
         """Record which line is on which row after a scroll.
 
-        The user moved the lines on purpose, so the next click is not ignored as it is after other moves.
+        A click is normally ignored just after lines have moved. After a scroll it is not, since the user moved them.
         """
         super().watch_scroll_y(old_value, new_value)
         self._layout_snapshot = self._snapshot_layout()

@@ -47,8 +47,8 @@ class RadioGroup(show.SafeText, can_focus=True):
     ) -> None:
         """Create the group.
 
-        `changed` is called synchronously with the new key, because queued keys may be meant for a field that the choice
-        reveals. `leave` moves focus to the next widget.
+        `changed` receives the key of the newly selected option. It is called synchronously, because key presses that
+        are already queued may be meant for a field that the choice reveals. `leave` moves focus to the next widget.
         """
         super().__init__(id=id)
         self.options = tuple(options)

@@ -146,7 +146,10 @@ class _KeyHint(NamedTuple):
 
 
 def _keep_groups_that_fit(lead: list[tuple[Content, str]], room: int) -> list[tuple[Content, str]]:
-    """Return the start of `lead` that fits. It is cut only after a part without an action, which ends a group."""
+    """Return the first (text, action) pairs of `lead` that fit in `room` cells, without splitting a group.
+
+    A group is some clickable keys followed by their label, which is a pair with no action.
+    """
     ends = accumulate(text.cell_length for text, _ in lead)
     cuts = (
         count for count, (end, (_, action)) in enumerate(zip(ends, lead, strict=True), 1) if end <= room and not action

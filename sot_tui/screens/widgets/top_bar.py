@@ -20,7 +20,11 @@ if TYPE_CHECKING:
 
 
 class TopBar(show.Buttons):
-    """The top bar. `has_list` returns whether the agent list has focus; if so, the "next" key hint is not repeated."""
+    """The top bar.
+
+    `has_list` returns whether the agent list has focus. If it does, the bar omits its "next" key hint, which the list
+    already shows.
+    """
 
     DEFAULT_CSS = "TopBar { dock: top; height: 1; background: $panel; text-wrap: nowrap; text-overflow: clip; }"
 

@@ -101,7 +101,10 @@ def describe_topology_role(host: str, machines: Topology | NoRoute | None) -> st
 
 
 def format_machine_role(role_name: str) -> str:
-    """Reword a machine's role for display. `info --json` keeps the wording of earlier releases."""
+    """Reword a machine's role for display: "a box of" becomes "a member of".
+
+    The original wording is kept for `info --json`, so that its output matches earlier releases.
+    """
     return role_name.replace("a box of", "a member of", 1)
 
 
@@ -161,10 +164,10 @@ def assess_daemon_version(running: str, installed: str) -> tuple[DoctorFinding, 
 
 
 def assess_hub_endpoint(endpoint: str, notes: Sequence[str], missing: str = "", hub: str = "") -> DoctorFinding:
-    """Report how this machine reaches the hub, which relays messages between machines.
+    """Report how this machine reaches the hub, the daemon that relays messages between machines.
 
-    Without `hosts.toml`, the hub is the local daemon. If the socket of the machine `hub` should be forwarded to this
-    machine but is not, `missing` is the path at which it was expected.
+    Without `hosts.toml`, the hub is the local daemon. `hub` names the hub's machine. If the hub's socket should be
+    forwarded to this machine but is absent, `missing` is the path at which it was expected.
     """
     if notes:
         return DoctorFinding(FindingLevel.WARN, "relay", notes[0], "unset SOT_RELAY_ENDPOINT SOT_SPAWN_ENDPOINT")
@@ -180,9 +183,9 @@ def assess_machine_links(
 ) -> tuple[DoctorFinding, ...]:
     """Report this machine's link to its hub or, on the hub, the other machines' links to it.
 
-    Sessions on a machine without a link cannot be reached. `standing` is the daemon's answer, or None if none runs.
-    `error` is why it gave no answer, `log` is its log file, and `host` is the kind (`daemon` or `dashboard`) and pid of
-    the process that acts as the daemon.
+    Sessions on a machine without a link cannot be reached. `standing` is the local daemon's report on its links, or
+    None if no daemon runs. `error` is why the daemon did not answer, and `log` is its log file. `host` is the kind
+    (`daemon` or `dashboard`) and pid of the process that acts as the daemon.
     """
     what = "link" if concern.hub else "links"
     if error:

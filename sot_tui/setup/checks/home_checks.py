@@ -78,7 +78,7 @@ def check_state_root(subject: CheckContext) -> list[DoctorFinding]:
 def assess_home_folder(path: str, info: PathInfo, uid: int, *, anothers: bool = False) -> DoctorFinding:
     """Report on the existence, type, owner and permissions of the message folder (comm home).
 
-    `anothers` means that the folder is used for something else, so `chmod` must not be suggested.
+    `anothers` is true if the folder holds unrelated files, in which case `chmod` must not be suggested.
     """
     what, quoted = "comm home", quote_for_shell(path)
     if info.broken_symlink:

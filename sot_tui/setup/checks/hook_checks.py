@@ -49,8 +49,8 @@ def check_agents(subject: CheckContext) -> list[DoctorFinding]:
 def _check_agent(home: CommHome, table: AgentDefinition) -> list[DoctorFinding]:
     """Check one agent and all its accounts.
 
-    The report says what the agent can do only if nothing is wrong with it. An account that lacks its hooks is not
-    warned about other missing parts, because `sot-tui setup` installs them all.
+    The line on how the agent can be answered and messaged is shown only if no problem was found. An account without
+    hooks gets no warnings about other missing parts, because `sot-tui setup` installs them all.
     """
     targets = install_targets.install_targets_for_agent(table, os.environ) if table.hooks else ()
     accounts = [(target, _read_hook_status(home, target)) for target in targets]
@@ -93,7 +93,7 @@ def assess_hooks(status: HookInstallStatus) -> DoctorFinding:
 
 
 def _check_sandbox_rules(table: AgentDefinition) -> list[DoctorFinding]:
-    """Warn if the agent has a sandbox, and no rules that let the message commands out of it."""
+    """Warn if the agent has a sandbox but no rules that let sot-tui's message commands run outside it."""
     if not table.sandbox_rules or os.path.isfile(f"{table.config_folder(os.environ)}/{table.sandbox_rules}"):
         return []
     fact = "blocks the message commands, so it cannot send messages"

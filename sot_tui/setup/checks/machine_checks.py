@@ -58,7 +58,10 @@ def check_snoozes_and_old_data(subject: CheckContext) -> list[DoctorFinding]:
 
 
 def check_scripts(home: CommHome) -> DoctorFinding:
-    """Check the message scripts. Having none is not shown beside missing hooks, whose fix installs both."""
+    """Check that the `comm-*.sh` scripts are installed.
+
+    If both the scripts and an agent's hooks are missing, this finding is hidden: the fix for the hooks installs both.
+    """
     status = scripts.inspect_scripts(home, probes.current_release())
     awaits_setup = status.state is ScriptsState.MISSING and missing_steps.find_targets_without_hooks(
         home, os.environ, notify=False

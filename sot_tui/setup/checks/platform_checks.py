@@ -17,7 +17,10 @@ _MACOS_LIMITS = {
 
 
 def check_process_inspection(subject: CheckContext) -> list[DoctorFinding]:
-    """Report whether other processes can be inspected. If not, the checks that guard answers and worktrees refuse."""
+    """Report whether other processes can be inspected.
+
+    If they cannot, the safety checks on answering agents and on worktrees refuse the action.
+    """
     source, pid = procfs.ROOT if processes.has_procfs() else "psutil", subject.home.procs.pid()
     effect = "so the checks that guard answers and worktrees refuse"
     if not processes.has_procfs() and find_spec("psutil") is None:

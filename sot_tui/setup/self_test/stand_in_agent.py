@@ -45,7 +45,7 @@ def _write_claude_session_file() -> None:
 
 
 def _answer_from_detached_job(sot_tui: str) -> None:
-    """Run `sot-tui answer` as a job that has lost its parent, left the terminal and dropped an agent's variables."""
+    """Run `sot-tui answer` as an orphaned job, outside the terminal and with no agent environment variables."""
     if child := os.fork():
         os.waitpid(child, 0)
         return

@@ -49,7 +49,7 @@ def fetch_agents(session: RemoteDaemonSession) -> dict[str, Any]:
 
 
 def build_empty_listing(home: CommHome) -> dict[str, Any]:
-    """Return the output of `list --json` with none of this machine's agents in it."""
+    """Return a `list --json` document without any agents, to which other machines' agents can be added."""
     from sot_tui.fleet import as_json  # noqa: PLC0415  (the text listing does not need it)
 
     fleet = Fleet(home=home.path, host=names.declared_host(os.environ, home.procs), lock=LockState(LockPhase.FREE))

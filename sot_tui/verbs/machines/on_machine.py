@@ -1,8 +1,8 @@
 """`sot-tui --on HOST COMMAND`: runs one subcommand against another machine.
 
 Most subcommands run on HOST, without a terminal, and this process sanitizes their output. Those in `RUN_HERE` run
-locally and talk to HOST's daemon instead. That way they work with an SSH forced command, say which machine they came
-from, and are applied at most once.
+locally and send requests to HOST's daemon instead. Such requests work with an SSH forced command, name the machine that
+sent them, and are applied at most once.
 """
 
 from __future__ import annotations
@@ -30,9 +30,9 @@ _CHUNK = 1 << 16
 
 
 def resolve_machine(host: str) -> RemoteMachine:
-    """Return the added machine with this name or SSH destination, or else a machine that was not added.
+    """Return the machine that `--on` names, by its name or SSH destination.
 
-    Raises UsageError.
+    If the user has not added it with `sot-tui machine`, `host` is parsed as a new destination. Raises UsageError.
     """
     if not host:
         raise UsageError("--on needs a machine, as in: sot-tui --on atlas")

@@ -39,14 +39,14 @@ def why_not_user(home: CommHome) -> str:
 
 
 def open_session(home: CommHome, machine: RemoteMachine) -> RemoteDaemonSession:
-    """Return a session with a remote daemon, which sends commands only if this process counts as the user."""
+    """Return a session with a remote daemon. The session sends commands only if this process counts as the user."""
     return RemoteDaemonSession(home, os.environ, machine, lambda: why_not_user(home))
 
 
 def split_machine(home: CommHome, text: str, on: RemoteMachine | None) -> tuple[str, RemoteMachine | None]:
-    """Split `NAME@machine` into the name and a machine that the user has added.
+    """Split `NAME@machine` into (name, machine), if the suffix is a machine that the user has added.
 
-    Any other text is returned whole, together with the machine `on`. None stands for this machine.
+    Otherwise return (`text`, `on`). `on` is the machine given with `--on`, and None means this machine.
     """
     name, _, suffix = text.rpartition("@")
     if not name.lstrip("@"):
