@@ -143,7 +143,7 @@ def _run_reporting_errors(argv: list[str]) -> int:
 
 
 def _split_machine_option(args: list[str]) -> tuple[str | None, list[str]]:
-    """Return the value of a leading `--on`, or None without one, and the other arguments."""
+    """Split a leading `--on MACHINE` off the arguments. Return the machine (None if absent) and the rest."""
     before, rest = (args[:1], args[1:]) if args[:1] == [READ_ONLY] else ([], args)
     option, equals, value = (rest[0] if rest else "").partition("=")
     if option != ON_MACHINE:

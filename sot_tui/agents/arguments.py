@@ -35,7 +35,10 @@ class CliArgument(NamedTuple):
         return self.words[1] if len(self.words) > 1 else self.words[0][len(self.option) :].removeprefix("=")
 
     def matches_any(self, names: str) -> bool:
-        """Return whether this option is in a space-separated list of names, where `-c=KEY` matches `-c KEY=VALUE`."""
+        """Return whether this option is one of the space-separated `names`.
+
+        A name can select one setting: `-c=KEY` matches the arguments `-c KEY=VALUE`.
+        """
         setting = f"{self.option}={self.value.partition('=')[0].strip()}"
         return bool(self.option) and not {self.option, setting}.isdisjoint(names.split())
 

@@ -1,4 +1,4 @@
-"""The definition of Codex. It reports its state to the terminal without any text, and picks its conversation ids."""
+"""The definition of Codex. Its status reports carry a state but no text, and it chooses its own conversation ids."""
 
 from sot_tui.agents.definition import DAY_S, AgentDefinition, CliOptions, HookSpec
 
@@ -89,8 +89,8 @@ TABLE = AgentDefinition(
 
 
 def socket_from_argv(argv: list[str] | tuple[str, ...]) -> str:
-    """Return the Unix socket named in a Codex server or client command line.
+    """Return the path of the Unix socket named in a Codex server's or client's command line, or "" if there is none.
 
-    The command line of the server that all Codex sessions share by default names no socket.
+    Codex's default server, which all ordinary sessions share, names no socket and so gives "".
     """
     return next((arg.removeprefix(_UNIX) for arg in argv if arg.startswith(f"{_UNIX}/")), "")

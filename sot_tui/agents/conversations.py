@@ -72,7 +72,7 @@ def store_conversation_id(home: CommHome, row_folder: str, agent: str, conversat
 def store_extra_arguments(home: CommHome, row_folder: str, agent: str, conversation: str, argv: Sequence[str]) -> None:
     """Store the extra command-line arguments that an agent was started with. Raises OSError.
 
-    They apply to its current conversation, and to any conversation that it opens before it exits.
+    The arguments apply to the agent's current conversation, and to any other that the agent opens before it exits.
     """
     name = f"{_ARGUMENTS}.{agent}"
     if argv or os.path.lexists(f"{row_folder}/{name}"):
@@ -139,7 +139,8 @@ def can_resume_conversation(table: AgentDefinition, folder: str, conversation: s
 def set_config_folder(table: AgentDefinition, environ: dict[str, str], folder: str) -> None:
     """Update `environ` so that the agent uses `folder` as its config folder.
 
-    The default folder is never set explicitly, because that would change where Claude Code looks for its login.
+    To select the default folder, the agent's folder variable is removed. Setting it to the default path would change
+    where Claude Code looks for its login.
     """
     if table.folder_variable and os.path.realpath(table.config_folder(environ)) != os.path.realpath(folder):
         environ.pop(table.folder_variable, None)

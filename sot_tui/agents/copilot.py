@@ -1,4 +1,4 @@
-"""The definition of GitHub Copilot CLI. It logs session events, and reports progress to terminals it recognises."""
+"""The definition of GitHub Copilot CLI. It logs session events, and reports progress only to known terminals."""
 
 from sot_tui.agents.definition import DAY_S, AgentDefinition, CliOptions, HookSpec
 

@@ -1,4 +1,4 @@
-"""Describes how each agent draws its input box and handles pasted text, for `wake/input_box.py`."""
+"""Describes how each agent draws its input box and handles pasted text, so that `wake/input_box.py` can type in it."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ _VIM_MODES = (_VIM, r"-- (?:NORMAL|VISUAL|REPLACE)\b")
 
 
 def _last_entry_pattern(entry: str, later: str) -> str:
-    """Return a regex that matches a line starting with `entry`, unless a line below it starts with `later`."""
+    """Return a regex for a screen line that starts with `entry` and has no line starting with `later` below it."""
     return rf"(?m)^(?:{entry}).*(?:\n(?!{later}).*)*\Z"
 
 

@@ -1,4 +1,4 @@
-"""The definition of opencode. Version 2 reports its state; version 1's state is read from hints on its screen."""
+"""The definition of opencode. opencode 2 reports its state; for opencode 1 the state is read from the screen."""
 
 from sot_tui.agents.definition import AgentDefinition, CliOptions
 

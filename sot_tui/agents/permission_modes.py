@@ -47,8 +47,8 @@ def find_last_permission_mode(
 ) -> str | None:
     """Return a conversation's last permission mode, or None if it is unknown.
 
-    The mode seen on screen wins if it was stored after the transcript was last written. Otherwise the stricter of that
-    mode and the transcript's mode is used.
+    There are two sources: the mode last seen on screen, and the mode in the transcript. The screen's mode wins if it
+    was stored after the transcript was last written. Otherwise the stricter of the two wins.
     """
     order = [mode for mode, _ in table.modes]
     shown = _read_stored_mode(disk, _mode_file_path(row_folder, table)) if row_folder else None

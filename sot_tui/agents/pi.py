@@ -1,4 +1,4 @@
-"""The definition of pi. Version 1 reports its state; an older version's state is read from its on-screen spinner."""
+"""The definition of pi. pi 1 reports its state; for older releases the state is read from the on-screen spinner."""
 
 from sot_tui.agents.definition import AgentDefinition, CliOptions
 

@@ -68,9 +68,10 @@ NO_REPORT = StatusReport()
 
 
 def apply_osc_status_report(previous: StatusReport, text: str, now: float) -> StatusReport:
-    """Apply the payload of an OSC 7501 sequence to the previous status. An unknown state is ignored.
+    """Return the `previous` status updated with the payload of an OSC 7501 sequence. An unknown state is ignored.
 
-    So is a dashboard's report: one that runs in a listed terminal would count itself as needing the user, for ever.
+    A report sent by a sot-tui dashboard is ignored too. Otherwise a dashboard that runs in one of the terminals it
+    lists would count itself as needing the user, forever.
     """
     fields = {key: value for key, _, value in (field.partition("=") for field in text.split(":"))}
     if fields.get("app") == DASHBOARD_APP:

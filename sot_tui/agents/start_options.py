@@ -15,7 +15,7 @@ Version = tuple[int, ...]
 
 
 class StartOptions(NamedTuple):
-    """The options that make an agent load our hooks, skills and policies until it exits.
+    """The options that make an agent load sot-tui's hooks, skills and policies, for one run of the agent only.
 
     An empty field means that the agent has no such option.
     """
@@ -93,7 +93,7 @@ _OPTIONS = {
 
 
 def get_start_options(table: AgentDefinition) -> StartOptions:
-    """Return the options that make an agent load our hooks, skills and policies. A custom agent has none."""
+    """Return the options that make an agent load sot-tui's hooks, skills and policies. A custom agent has none."""
     return _OPTIONS.get(table.key, StartOptions())
 
 
@@ -109,5 +109,8 @@ def agent_setup_folder(environ: Mapping[str, str]) -> str:
 
 
 def skills_folder(environ: Mapping[str, str]) -> str:
-    """Return the folder of the skills that we pass to agents, one subfolder each. Its parent folder is a plugin."""
+    """Return the folder of the skills that sot-tui gives to agents, one subfolder each.
+
+    The folder above it can be loaded as an agent plugin.
+    """
     return f"{agent_setup_folder(environ)}/sot-skills/skills"

@@ -95,9 +95,10 @@ def read_state_from_screen(lines: Sequence[str], table: AgentDefinition, now: fl
 
 
 def _normalize_status_report(status: StatusReport) -> StatusReport:
-    """Apply agent-specific rules to a status report.
+    """Adjust a status report by the rules in the reporting agent's definition.
 
-    Background commands are marked as such, and the turn counts as ended if nothing else is still running.
+    Background tasks that are shell commands are flagged, and generic status texts are dropped. `working` becomes `done`
+    if the text says that only background commands are still running.
     """
     table = catalog.find_agent_by_app_name(status.app) or catalog.SHELL
     parts = tuple(part._replace(command=_matches_pattern(table.command_part, part.id)) for part in status.parts)

@@ -1,7 +1,7 @@
 """Finds the last conversation of a Gemini CLI, pi or opencode process. These agents do not report new conversations.
 
-Each prints the conversation's id when it exits. After a crash or reboot there is no such output, so we take the
-conversation in the agent's working directory that was written last while the agent ran. The agents' files are never
+Each agent prints the conversation's id when it exits. After a crash or reboot there is no such output. The fallback is
+the conversation that was written last in the agent's working directory while the agent ran. The agents' files are never
 modified.
 """
 
@@ -83,7 +83,10 @@ def _list_gemini_conversations(
 
 
 def _is_gemini_message(record: dict[str, Any]) -> bool:
-    """Return whether a Gemini CLI record is a real prompt or answer, unlike the context that starts every log."""
+    """Return whether a Gemini CLI record is a prompt or an answer.
+
+    Slash commands do not count, nor does the session context with which every log starts.
+    """
     content = record.get("content")
     message = get_nested_text(content[0], "text") if isinstance(content, list) and content else get_nested_text(content)
     kind = get_nested_text(record, "type")

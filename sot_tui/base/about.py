@@ -33,7 +33,10 @@ def format_version(commit: str) -> str:
 
 
 def read_build_commit(root: str = _ROOT) -> str:
-    """Return the short commit hash, with the build's suffix for uncommitted changes; empty if unknown."""
+    """Return the short hash of the commit that this program was built from, or "" if it is unknown.
+
+    If the build had uncommitted changes, the hash is followed by a dot and a suffix.
+    """
     recorded = _read_text_file(f"{root}/sot_tui/COMMIT")
     name, dot, changes = (_read_head_commit(root) if recorded.startswith("$") else recorded).partition(".")
     return f"{name[:7]}{dot}{changes}" if name and not name.strip("0123456789abcdef") else ""
@@ -41,7 +44,10 @@ def read_build_commit(root: str = _ROOT) -> str:
 
 @cache
 def build_time(root: str = _ROOT) -> str:
-    """Return the commit's time in epoch seconds, which orders the builds of one release; empty if unknown."""
+    """Return the time of this build's commit in epoch seconds, or "" if it is unknown.
+
+    The time tells which of two builds of the same release is newer.
+    """
     recorded = _read_text_file(f"{root}/sot_tui/COMMIT_TIME")
     if recorded.startswith("$"):
         recorded = run_git(root, "log", "-1", "--no-show-signature", "--format=%ct")

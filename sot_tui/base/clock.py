@@ -1,7 +1,7 @@
-"""An injectable clock, and the protocol's timestamps.
+"""An injectable clock, and the messaging protocol's timestamps.
 
-A timestamp is `YYYY-MM-DDTHH:MM:SSZ`: UTC, whole seconds. Ages are measured with the reader's wall clock (LIV-08), and
-waits with the monotonic clock. Nothing here sleeps unless asked to.
+A timestamp is `YYYY-MM-DDTHH:MM:SSZ`: UTC, whole seconds. A timestamp's age is measured with the wall clock of the
+machine that reads it (LIV-08). Waits use the monotonic clock. Nothing in this module sleeps unless asked to.
 """
 
 from __future__ import annotations
@@ -143,7 +143,7 @@ def start_of_day_and_week(now: float) -> tuple[float, float]:
 def read_env_seconds(environ: Mapping[str, str], name: str, default: float) -> float:
     """Read a duration in seconds from an environment variable; `default` if it is unset or empty.
 
-    Raises UsageError unless the value is a plain number from 0 to 86400 (a day), because failing is better than an
+    Raises UsageError unless the value is a plain number from 0 to 86400 (a day), so that a typo cannot cause an
     unintended wait.
     """
     text = environ.get(name, "")

@@ -281,7 +281,7 @@ class SettingsFile:
         return info.st_ino, info.st_size, info.st_mtime_ns, info.st_ctime_ns
 
     def reload_if_changed(self) -> bool:
-        """Read the file again if it was touched, and return whether `config` has changed."""
+        """Reload the settings if the file was modified, and return whether `config` may have changed."""
         if (version := self._read_version()) == self._version:
             return False
         self._version, previous, self.config = version, self.config, load_config(self._environ)
@@ -386,7 +386,7 @@ def _parse_time_of_day(text: str) -> int | None:
 def unknown_key_warnings(
     where: str, names: Iterable[str], known: Sequence[str], line: Callable[[str], str] = lambda _: ""
 ) -> list[str]:
-    """Return a warning for each unknown key. If there are many, the last warning only counts the rest."""
+    """Return a warning for each unknown key. If there are many, the list is cut short and ends with a count."""
     unknown = [name for name in names if name not in known]
     warnings = [
         f"{where}: the key {quote_and_truncate(name)} is not known{suggest_similar_name(name, known)}{line(name)}"
@@ -409,7 +409,7 @@ def quote_and_truncate(name: str) -> str:
 
 
 def read_toml(path: str, disk: Disk) -> tuple[dict[str, Any] | None, str]:
-    """Return a TOML file's contents and "", or None and an error message. A missing file gives None and ""."""
+    """Return (contents, "") for a valid TOML file, (None, error) for an invalid one, (None, "") if it is missing."""
     try:
         data = disk.read_up_to(path, MAX_FILE_BYTES)
     except FileNotFoundError:
@@ -449,7 +449,10 @@ def _rewrite_as_toml_bool(match: re.Match[str]) -> str:
 
 
 def _suggest_toml_fix(text: str, error: str) -> str:
-    """Suggest a fix for the line with the TOML error. The value is left out, because it may be a secret."""
+    """Return a hint to append to a TOML error message, or "" if there is none.
+
+    The hint never quotes the setting's value, which may be a secret.
+    """
     position = re.search(r"\(at line (\d+), column \d+\)$", error)
     line = text.split("\n")[int(position[1]) - 1 if position else -1].strip()
     if line.startswith(("//", ";")):

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 def import_terminal_libraries() -> None:
     """Import pyte and ptyprocess without their 2 MB of dependencies.
 
-    The stub for `shutil` can omit `which`, because ptyprocess then uses its own implementation.
+    Those are replaced by stubs. The `shutil` stub needs no `which`, because ptyprocess has a fallback for it.
     """
     _import_with_stubs(("pyte", "ptyprocess"), {"wcwidth": "wcwidth", "copy": "copy", "shutil": "copy"})
 

@@ -28,12 +28,12 @@ class ParsedArgs(NamedTuple):
 
     @property
     def values(self) -> dict[str, str]:
-        """The last value of each option."""
+        """Each option's value, by option name. If an option was repeated, the last value wins."""
         return dict(self.options)
 
     @property
     def options_only_error(self) -> str:
-        """The first parse error for a command that takes only options, where a positional argument is an error too."""
+        """The parse error, or else an error for the first positional argument. For commands that take only options."""
         return self.error or (f"unknown argument {self.positionals[0]}" if self.positionals else "")
 
     def has(self, *names: str) -> bool:

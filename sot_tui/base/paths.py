@@ -51,7 +51,7 @@ def state_root(environ: Mapping[str, str]) -> str:
 
 
 def tui_state_folder(environ: Mapping[str, str]) -> str:
-    """Return the folder for the dashboard's user data: drafts, marks and unsent messages."""
+    """Return the folder for the dashboard's own state, such as drafts and unsent messages."""
     return f"{state_root(environ)}/tui"
 
 
@@ -69,7 +69,7 @@ def away_file(environ: Mapping[str, str]) -> str:
 
 
 def wakes_file(environ: Mapping[str, str]) -> str:
-    """Return the path of the file that records why agents are not being prompted (woken) to read their mail."""
+    """Return the path of the file that records why an agent with unread mail has not been prompted to read it."""
     return f"{tui_state_folder(environ)}/wakes.json"
 
 
@@ -132,7 +132,7 @@ def capsule_socket_path(folder: str) -> str:
 
 
 def answer_socket_path(folder: str) -> str:
-    """Return the path of the socket through which agents' requests are answered.
+    """Return the path of the socket through which agents' permission requests and questions are answered.
 
     `folder` is the engine's state folder. For an agent's private server, it is the state folder of the agent's
     terminal.
@@ -141,7 +141,7 @@ def answer_socket_path(folder: str) -> str:
 
 
 def _socket_path(folder: str, name: str, key: str) -> str:
-    """Return `folder/name.sock`. If that is too long (107 bytes on Linux), return a short path hashed from `key`."""
+    """Return `folder/name.sock`, or a short path hashed from `key` if that is too long (over 107 bytes on Linux)."""
     path = f"{folder}/{name}.sock"
     if len(os.fsencode(path)) <= MAX_SOCKET_PATH_BYTES:
         return path
@@ -161,7 +161,7 @@ def home_folder(environ: Mapping[str, str]) -> str:
 
 
 def abbreviate_home(path: str, home: str) -> str:
-    """Write a path inside the folder `home` with `~`. An empty `home` changes nothing."""
+    """Replace a leading `home` folder in `path` with `~`. An empty `home` changes nothing."""
     return "~" + path.removeprefix(home) if home and f"{path}/".startswith(f"{home}/") else path
 
 

@@ -145,7 +145,7 @@ class ProcessRecord(NamedTuple):
 
 
 class ProcessLiveness(Enum):
-    """The result of checking whether a process is alive. Only the first three members prove that it is dead."""
+    """The result of checking whether a process is alive. Only GONE, REUSED and REBOOTED prove that it is dead."""
 
     GONE = "gone"
     """Dead: the pid no longer exists in the same boot and pid namespace."""

@@ -63,7 +63,7 @@ def _select_backend() -> ProcessBackend:
 
 
 def _query(pid: int, read: Callable[[ProcessBackend], _Answer], if_exited: _Empty) -> _Answer | _Empty | Unknown:
-    """Ask the backend about a process, and turn its errors into `if_exited` or `UNKNOWN`."""
+    """Call `read` on this system's backend. Return `if_exited` if the process has exited, `UNKNOWN` on other errors."""
     if not 0 < pid < 1 << 31:
         return if_exited
     try:
@@ -125,7 +125,10 @@ def read_arguments(pid: int) -> list[str] | Unknown:
 
 
 def read_cmdline(pid: int) -> list[str]:
-    """Return the non-empty arguments by which to recognize a program, or only its name if they are hidden."""
+    """Return a process's non-empty arguments, for recognizing its program.
+
+    If the system hides the arguments, the list holds only the process's name.
+    """
     arguments = read_arguments(pid)
     if arguments is UNKNOWN:
         status = read_status(pid)
@@ -240,8 +243,9 @@ def _is_system_service(pid: int) -> bool:
 def choose_connection_to_evict(holders: Sequence[int], newcomer: int) -> int | None:
     """Choose a connection to evict from a full server. Returns its index in `holders`, or None to evict none.
 
-    `holders` has the client pid of each connection. The process with the most connections loses its last one, but only
-    if it holds over an eighth of all connections, and at least two more than the process `newcomer` does.
+    `holders` has the client pid of each connection, and `newcomer` is the pid that wants to connect. The client with
+    the most connections loses its last one, but only if it holds over an eighth of all connections and at least two
+    more than `newcomer`.
     """
     busiest = max(set(holders), key=holders.count)
     if holders.count(busiest) <= max(len(holders) // 8, holders.count(newcomer) + 1):
@@ -255,7 +259,8 @@ def choose_connection_to_evict(holders: Sequence[int], newcomer: int) -> int | N
 def iter_ancestors(pid: int) -> Iterator[int]:
     """Yield a process's ancestors, nearest first, as far as they can be read.
 
-    Stops before an agent terminal's host process (capsule) that is an ancestor only because it adopted an orphan.
+    An agent terminal's host process (capsule) adopts the orphans below it. The walk ends at such an orphan, because the
+    host process did not start it.
     """
     status = read_status(pid)
     for _ in range(_MAX_ANCESTORS):
@@ -269,9 +274,9 @@ def iter_ancestors(pid: int) -> Iterator[int]:
 
 
 def is_adopted_orphan(name: str, child: int) -> bool:
-    """Return whether `child` is an orphan adopted by an agent terminal's host process (capsule).
+    """Return whether `child` is an orphan that an agent terminal's host process (capsule) has adopted.
 
-    `name` is the parent's process name.
+    `name` is the process name of the child's current parent.
     """
     return name.startswith(SUBREAPER_NAME_PREFIX) and name != f"{SUBREAPER_NAME_PREFIX}{child}"
 
@@ -279,8 +284,8 @@ def is_adopted_orphan(name: str, child: int) -> bool:
 def is_capsule_command(argv: Sequence[str]) -> bool:
     """Return whether a command line is that of an agent terminal's host process (capsule).
 
-    The protocol recognizes one by argv[0], but Homebrew's and python.org's Pythons overwrite that. So a Python that
-    runs the capsule's module counts too.
+    The protocol recognizes a capsule by argv[0], but Homebrew's and python.org's Pythons overwrite argv[0]. So any
+    Python that runs the capsule's module counts too.
     """
     if not argv:
         return False
@@ -295,9 +300,9 @@ def parse_capsule_folder(argv: Sequence[str]) -> str:
 
 
 def find_row_id(pid: int) -> str | Unknown:
-    """Return the id of the agent terminal (row) a process started in, even if it has detached.
+    """Return the id of the agent terminal (row) in which a process started, even if the process has detached.
 
-    The id is empty only if the process is known to have started outside all of them.
+    Returns "" only if the process is known to have started outside every agent terminal.
     """
     variables = read_env_vars(pid, [ROW_VARIABLE])
     for member in _read_lineage(pid) or (pid, *iter_ancestors(pid)):
@@ -321,7 +326,7 @@ def has_hidden_ancestor(pid: int) -> bool:
 
 
 def may_have_detached_from_agent(pid: int) -> bool:
-    """Return whether a process whose ancestors show no agent terminal could still have started in one.
+    """Return whether a process could have started in an agent terminal, although no such terminal is its ancestor.
 
     Always False on Linux, where a terminal's host process adopts its orphans and so remains their ancestor. macOS gives
     orphans to launchd, so the result is True unless there is evidence that the process started elsewhere (decision
@@ -355,7 +360,7 @@ def _is_engine(pid: int) -> bool:
 
 
 def _is_older_than_all_capsules(pid: int) -> bool:
-    """Return whether a process is known to have started before every agent terminal of this home folder."""
+    """Return whether a process is known to be older than every running agent terminal that has this process's HOME."""
     pids = all_pids()
     if pids is UNKNOWN:
         return False

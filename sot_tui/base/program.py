@@ -100,7 +100,7 @@ def _find_enclosing_cache_dir(path: str, environ: Mapping[str, str]) -> str:
 
 
 def make_command_runnable(command: str, environ: Mapping[str, str]) -> str:
-    """Prefix a `sot-tui` or `sotd` command line with the executable's path if the bare name would not work."""
+    """Return a `sot-tui` or `sotd` command line, with the program's full path if its bare name would not work."""
     name, space, arguments = command.partition(" ")
     if name == "sotd" and not find_on_path(name, environ):
         return f"{shell_quote(f'{install_folder()}/{name}')}{space}{arguments}"
@@ -117,7 +117,7 @@ def find_on_path(name: str, environ: Mapping[str, str]) -> str:
 
 
 def find_executable_for_scripts(environ: Mapping[str, str]) -> tuple[str, str]:
-    """Return the `sot-tui` command that the messaging scripts call, and its resolved path (empty if not found)."""
+    """Return the name or path by which the messaging scripts call `sot-tui`, and the file it resolves to (or "")."""
     name = environ.get(BIN_VARIABLE, "") or NAME
     return name, find_on_path(name, environ)
 

@@ -53,7 +53,10 @@ def run(
 
 
 def signal_group(group: int, signal_number: int) -> None:
-    """Signal a process group that may have exited. macOS reports EPERM, not ESRCH, while only zombies are left."""
+    """Signal a process group, ignoring the error if it has exited.
+
+    EPERM is ignored too, because macOS reports it instead of ESRCH while only zombies are left.
+    """
     with suppress(ProcessLookupError, PermissionError):
         os.killpg(group, signal_number)
 

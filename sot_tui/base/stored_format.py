@@ -1,7 +1,7 @@
-"""The format version number in our own files (decision 0046).
+"""The format version number in sot-tui's own files (decision 0046).
 
 A file without a number has format 1. A file with a newer format than this version supports is neither read nor
-replaced. That raises an OSError, so callers treat it like any other file that they cannot read or write.
+replaced. Trying either raises an OSError, so callers treat it like any other file that they cannot read or write.
 """
 
 from __future__ import annotations

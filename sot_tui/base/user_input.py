@@ -27,7 +27,7 @@ _TILDE = r"^~[\w.-]*(?=/|\Z)"
 class RemoteEnvironment(dict[str, str]):
     """The known environment variables of another machine.
 
-    A parser that is given these never consults this machine's disk or user accounts.
+    Passing this type as `environ` tells this module's parsers not to consult the local disk or user accounts.
     """
 
 
@@ -77,7 +77,7 @@ def split_command(text: str, environ: Mapping[str, str]) -> list[str]:
 def parse_path(text: str, environ: Mapping[str, str], cwd: str = "") -> str:
     """Resolve a path that the user typed, relative to `cwd` if given. Spaces need no quoting.
 
-    An existing file whose name literally contains a quote, `$` or backslash takes precedence.
+    Quotes, `$` and backslashes are interpreted as in a shell, unless a file exists with exactly the typed name.
     """
     stripped = text.strip()
     if not stripped:

@@ -1,10 +1,12 @@
 """The read cursor, which records how many lines of an inbox have been shown. No I/O.
 
 The format is `<count> <crc>-<len>`: the number of lines shown, and the cksum of the last one without its newline and
-NULs (FRM-06). If the inbox's line no longer has that cksum, the line that was shown has been removed, so the reader
-goes back one line and reports it (FRM-07). Two older formats are accepted: a bare count (FRM-08), and a timestamp,
-which marks everything before the first line with a later `ts` as shown (FRM-04). Only newline-terminated lines count
-(FRM-10). A cursor never skips a line that was not shown.
+NULs (FRM-06). A different cksum at that position means that the shown line was removed. The reader then goes back one
+line and reports that it did (FRM-07). Only newline-terminated lines count (FRM-10). A cursor never skips a line that
+was not shown.
+
+Two older formats are accepted. One is a bare count (FRM-08). The other is a timestamp: reading resumes at the first
+line with a later `ts` (FRM-04).
 """
 
 from __future__ import annotations
@@ -53,7 +55,8 @@ def parse_cursor_line_count(cursor: bytes) -> int:
 def position_after_line_count(cursor: bytes, total: int, line: bytes) -> ReadPosition:
     """Return where to resume reading an inbox of `total` lines, given a cursor that holds a line count.
 
-    `line` is the last line shown, without its newline. It is ignored if the count is 0 or past the end.
+    `line` is the inbox line at that count, without its newline, and is checked against the cursor's checksum. It is
+    ignored if the count is 0 or past the end.
     """
     count = parse_cursor_line_count(cursor)
     stored_hash = _strip_nuls_and_newlines(cursor).partition(b" ")[2]

@@ -133,9 +133,9 @@ def truncate_text(text: str) -> str:
 
 
 def _set_question_or_waiting(entry: dict[str, Any], fact: str, text: str | None) -> None:
-    """Set a registry entry's `question` or `waiting` field to `text`, and clear its `note`.
+    """Set the field `fact` (`question` or `waiting`) of a registry entry to `text`, and clear the entry's `note`.
 
-    If `text` is None, the note stays, and the field keeps its value or, if it has none, copies the note.
+    If `text` is None, the note is kept. The field then keeps its value, or takes the note's text if it was unset.
     """
     if text is None:
         entry[fact] = get_str(entry, fact if _is_status_field_set(entry, fact) else "note")

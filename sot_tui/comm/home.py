@@ -131,7 +131,10 @@ def ensure_comm_home(home: CommHome) -> None:
 
 
 def is_unrelated_folder(home: CommHome) -> bool:
-    """Return whether the folder is in use for something else, like `/tmp`, so that mode 0700 would lock others out."""
+    """Return whether the path chosen for the message folder holds unrelated files, as `/tmp` would.
+
+    Making such a folder private (mode 0700) would lock other users out.
+    """
     names = frozenset(home.disk.listdir(home.path))
     return not names <= _INSTALLER_NAMES and _IDENTIFYING_NAMES.isdisjoint(names)
 

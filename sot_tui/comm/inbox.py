@@ -6,7 +6,7 @@ A writer has the inbox open only while it holds the lock (RT1-02). It first trun
 writer left (RT1-04), and returns only after flushing its own line (RT1-03). If the append fails, it truncates the file
 to its earlier length, measured by seeking (RT1-05).
 
-On a machine that may append, readers take the lock shared (RDR-01). If it is busy they must retry, never skip (RDR-04);
+On a machine that may append, readers take a shared lock (RDR-01). If it is busy they must retry, never skip (RDR-04);
 on any other lock error they report it and read without the lock (RDR-08). The new read cursor is computed from the
 bytes already read (RDR-03).
 """

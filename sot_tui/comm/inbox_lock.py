@@ -99,8 +99,8 @@ def acquire(
 def release(home: CommHome, held: HeldInboxLock) -> None:
     """Release an inbox lock.
 
-    It is unlocked before it is closed, because a child process that is being spawned briefly shares the descriptor, and
-    with it the lock.
+    Closing the file is not enough: a child process that is being spawned briefly shares the descriptor, and would keep
+    the lock. So the file is unlocked first.
     """
     with suppress(OSError):  # closing releases it too
         home.disk.lock(held.descriptor, _UNLOCK)

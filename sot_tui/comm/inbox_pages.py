@@ -97,9 +97,10 @@ def peek_inbox(
 def search_inbox_backwards(
     home: CommHome, handle: str, end: int | None, max_bytes: int, predicate: Callable[[bytes], bool]
 ) -> InboxMatches | InboxReadFailed:
-    """Search the last part of an inbox before byte `end` (None: the inbox's end), about `max_bytes` of complete lines.
+    """Return the matching lines among about `max_bytes` of an inbox that end at byte `end` (None: the inbox's end).
 
-    A line longer than `max_bytes` is searched in full, so every call makes progress towards the start.
+    The result also gives the offset at which to continue. A line longer than `max_bytes` is searched in full, so every
+    call makes progress towards the start.
     """
     disk = home.disk
     cursor_data = inbox.read_cursor(home, handle)
@@ -136,14 +137,14 @@ def _count_lines_marked_read(
 ) -> int:
     """Return the number of inbox lines that the cursor marks as read, when only `part` of the inbox is loaded.
 
-    A timestamp cursor needs the `full_inbox`. Any other cursor is compared with at most one line of `part`, so blank
-    lines stand in for the lines before and after it.
+    A timestamp cursor is compared with every line, so it needs `full_inbox`. Any other cursor checks the content of at
+    most one line, so blank lines stand in for those outside `part`.
     """
     return cursor.read_position(cursor_data, full_inbox or b"\n" * lines_before + part + b"\n" * lines_after).lines
 
 
 def _read_tail(home: CommHome, descriptor: int, newest: int, max_bytes: int) -> tuple[int, bytes]:
-    """Read at least the last `newest` lines, or fewer if they exceed `max_bytes`. Return their offset and bytes."""
+    """Read at least an inbox's last `newest` lines, or fewer if they exceed `max_bytes`. Return (offset, bytes)."""
     end = home.disk.size(descriptor)
     blocks: list[bytes] = []
     newlines = bytes_read = 0

@@ -107,7 +107,10 @@ def inspect_lock(home: CommHome) -> LockSnapshot:
 
 
 def inspect_reclaim_markers(home: CommHome, holder: ProcessRecord | None) -> ReclaimMarkers:
-    """Return the reclaim markers left by processes that tried, one after another, to remove the lock of `holder`."""
+    """Return the chain of reclaim markers for the lock of `holder`, and a count of all other markers.
+
+    A process creates a marker file before it removes a dead holder's lock. If it dies too, the next one adds another.
+    """
     own_record = own_lock_identity(home).record
     visited, chain = [], []
     while holder is not None and holder not in visited:

@@ -82,7 +82,7 @@ def recovery_advice(home: CommHome, blocked: LockFailure) -> str:
 
 
 def describe_invalid_marker(content: LockFileContent) -> str:
-    """Describe a lock reclaim marker file that does not say which process created it."""
+    """Describe, for an error message, a reclaim marker file that does not name the process that created it."""
     if content.state is LockFileState.UNREADABLE:
         return f"cannot be proved: the marker could not be read ({content.text})"
     return "cannot be proved anywhere: the marker names nobody, so no reclaim can pass it"

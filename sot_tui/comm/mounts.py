@@ -167,7 +167,8 @@ class LockManagerRecord(NamedTuple):
 def identify_lock_manager(home: CommHome) -> str:
     """Name the file locking system (lock manager) that this machine uses for the inboxes.
 
-    The result is `nfs4 <export>`, `local <id>`, `none@<id>` or `none`.
+    The result is `nfs4 <export>` for NFSv4 with server-side locks, and `local <machine id>` for a local Linux disk.
+    Anything else gives `none@<machine id>`, or bare `none` if the machine has no id.
     """
     machine = home.procs.machine_id()
     if sys.platform == "linux":
@@ -191,8 +192,8 @@ def read_lock_manager_record(home: CommHome) -> LockManagerRecord | None:
 def lock_manager_for_append(home: CommHome, *, daemon: bool = False) -> str | None:
     """Return this machine's file locking system (lock manager) if it may write to inboxes directly, else None.
 
-    Line 1 of the hub's `inbox-lock-manager` file must name this machine's lock manager, and bare `none` never matches
-    (RT1-07, RT1-18). Neither does an unreadable file. Processes other than the daemon append on Linux only.
+    It may write only if line 1 of the `inbox-lock-manager` file names the same lock manager. The bare name `none` never
+    matches (RT1-07, RT1-18), nor does an unreadable file. Outside Linux, only the daemon may write.
     """
     if not daemon and sys.platform != "linux":
         return None
@@ -261,7 +262,7 @@ def format_lock_manager_conflict(home: CommHome, record: LockManagerRecord, own_
 
 
 def format_lock_manager_mismatch(home: CommHome, record: LockManagerRecord | None, own_manager: str) -> str:
-    """Return the error for a hub whose locking system differs from the one named in `inbox-lock-manager` (RT1-23)."""
+    """Return the error for a main machine (hub) whose locking system does not match `inbox-lock-manager` (RT1-23)."""
     if own_manager == NO_MANAGER:
         return format_no_machine_id_error(home)
     if record is None:
@@ -275,7 +276,10 @@ def format_lock_manager_mismatch(home: CommHome, record: LockManagerRecord | Non
 
 
 def _ensure_lock_manager_file(home: CommHome, own_manager: str) -> str:
-    """Create, keep or replace the `inbox-lock-manager` file. Return an error if the user must fix it, otherwise ""."""
+    """Make `inbox-lock-manager` name this machine's locking system, unless another machine wrote the file.
+
+    Returns an error that the user must fix, or "" on success.
+    """
     for _ in range(2):  # retry once if another daemon creates the record between our read and our link
         record = read_lock_manager_record(home)
         if record is None:

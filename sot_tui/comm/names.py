@@ -101,8 +101,9 @@ def host_suffix(host: str) -> str:
 def derive_handle(root: str, host: str, tier: int) -> str:
     """Build the address (handle) for an agent in the project at `root` on the machine named `host`.
 
-    Tier 1 is `<base>-<host>`. If a different project has that, tier 2 is `<base>-<parentdir>-<host>`, and tier 3 is
-    `<base>-<hash6>-<host>`, which hashes the root's full path (NAM-06).
+    `tier` selects the form, and the caller tries the next tier if another project has the address. Tier 1 is
+    `<base>-<host>`, where `<base>` comes from the project folder's name. Tier 2 is `<base>-<parentdir>-<host>`. Tier 3
+    is `<base>-<hash6>-<host>`, with a hash of the root's full path (NAM-06).
     """
     base = sanitize_name(os.path.basename(root), BASE_LIMIT)
     if tier == 1:

@@ -65,7 +65,10 @@ def _format_footer(notice: str) -> bytes:
 
 
 def _find_split_point(message: bytes, max_bytes: int) -> int:
-    """Return where to split a long message: after a line if that wastes little space, otherwise between characters."""
+    """Return the byte offset at which to split a message that is too long for one page.
+
+    The split is at a line end if that fills more than half of the page, and otherwise between two characters.
+    """
     end = len(b"\n".join(message[:max_bytes].split(b"\n")[:PAGE_LINES]))
     if (line_end := message.rfind(b"\n", 0, min(end + 1, len(message) - 1)) + 1) > end // 2:
         return line_end

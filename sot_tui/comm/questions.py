@@ -101,7 +101,7 @@ def read_questions(home: CommHome, handle: str, *, recent: bool = False) -> dict
 
 
 def find_reply(home: CommHome, question: MailQuestion) -> QuestionReply | None:
-    """Return the first answer to a question, else an "unanswered" notice, else None.
+    """Return the first answer to a question, or else a notice that it went unanswered, or else None.
 
     The asker's inbox is searched, and only replies from the question's recipient count.
     """

@@ -1,9 +1,9 @@
 """Reads the registry of sessions, and updates it atomically.
 
 A failed read never means that an entry is missing (WRI-11). A failed or empty read gets three retries within roughly
-200 ms (WRI-13). The file counts as missing only if opening it says so (WRI-14). Every write takes the lock, reads the
-file again, and renames a flushed temp file over it (WRI-01, WRI-02). This module never creates, truncates or repairs a
-registry, and no other module replaces one.
+200 ms (WRI-13). The file counts as missing only if `open` reports that it does not exist (WRI-14). Every write takes
+the lock, reads the file again, and renames a flushed temp file over it (WRI-01, WRI-02). This module never creates,
+truncates or repairs a registry, and no other module replaces one.
 """
 
 from __future__ import annotations

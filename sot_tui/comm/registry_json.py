@@ -201,8 +201,8 @@ def serialize(registry: Registry) -> bytes:
 def _split_registry_json(data: bytes, known: Mapping[str, str]) -> tuple[_SplitRegistryJson, dict[str, Any]]:
     """Split the registry's JSON into the source text of each top-level value and each agent's entry.
 
-    Also returns the parsed values of the entries that are not in `known`. Raises ValueError if `data` is not a valid
-    registry.
+    `known` maps each address to its entry's text from an earlier read. The second result has the parsed values of the
+    entries that are new or changed. Raises ValueError if `data` is not a valid registry.
     """
     text = data.decode("utf-8", "strict")
     members: dict[str, str] = {}
@@ -238,10 +238,10 @@ def _immutable_top_level_values(document: Mapping[str, Any]) -> dict[str, Any]:
 def _parse_object_members(
     text: str, offset: int, known: Mapping[str, str]
 ) -> tuple[dict[str, str], dict[str, Any], int]:
-    """Parse the JSON object whose members start at `offset`. Return their source text, their values and the end offset.
+    """Parse the JSON object whose members start at `offset`. Return their source text, values and the end offset.
 
-    A member whose text is unchanged from `known` is not parsed again, and its value is omitted. This applies only to
-    values that end in a quote or bracket, since a number could have more digits.
+    `known` has each member's text from an earlier read. An unchanged member is not parsed again, and its value is
+    omitted. That shortcut needs text that ends in a quote or bracket, since a number could have gained digits.
     """
     members: dict[str, str] = {}
     values: dict[str, Any] = {}

@@ -178,8 +178,9 @@ def pop_evicted_lock_holders(thread: int = 0) -> list[ProcessRecord]:
 def release(home: CommHome, held: HeldRegistryLock) -> None:
     """Remove the registry lock and release the thread mutex.
 
-    If the user removed our lock and another process has taken it since, it is left alone. A failed removal is not
-    reported: the lock still names this process, so our next acquire, or our death, lets it be cleared.
+    If the user removed the lock and another process has taken it since, that process's lock is left alone. A failed
+    removal is not reported. The lock file then still names this process, so it is cleared when this process next
+    acquires the lock, or after it exits.
     """
     try:
         if is_still_held(home, held):
@@ -195,9 +196,10 @@ def is_in_use_by_this_process() -> bool:
 
 
 def is_still_held(home: CommHome, held: HeldRegistryLock) -> bool:
-    """Return whether the lock file is still the one that we acquired. An unreadable file is assumed to be.
+    """Return whether the lock file is still the one that this process acquired. True if the file is unreadable.
 
-    Inodes are reused quickly, so the mtime is compared too. If either differs, the holder record decides.
+    The inode is compared, and also the mtime because inodes are reused quickly. If either differs, the result is
+    whether the file still names this process as its holder.
     """
     try:
         status = home.disk.stat(home.lock)
@@ -319,8 +321,8 @@ class _LockAcquirer:
     def _create_reclaim_marker(self, holder: ProcessRecord, stale_reason: str) -> _ReclaimMarkerChain | LockFailure:
         """Claim the right to remove a dead holder's lock by creating a reclaim marker file.
 
-        If earlier processes created a marker and then died too, the chain of their markers is followed. If an earlier
-        attempt left a marker that names this process, that marker is reused.
+        If the marker exists and its creator is dead too, a further marker is created for that creator, forming a chain.
+        A marker that this process left in an earlier attempt is reused.
         """
         visited, vanished = [holder], 0
         while True:

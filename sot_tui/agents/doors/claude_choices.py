@@ -1,8 +1,8 @@
-"""Maps the options of Claude Code's permission dialogs to hook decisions, in the dialog's order. No I/O.
+"""Maps each option of a Claude Code permission dialog to the hook output (decision) that selects it. No I/O.
 
-A hook's input does not include the dialog's options, so they are read from the screen if possible, and predicted
-otherwise. A prediction offers "Yes" at a position only if every variant of the dialog has a "Yes" at that position
-(decision 0062).
+The options keep the dialog's order. A hook's input does not list them, so they are read from the screen if possible,
+and predicted otherwise. A prediction offers "Yes" at a position only if every variant of the dialog has a "Yes" at that
+position (decision 0062).
 """
 
 from __future__ import annotations
@@ -75,7 +75,7 @@ def last_option_is_refusal(labels: Sequence[str]) -> bool:
 
 
 def build_permission_choices(event: Mapping[str, Any], dialog: DialogContext) -> list[PermissionChoice]:
-    """Return the options for a permission request, or [] if any of them cannot be expressed as a hook decision."""
+    """Return the options for a permission request, or [] if a hook's output cannot select every one of them."""
     labels = dialog.labels or _predict_dialog_options(event, dialog)
     options = [choice for label in labels if (choice := _choice_for_label(label, event, dialog))]
     is_exact = len({choice.label for choice in options}) == len(labels)
@@ -134,7 +134,7 @@ def _extract_command_prefix_rule(label: str, event: Mapping[str, Any]) -> list[A
 def _lasting_permission_changes(event: Mapping[str, Any], dialog: DialogContext) -> list[Any]:
     """Return the permission changes that Claude Code makes when the user picks "don't ask again".
 
-    They can differ from the changes suggested in the hook's input.
+    These are not always the changes that Claude Code suggests in the hook's input.
     """
     tool, suggestions = string_or_empty(event.get("tool_name")), list_or_empty(event.get("permission_suggestions"))
     if tool not in EDIT_TOOLS:

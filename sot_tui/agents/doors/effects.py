@@ -41,7 +41,10 @@ def classify_option_label(label: str) -> str:
 
 
 def classify_dialog_option(kind: str, label: str) -> str:
-    """Classify an option by its label and the kind of dialog. In some dialogs even a plain Yes has a lasting effect."""
+    """Classify an option's effect by its label and the kind of dialog.
+
+    In some dialogs even a plain Yes has a lasting effect.
+    """
     effect = classify_option_label(label)
     if kind == "question":
         return CHOICE

@@ -1,6 +1,6 @@
 """Converts the request that an agent passes to a hook into a form that the user can answer. No I/O.
 
-The form includes the hook's output for each answer.
+For each possible answer, the form holds the output that the hook must print to give that answer.
 """
 
 from __future__ import annotations
@@ -88,10 +88,10 @@ def _format_hook_output(agent: str, decision: Mapping[str, object]) -> Mapping[s
 
 
 def _permission_choices(agent: str, event: Mapping[str, Any], dialog: DialogContext) -> list[PermissionChoice]:
-    """Return the options for an agent's permission request.
+    """Return the options that the user can pick for an agent's permission request.
 
-    Codex and Copilot show no dialog while a hook waits, so their options cannot be read from the screen. They get one
-    "Yes", placed first, because that is the only position at which their own dialogs always have one.
+    Codex and Copilot show no dialog while a hook waits, so their options cannot be read from the screen. Their own
+    dialogs always start with "Yes", but the later options vary. So the list for them has one "Yes", then only refusals.
     """
     if agent == claude.TABLE.key:
         return claude_choices.build_permission_choices(event, dialog)

@@ -1,8 +1,8 @@
 """Notifies an agent session of mail by touching an empty file that the agent watches (its mail signal file).
 
-The file carries no data: touching it makes the agent run our hook, which checks for mail. The hook creates the file
-when it asks the agent to watch it, so an existing file also proves that the session can be notified this way. Hooks
-keep per-session flags as empty files in the same folder.
+The file carries no data: touching it makes the agent run sot-tui's hook, which checks for mail. The hook creates the
+file when it asks the agent to watch it. So if the file exists, the session can be notified this way. Hooks also keep
+per-session flags in the same folder, as empty files.
 """
 
 from __future__ import annotations

@@ -2,10 +2,10 @@
 
 Usage: `python -m sot_tui.agents.doors.own_server AGENT SOCKET PROGRAM ARGUMENTS...`.
 
-The server must stop with the client, even if the terminal is killed. On an ordinary signal, Codex's server would first
-finish its turns. So a watchdog shell waits on a pipe that stays open while the client runs, and kills the server when
-the pipe closes. If the server crashes, the client is killed too, because it would otherwise try to reconnect forever.
-If the server does not start, the agent runs without one.
+The server must stop with the client, even if the terminal is killed. An ordinary signal is not enough, because Codex's
+server would first finish its turns. So a watchdog shell waits on a pipe that stays open while the client runs, and
+kills the server when the pipe closes. If the server crashes, the client is killed too, because it would otherwise try
+to reconnect forever. If the server does not start, the agent runs without one.
 """
 
 from __future__ import annotations

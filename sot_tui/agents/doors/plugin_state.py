@@ -1,4 +1,4 @@
-"""Checks, for `doctor`, that our plugin is running in this machine's Claude Code sessions."""
+"""Checks, for `sot-tui doctor`, that sot-tui's plugin is running in this machine's Claude Code sessions."""
 
 from __future__ import annotations
 

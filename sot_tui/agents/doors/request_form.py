@@ -113,7 +113,8 @@ def build_question_form(
 ) -> RequestForm:
     """Build the form for the next unanswered question. The agent gets one reply, after the last question.
 
-    If the user presses 0, `refusal` is sent. Without one, the agent is told that the remaining questions were declined.
+    If the user declines by pressing 0, the reply `refusal` is sent. If `refusal` is None, the agent is told that the
+    remaining questions were declined.
     """
     current = all_questions[len(answers)]
     offered, question = (

@@ -1,11 +1,11 @@
-"""A helper process for one terminal's private Codex server. It adds our skills and lets the agent read its mail.
+"""A helper process that gives one terminal's private Codex server sot-tui's skills, and lets the agent read its mail.
 
-Usage: `python -m sot_tui.agents.doors.server_companion SOCKET PARENT`. It exits with its parent, Codex's terminal
-client. Until then it holds open the pipe that keeps the server alive (see `own_server`), because npm's launcher closes
-the client's copy of that pipe.
+Usage: `python -m sot_tui.agents.doors.server_companion SOCKET PARENT`. The helper exits with its parent, Codex's
+terminal client. Until then it holds open the pipe that keeps the server alive (see `own_server`), because npm's
+launcher closes the client's copy of that pipe.
 
-Codex accepts neither approval rules nor skills on its command line, and its sandbox blocks `sot-tui poll`. So this
-process approves requests to run that command, unless the user has a rule of their own for it. It answers no other
+Codex accepts neither approval rules nor skills on its command line, and its sandbox blocks `sot-tui poll`. So the
+helper approves requests to run that command, unless the user has a rule of their own for it. It answers no other
 request.
 """
 
@@ -47,7 +47,7 @@ def start_codex_server_helper(socket: str, pipe: int) -> None:
 
 
 def is_mail_poll_request(params: Mapping[str, Any], environ: Mapping[str, str], workspace: str) -> bool:
-    """Return whether an approval request is for exactly our poll command, in the user's shell, with no extra rights."""
+    """Return whether Codex asks to run exactly `sot-tui poll`, in the user's shell, with no extra permissions."""
     try:
         shell, option, line = shlex.split(get_nested_text(params, "command"))
     except ValueError:

@@ -118,7 +118,7 @@ def _build_command_approval_form(fields: Mapping[str, Any], decisions: Sequence[
 
 
 def _is_omitted_from_codex_dialog(decision: object) -> bool:
-    """Return whether Codex's own dialog omits this option, as it omits "don't ask again" for a multi-line command."""
+    """Return whether Codex's own dialog hides this option. For a multi-line command it hides "don't ask again"."""
     argv = list_or_empty(get_nested_value(decision, "acceptWithExecpolicyAmendment", "execpolicy_amendment"))
     return any(char in string_or_empty(arg) for arg in argv for char in "\r\n")
 

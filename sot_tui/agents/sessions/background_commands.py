@@ -35,7 +35,7 @@ class BackgroundCommandFinder:
     def find_commands(self, pid: int, turn_ended: float) -> tuple[BackgroundTask, ...]:
         """Return the background commands of the Claude Code process `pid`.
 
-        A newly found command gets `turn_ended`, the time at which the session's last turn ended, as its start time.
+        `turn_ended` is when the session's last turn ended. It is used as the start time of any newly found command.
         """
         ended, due, parts = self._current.get(pid, (0.0, 0.0, ()))
         if ended != turn_ended or self._clock.monotonic() >= due:

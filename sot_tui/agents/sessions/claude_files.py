@@ -4,7 +4,7 @@ The file does not exist until the user answers Claude Code's "trust this folder"
 that the file names are private to the agent, and are never read or used.
 
 The file says `idle` after every turn, successful or not, so the outcome comes from the transcript. Usage figures come
-from the data that Claude Code passes to our status line command, which stores it.
+from sot-tui's status line command, which stores the data that Claude Code passes to it.
 """
 
 from __future__ import annotations
@@ -68,7 +68,7 @@ class _ClaudeSessionFile(NamedTuple):
 
 
 def usage_folder(environ: Mapping[str, str]) -> str:
-    """Return the folder in which our status line command stores its latest input, one file per session id."""
+    """Return the folder where sot-tui's status line command stores Claude Code's usage data, one file per session."""
     return f"{paths.tui_state_folder(environ)}/usage"
 
 
@@ -167,7 +167,10 @@ def _was_dialog_opened_by_user(
 
 
 def _parse_slash_command_times(data: bytes) -> dict[str, float]:
-    """Map each session id to the time of its latest input if that was a slash command, otherwise to 0."""
+    """Parse Claude Code's input history into the time of each session's latest input, by session id.
+
+    The time is 0 if that input was not a slash command.
+    """
     entries = reversed(list(islice(records_newest_first(data), 200)))
     return {
         get_nested_text(entry, "sessionId"): parse_timestamp(entry.get("timestamp"), 1000)
@@ -194,7 +197,10 @@ def _parse_usage_figures(data: bytes) -> tuple[str, SessionUsage] | None:
 
 
 def add_command_from_dialog(report: StatusReport, screen: str) -> StatusReport:
-    """Add the command awaiting approval to the status report's text, if the screen shows such a dialog."""
+    """Return `report` with its text naming the command that a dialog on `screen` asks the user to approve.
+
+    The report is unchanged if the screen shows no such dialog.
+    """
     match = _COMMAND_DIALOG.search(screen)
     if match is None:
         return report
@@ -245,9 +251,9 @@ def _parse_status(fields: dict[str, Any]) -> StatusReport:
 
 
 def _is_same_pid_namespace(domain: str, procs: ProcessInfo) -> bool:
-    """Return whether a session file's pid refers to a process that is visible from here.
+    """Return whether a session file was written on this machine and in this pid namespace, so that its pid is usable.
 
-    `domain` names the operating system and, on Linux, the machine and pid namespace.
+    `domain` comes from the file. It names the operating system and, on Linux, the machine and pid namespace.
     """
     system, _, rest = domain.partition(":")
     if system != "linux":

@@ -17,7 +17,10 @@ if TYPE_CHECKING:
 
 
 def is_request_resolved(files: CachedFileReader, event: Mapping[str, Any], since: float) -> bool:
-    """Return whether the tool call that a sub-agent requested has finished since `since`. False if unknown."""
+    """Return whether the tool call that a sub-agent asked permission for finished at or after the time `since`.
+
+    Returns False if that is unknown.
+    """
     transcript, agent = (
         get_nested_text(event, "transcript_path").removesuffix(".jsonl"),
         get_nested_text(event, "agent_id"),

@@ -59,9 +59,10 @@ class PlanFinder:
 
 
 def parse_last_plan(log: bytes) -> tuple[str]:
-    """Return the plan in a log's last turn, or "", as a tuple of one item.
+    """Return a one-item tuple with the plan from a log's last turn. The item is "" if that turn has no plan.
 
-    A bare "" would not do: `CachedFileReader` takes an empty result for a half-written file and keeps the previous one.
+    The tuple keeps the result truthy. `CachedFileReader` would take a bare "" for a half-written file, and return the
+    previous plan.
     """
     for record in records_newest_first(log):
         payload = record.get("payload")

@@ -184,7 +184,7 @@ class CodexClient:
                 return message
 
     def _receive(self) -> dict[str, Any]:
-        """Receive the next message, and record any new request, resolved request or changed thread in it."""
+        """Return the server's next message. If it opens or resolves a request, or changes a thread, record that."""
         message = self._websocket.receive()
         method, resolved_id = get_nested_text(message, "method"), get_nested_value(message, "params", "requestId")
         thread = get_nested_text(message, "params", "threadId") or get_nested_text(message, "params", "thread", "id")
@@ -203,7 +203,7 @@ class CodexClient:
 
 
 def _add_overwritten_file_text(change: Any) -> Any:
-    """Add to a change the current text of the file that it would overwrite.
+    """Add to a proposed file change the current text of the file that it would overwrite.
 
     Codex reports an overwrite as a new file, so the old text would not be shown otherwise.
     """

@@ -1,7 +1,8 @@
 """Discovers all of this user's agent sessions on this machine, and the terminal in which each runs.
 
-These config folders are scanned: each agent's default, the one named by our environment, those of additional accounts,
-those used by running agents with the same HOME, and those in the `agent_folders` setting.
+Sessions are read from the agents' config folders. The scan covers each agent's default folder, the one named by this
+process's environment, those of the user's additional accounts (logins), those used by running agents with the same
+HOME, and those in the `agent_folders` setting.
 """
 
 from __future__ import annotations
@@ -100,14 +101,14 @@ class SessionScanner:
         self._scan_at = 0.0
 
     def may_have_new_sessions(self) -> bool:
-        """Return whether a session may have started outside the watched folders. This is much cheaper than a scan."""
+        """Check cheaply whether a session may have started that file events would miss, so that a full scan is due."""
         known = self._list_agent_processes()
         self._scan_processes()
         is_new = self._list_agent_processes() != known or any(map(os.path.isdir, self._missing_folders))
         return is_new or bool(self._unannounced)  # such an agent's log appears only with its first prompt
 
     def _list_agent_processes(self) -> tuple[list[int], list[tuple[str, str]]]:
-        """Return the pids of the known agents, and their config folders."""
+        """Return the pids of the agent processes found so far, and the config folders as (agent key, path)."""
         return [pid for pid, identity in self._running.items() if identity], self._folders
 
     def scan_sessions(self) -> list[Session]:
@@ -255,10 +256,10 @@ class SessionScanner:
         return sessions
 
     def _has_more_threads_than_terminals(self, key: tuple[str, str | int], threads: list[str], terminals: int) -> bool:
-        """Return whether a folder or process has more open Codex threads than terminals to show them.
+        """Return whether a folder or process has more open Codex threads than terminals, and the mismatch is recent.
 
-        Codex may be about to close the extra threads. So the result is True only during the first `THREAD_CLOSE_SECS`
-        after the threads or the number of terminals changed.
+        Recent means that the threads or the number of terminals changed within the last `THREAD_CLOSE_SECS`. During
+        that time Codex may be about to close the extra threads.
         """
         now, signature = self._home.clock.monotonic(), (frozenset(threads), terminals)
         if self._doubts.get(key, (None,))[0] != signature:
@@ -289,7 +290,8 @@ class SessionScanner:
     ) -> Session:
         """Add to a session the pid of the Codex terminal client that displays it.
 
-        The server does not report it, so it is inferred if there is only one candidate in the thread's folder.
+        The server does not report that pid. It is inferred if only one client in the thread's folder could be showing
+        it.
         """
         taken = {"", *map(processes.read_stdin_terminal, known_pids)}
         candidates = (pid for pid, identity in self._running.items() if identity == (session.agent, folder))

@@ -1,9 +1,10 @@
-"""Records which session and process use each mail address (handle), in one small file per address.
+"""Records which session and process use each mail address (handle), in one small file (a link) per address.
 
 The agent registry may only hold the fields that the protocol defines, so `sot-tui join` and the hooks write these links
-under the state root instead. A link is used to list a registered session only once, to detect that the process behind
-an address has exited, to tell a question in a dialog from one that ended a turn, and to route mail notifications. Write
-errors are ignored.
+to sot-tui's state folder instead. Write errors are ignored.
+
+Links let the dashboard list a registered session only once, notice that an address's process has exited, and route mail
+notifications. They also show whether an agent asked its question in a dialog or at the end of a turn.
 """
 
 from __future__ import annotations
@@ -56,11 +57,11 @@ def link_handle_to_session(
     joins: bool = False,
     worktree: str | None = None,
 ) -> None:
-    """Record that the agent that started this process uses a mail address (handle).
+    """Record that a mail address (handle) is used by the agent that started this process.
 
     If `asked` or `worktree` is None, the stored value is kept. An address that another running agent uses is taken over
-    only if `joins` is set. The reason is that terminals outside sot-tui share one identity file, so several agents can
-    read the same address from it.
+    only if `joins` is set. Terminals outside sot-tui share one file that names their address, so several agents can
+    believe that the same address is theirs.
     """
     if not joins and is_used_by_other_agent(home, environ, handle):
         return
@@ -127,7 +128,10 @@ def is_used_by_other_thread(home: CommHome, environ: Mapping[str, str], handle: 
 
 
 def _is_codex_thread_open(server: int, thread: object) -> bool:
-    """Return whether a Codex server may still have a thread open. If that is unknown, the thread keeps its address."""
+    """Return whether a Codex server still has a thread open.
+
+    Returns True if that is unknown, so that the thread does not lose its mail address.
+    """
     variables = processes.read_env_vars(server, ("HOME", codex.TABLE.folder_variable))
     if variables is processes.UNKNOWN:
         return True

@@ -1,8 +1,9 @@
 """Infers the sessions of Gemini CLI, pi and opencode, which write no file that links a conversation to a process.
 
-A conversation belongs to the agent process that runs in its folder. If several processes do, it belongs to the one with
-the conversation's id on its command line, or else to the only one that was running when it was last written, or else to
-the one that started just before it was created. If that leaves a doubt, no session is reported.
+A conversation belongs to the agent process that runs in its folder. If several do, three rules are tried in order.
+First, the process with the conversation's id on its command line. Second, the only process that was running when the
+conversation was last written. Third, the process that started just before the conversation was created. If no rule
+decides, no session is reported.
 """
 
 from __future__ import annotations
@@ -169,7 +170,10 @@ class InferredSessionReader:
     def _is_modified_but_not_resumed(
         self, conversation: StoredConversation, running: Sequence[InteractiveAgentProcess]
     ) -> bool:
-        """Return whether an old log was modified but not resumed. Gemini CLI adds notes to old logs at startup."""
+        """Return whether a conversation is older than the running agents and none of them has resumed it.
+
+        The log's modification time cannot tell, because Gemini CLI adds notes to old logs at startup.
+        """
         began = min(agent_process.started_at for agent_process in running)
         if conversation.created >= began or any(
             {conversation.id, "--resume", "-r"} & {*agent_process.argv} for agent_process in running

@@ -6,9 +6,9 @@ import os
 
 
 def find_linked_worktree(folder: str, project: str = "") -> str:
-    """Return the top of the linked worktree that contains `folder`, or "" if it is in none.
+    """Return the root folder of the linked worktree that contains `folder`, or "" if there is none.
 
-    With `project`, the worktree must belong to the same repository as that checkout.
+    If a `project` folder is given, only worktrees of that project's repository count.
     """
     while os.path.isabs(folder) and folder != "/":
         if os.path.lexists(f"{folder}/.git"):
@@ -20,7 +20,7 @@ def find_linked_worktree(folder: str, project: str = "") -> str:
 
 
 def is_claude_worktree_of(checkout: str, project: str) -> bool:
-    """Return whether a checkout is where Claude Code puts the worktrees that it makes for a project."""
+    """Return whether `checkout` is under the project's `.claude/worktrees/`, where Claude Code creates worktrees."""
     return bool(project) and checkout.startswith(f"{project}/.claude/worktrees/")
 
 

@@ -104,9 +104,10 @@ class CachedFileReader:
             return []
 
     def read(self, path: str, parse: Callable[[bytes], T], *, end: bool = False) -> T:
-        """Parse the start of a file, or its tail if `end` is set. An unreadable file is parsed as empty.
+        """Return the result of `parse` for the start of a file, or for its tail if `end` is set.
 
-        If the result is empty, as when the file is being rewritten, the previous result is returned.
+        An unreadable file is parsed as b"". If `parse` returns an empty value, the file may be half-written, so the
+        result of the previous read is returned instead.
         """
         cached = self._previous.get((path, end))
         try:

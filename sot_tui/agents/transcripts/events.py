@@ -62,7 +62,10 @@ def extract_message_texts(content: object) -> list[str]:
 
 
 def event_from_prompt(parts: list[str]) -> Event:
-    """Return a USER event with the text that the user typed, or a WOKEN event if software inserted the whole prompt."""
+    """Return a USER event with the parts of a prompt that the user typed.
+
+    If software inserted every part, as with a mail notification, return a WOKEN event with no text.
+    """
     typed = "\n".join([part for part in parts if not _NOT_TYPED.match(part)])
     return (USER if typed else WOKEN), typed
 

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 
 class ProcessStatus(NamedTuple):
-    """The facts that the kernel shows for a running process, even one of another account."""
+    """The status of a running process, which the kernel shows even to other OS users."""
 
     parent: int
     """The parent's pid; 0 at the root of the process tree."""

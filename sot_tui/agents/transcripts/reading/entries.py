@@ -89,7 +89,7 @@ class TranscriptReader:
 
 
 class PageNotReadyError(Exception):
-    """A page has been requested from another machine and has not arrived. The same call can be repeated later."""
+    """Raised while a page requested from another machine has not arrived yet. Repeat the call later."""
 
 
 class LogReplacedError(OSError):
@@ -111,7 +111,10 @@ class InMemoryTranscript(TranscriptReader):
 
 
 def prepare_entries_for_display(entries: Iterable[TranscriptEntry], position: int, at: float) -> list[TranscriptEntry]:
-    """Prepare the entries of one log record for display: set key and time, truncate long text, drop empty messages."""
+    """Return one log record's entries ready for display, with long text truncated and empty messages dropped.
+
+    Each entry gets the time `at`, and a key made of the record's `position` and the entry's index.
+    """
     return [
         entry._replace(
             text=_truncate_middle(entry.text, TOOL_CHARS if entry.kind in {CALL, RESULT} else MESSAGE_CHARS),

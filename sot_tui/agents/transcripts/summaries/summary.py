@@ -67,8 +67,7 @@ class ConversationSummary(NamedTuple):
     def apply_to_session(self, session: Session, started_at: float) -> Session:
         """Return `session` with the conversation's title, current activity and last answer filled in.
 
-        A turn from before `started_at`, when the agent's process started, is shown as neither running nor newly
-        finished.
+        `started_at` is when the agent's process started. An earlier turn is not shown as running or as just finished.
         """
         is_current = self.since >= int(started_at) or not self.since
         return session._replace(
@@ -89,9 +88,9 @@ class ConversationSummary(NamedTuple):
         )
 
     def ensure_turn_started(self, now: float) -> ConversationSummary:
-        """Start a turn unless one is running.
+        """Return the summary with a turn started, unless one is already running.
 
-        Needed because only part of a log is read, so a turn's start can be missed.
+        Only part of a log is read, so the record that started the turn may have been missed.
         """
         return self if self.turn == WORKING else self.begin_turn(now)
 

@@ -56,7 +56,7 @@ def strip_shell_wrapper(command: str) -> str:
 
 
 def extract_error_message(error: str) -> str:
-    """Return the message in an error that quotes the provider's JSON, else the error itself."""
+    """Extract the message from the model provider's JSON that an error quotes. Other errors are returned unchanged."""
     quoted = parse_json_object(error[error.find("{") : error.rfind("}") + 1].encode())
     return get_nested_text(quoted, "error", "message") or error
 
