@@ -1,6 +1,6 @@
 """The interface from the UI to the engine: a snapshot of all agents (the fleet), and commands.
 
-Only frozen values cross this interface, so an engine in another process can serve the same screens. A change
+Only immutable values cross this interface, so the UI also works with an engine in another process. A change
 notification carries no data: a listener reads `fleet`. An expected failure, such as a refused send or a busy inbox, is
 a result and not an exception. Everything in `engine/command_types/` is exported from here.
 """

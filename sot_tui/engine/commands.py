@@ -1,7 +1,7 @@
 """Runs commands: checks access, calls the registered handler, and logs the result.
 
-Commands are declared in `engine/command_types/`. Each handler lives beside its subject and registers with `@handles`;
-`engine/service.py` imports those modules.
+Commands are declared in `engine/command_types/`. Each handler is defined in the package of its feature, such as
+`engine/mail/`, and registers with `@handles`. `engine/service.py` imports those modules.
 """
 
 from __future__ import annotations
@@ -58,10 +58,11 @@ HANDLERS: dict[type, CommandHandler] = {}
 def handles(
     command_type: type[C], *, log: EventTopic | None = None, rescan: bool = True
 ) -> Callable[[Callable[[CommandContext, C], Awaitable[T]]], Callable[[CommandContext, C], Awaitable[T]]]:
-    """Register a command's handler. It returns the result, or raises RefusedError, which becomes `command.failed(...)`.
+    """Return a decorator that registers a command's handler.
 
-    `log` is the topic under which results go to the event log. With `rescan`, the engine reads the message folder again
-    right after the command; turn it off for frequent commands that change nothing there.
+    The handler returns the result, or raises RefusedError, which becomes `command.failed(...)`. `log` is the topic
+    under which results go to the event log. With `rescan`, the engine rereads the registry and inboxes right after the
+    command; turn it off for frequent commands that change neither.
     """
 
     def register(run: Callable[[CommandContext, C], Awaitable[T]]) -> Callable[[CommandContext, C], Awaitable[T]]:
@@ -139,7 +140,7 @@ class CommandContext:
     async def run_command(self, command: Command[T]) -> T:
         """Run a command and log its result.
 
-        A command that a handler runs this way counts as sent by the original caller.
+        If a handler calls this, the nested command counts as sent by the caller of the outer one.
         """
         handler = HANDLERS[type(command)]
         try:

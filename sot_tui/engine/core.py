@@ -93,7 +93,10 @@ class EngineCore:
         return await self._executors[executor].run(function)
 
     async def write_registry(self, description: str, function: Callable[[], T]) -> T:
-        """Run a registry write in its thread. If it clears a dead process's lock, log that with `description`."""
+        """Run a registry write in a worker thread.
+
+        If the write clears a dead process's lock, that is logged, with `description` naming the write.
+        """
         cleared: list[ProcessRecord] = []
 
         def work() -> T:
@@ -110,9 +113,9 @@ class EngineCore:
             self._log_reclaimed_locks(cleared, description)
 
     def log_locks_reclaimed_elsewhere(self) -> None:
-        """Log the stale locks that were cleared outside `write_registry`.
+        """Log the dead processes' registry locks that this process cleared without going through `write_registry`.
 
-        If a `write_registry` call is running, it logs them instead.
+        Does nothing while a `write_registry` call is running, because that call logs them.
         """
         if not self._writing:
             self._log_reclaimed_locks(registry_lock.pop_evicted_lock_holders(), "a write of our own")

@@ -1,8 +1,8 @@
 """`sotd run`: runs the engine without a window, in the foreground, until it is told to stop.
 
 Only one engine runs per state directory. The daemon waits briefly for one that is shutting down, and never runs beside
-another. It notifies the service manager when it is ready, alive and stopping; agent terminals do not inherit the
-manager's address. On a signal, work in progress gets a limited time to finish, and the agents keep running.
+another. It notifies systemd when it is ready, alive and stopping; agent terminals do not inherit systemd's notification
+socket. On a signal, work in progress gets a limited time to finish, and the agents keep running.
 """
 
 from __future__ import annotations
@@ -135,7 +135,7 @@ async def _run_engine_until_signal(
 
 
 async def _stop_when_lock_lost(hosting: HostLock, stop: asyncio.Event) -> None:
-    """Set `stop` when the daemon lock no longer excludes others, because its folder was removed or recreated."""
+    """Set `stop` if the daemon lock's folder is removed or recreated, since a second daemon could then start."""
     disk = SingleThreadExecutor("sotd-lock")
     try:
         while await disk.run(hosting.is_still_held):  # noqa: ASYNC110  (there is no event for this file)

@@ -1,9 +1,9 @@
 """Records in the registry when an agent's dialog opens or closes, if the agent's hooks do not.
 
 The protocol calls these status updates the `dialog` and `resumed` facts. The local dashboard does not need them, but
-other machines and clients have no other source. An opening dialog is recorded for a Claude Code terminal in the middle
-of a turn, as the protocol requires. A closing dialog is recorded for every session where it is detected, because no
-hook runs after "No" or Esc. A change is recorded only once it has lasted briefly, because a hook fires before its
+other machines and clients learn of dialogs only this way. An opening dialog is recorded for a Claude Code terminal in
+the middle of a turn, as the protocol requires. A closing dialog is recorded for every session where it is detected,
+because no hook runs after "No" or Esc. A change is recorded only after a short delay, because a hook fires before its
 dialog is drawn.
 """
 

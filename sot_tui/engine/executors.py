@@ -1,9 +1,9 @@
 """Named worker threads for blocking work: locks, flushes and reads.
 
-The event loop does no disk I/O. Python's own executors are small, shared, and joined at exit however long a lock takes.
-These are named after their job and have one thread each, or one per concurrent task, so that waiting for one lock
-blocks nothing else. Work in a thread cannot be cancelled: if the caller is cancelled, the work runs on until its own
-timeout.
+The event loop does no disk I/O. Python's own executors are small and shared, and delay exit for as long as a thread
+waits for a lock. The executors here are named after their job and have one thread each, or one per concurrent task, so
+that waiting for one lock blocks nothing else. Work in a thread cannot be cancelled: if the caller is cancelled, the
+work runs on until its own timeout.
 """
 
 from __future__ import annotations

@@ -65,7 +65,8 @@ class MailCounted:
 class LockInspected:
     """The registry lock was inspected.
 
-    `reduce_fleet` adds how often the same lock has been seen (`seen.looks`) and since when (`seen.first_mono`).
+    `reduce_fleet` fills in how many inspections have found this same lock (`seen.looks`), and the time of the first
+    (`seen.first_mono`).
     """
 
     seen: LockState
@@ -98,7 +99,7 @@ class LogEvent:
 
 @frozen
 class EngineRoleDecided:
-    """This engine has become the one that may write, or is read-only for a given reason. A change of role is logged."""
+    """This engine's role was decided: it may write, or is read-only for a given reason. A change of role is logged."""
 
     role: EngineRole
     reason: str = ""

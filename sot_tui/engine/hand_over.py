@@ -156,6 +156,6 @@ class DaemonHandover:
             daemon.returncode = 0  # it outlives this process, which never waits for it
 
     def _is_daemon_ready(self, pid: int) -> bool:
-        """Return whether the daemon holds the lock and is listening, since the user's next command may need it."""
+        """Return whether the new daemon holds the lock and is listening, so the user's next command can use it."""
         listens = bool(endpoints.find_running_engine(self._home, self._environ))
         return listens and daemon_lock.read_last_lock_holder(self._home, self._environ).pid == str(pid)

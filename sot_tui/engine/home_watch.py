@@ -50,7 +50,10 @@ def affects_fleet(home: CommHome, path: str) -> bool:
 
 
 class MailboxChangeTracker:
-    """Tracks which mailboxes may have changed: all of them, unless file events are reliable (decision 0055)."""
+    """Tracks which mailboxes may have changed since the last scan.
+
+    Unless file events are reliable, every mailbox counts as possibly changed (decision 0055).
+    """
 
     def __init__(self) -> None:
         self._events_reliable = False
@@ -62,7 +65,7 @@ class MailboxChangeTracker:
         self._events_reliable, self._unchanged = reliable, set()
 
     def mark_changed(self, paths: Collection[str]) -> None:
-        """Mark the mailboxes with these paths for the next scan."""
+        """Make the next scan check the mailboxes that these files belong to."""
         self._unchanged -= {os.path.basename(path).rpartition(".")[0] for path in paths}
 
     def take_mailboxes_to_check(self, handles: Collection[str]) -> set[str]:

@@ -1,9 +1,9 @@
-"""Decides whether this engine is the host, which runs the services that write, or is read-only.
+"""Decides whether this engine is the host (the one engine that may write) or is read-only.
 
-One engine hosts per state directory and machine; a kernel lock decides which. Any other engine on that directory is
-read-only until the host exits: it updates no `last_seen`, moves no inbox cursor and writes no file. A dashboard that
-was opened read-only, inside an agent terminal or under an agent never tries for the lock. Commands that would write are
-then refused with the reason.
+There is one host per state directory and machine: the engine that holds the daemon lock. Any other engine on that
+directory is read-only until the host exits: it updates no `last_seen`, marks no mail as read and writes no file. A
+dashboard never tries for the lock if it was opened read-only, inside an agent terminal or by an agent. A read-only
+engine refuses commands that would write, and gives the reason.
 """
 
 from __future__ import annotations

@@ -36,7 +36,8 @@ UPDATE_FAILED_WARNING = (
 class HeartbeatSchedule:
     """Decides when to update agents' `last_seen` times: when the set of agents changes, or after a minute.
 
-    Both clocks are checked, because the monotonic one stops while the machine sleeps, and ages use the wall clock.
+    The minute is measured on both the monotonic and the wall clock. The monotonic clock stops while the machine sleeps,
+    but `last_seen` keeps ageing.
     """
 
     def __init__(self, clock: Clock) -> None:

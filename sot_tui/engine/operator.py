@@ -1,7 +1,7 @@
 """The operator: the identity under which the dashboard's user sends and receives messages.
 
-It registers (joins) through the same code and follows the same rules as any agent session. Its identity file (self
-file) is private, and its name avoids the form `<host>__<id>.txt`, which would claim an agent terminal (ROW-09). The
+It registers through the same code and follows the same rules as any agent session. Its identity file is private. That
+file is not named `<host>__<id>.txt`, because such a name marks the identity of an agent terminal (ROW-09). The
 operator's project is the message folder itself, and its registry entry has no status fields, because a user has no work
 state.
 """

@@ -1,9 +1,10 @@
 """Sends phone notifications from the engine: for agents' hooks, engine events and the end of quiet hours.
 
-A hook whose event is accepted relies on the daemon to deliver it (docs/reference/notifier.md), so the hooks' socket is
-opened only if a sender is configured, and never beside a `notifyd`. `notify.engine_pushes` decides which engine events
-to push. They are sent as finished notifications, never as frames, and each is recorded on disk before it is sent. All
-pushes share one sender, so a topic's rate limit applies to all of them. Blocking work runs in threads.
+Once the daemon accepts a hook's event, the hook relies on it to send the push (docs/reference/notifier.md). So the
+hooks' socket is opened only if a way to send is configured and no standalone notification daemon (`notifyd`) runs.
+`notify.engine_pushes` decides which engine events to push. They go to the sender as ready-made notifications, not as
+hook frames, and each is recorded on disk before it is sent. All pushes share one sender, so a topic's rate limit
+applies to all of them. Blocking work runs in threads.
 """
 
 from __future__ import annotations

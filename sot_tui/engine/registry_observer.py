@@ -1,7 +1,7 @@
 """Reads the agent registry and its lock, and on request clears a lock whose holder has died.
 
-Reading takes no lock and writes nothing; the results are fleet events. A recovery verifies again that the holder is
-dead, and then reclaims the lock through `registry_lock.clear_stale_lock` (FLD-12).
+Reading takes no lock and writes nothing; it returns events from `engine.fleet_events`. Before clearing a lock with
+`registry_lock.clear_stale_lock`, it verifies again that the holder is dead (FLD-12).
 """
 
 from __future__ import annotations

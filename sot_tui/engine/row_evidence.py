@@ -1,8 +1,8 @@
-"""Tracks the state of each local agent terminal (row), from its terminal signals and its screen.
+"""Tracks the state of each local agent terminal (row), from its screen and the status that its program reports.
 
-The signals come from the terminal's own process (capsule). A screen is read at most every five seconds, as the contract
-specifies for Claude Code. It is read sooner while a dialog is open, or if the screen is the only source of state. A
-change counts only after two identical reads. Nothing is typed.
+The reported status ("terminal signals") comes from the process that hosts the terminal (capsule). A screen is read at
+most every five seconds, as the protocol specifies for Claude Code. It is read sooner while a dialog is open, or if the
+screen is the only source of state. A change counts only after two identical reads. Nothing is typed.
 """
 
 from __future__ import annotations

@@ -62,7 +62,10 @@ async def _set_away(context: CommandContext, command: needs.SetAway) -> CommandO
 
 @handles(needs.MarkTurnSeen, log=EventTopic.DONE)
 async def _mark_seen(context: CommandContext, command: needs.MarkTurnSeen) -> CommandOutcome:
-    """Mark a finished turn as seen, wherever that is stored: on another machine, locally or in the registry."""
+    """Mark an agent's finished turn as seen.
+
+    For a remote agent, its own machine records this. For a local one, it goes to the seen-turns file or the registry.
+    """
     core, key = context.core, command.handle
     fleet, rows = core.fleet, context.running.rows()
     if rules.is_done_on_other_machine(fleet, key):

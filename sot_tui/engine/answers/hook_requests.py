@@ -1,8 +1,8 @@
 """Tracks the questions and permission requests that agents send through their hooks.
 
 A request can be answered while the hook waits, and is listed until its dialog closes. Claude Code shows an MCP form, or
-a background sub-agent's dialog, only after the hook has exited. Such a hook is released at once, and its request stays
-listed without answer options.
+a background sub-agent's dialog, only after the hook has exited. Such a hook is told to exit at once, and its request
+stays listed without answer options.
 """
 
 from __future__ import annotations
@@ -135,7 +135,7 @@ class HookRequestHandler:
 
 
 class _HookRequest:
-    """One hook's request. Its id is a hash of everything shown, so an answer cannot apply to a changed request."""
+    """One hook's request. Its id is a hash of the displayed content, so an answer cannot apply to a changed request."""
 
     _pending: PendingRequest
 
@@ -173,8 +173,8 @@ class _HookRequest:
         def should_release() -> bool:
             """Return whether to let the hook exit without an answer.
 
-            Some hooks keep the agent's own dialog hidden while they run. Those may wait only while the user is away and
-            the request can be answered remotely.
+            Some hooks keep the agent's own dialog hidden while they run. Such a hook may wait only while the user is
+            away and the request can be answered remotely.
             """
             return self._message.is_true("hidden") and not (core.fleet.away and self.has_answers)
 
@@ -273,7 +273,10 @@ class _HookRequest:
         return claude_subagents.is_request_resolved(self._files, self._event, self._since)
 
     def _read_session_state(self) -> StatusReport | None:
-        """Return the session's state, or None once the request's tool call or its agent has ended."""
+        """Return the status that Claude Code reports for the session.
+
+        Return None once the agent has exited or the tool call that needed permission has ended.
+        """
         home, environ, session = self._core.home, self._core.environ, self._session
         mark = self._message.get_str("mark")
         has_run = mark.isalnum() and not mail_signals.get_mail_signal_file(home, environ, session.id).has_flag(mark)

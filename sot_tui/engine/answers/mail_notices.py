@@ -1,8 +1,9 @@
 """Notifies idle agent sessions of new mail, following `fleet.notice_policy`.
 
-Whoever announces a batch of mail claims it first, so that it is announced only once. If a session's hook watches a
-signal file, the engine only signals through that file, and repeats this with backoff until the hook has claimed the
-batch. For Codex the engine claims the batch itself, and releases the claim if Codex did not accept the notice.
+The engine and the agent's hooks can both announce mail, so each first claims the new messages, and they are announced
+only once. If a session's hook watches a signal file, the engine only signals through that file, and repeats this with
+backoff until the hook has claimed the messages. For Codex the engine claims them itself, and releases the claim if
+Codex did not accept the notice.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Pushes requests to the user's phone with answer buttons, and turns taps into answers.
+"""Pushes agents' requests to the user's phone with answer buttons, and turns taps into answers.
 
 Pushing and answering run concurrently, so a slow push server does not delay a tap. A tap becomes an ordinary
-`AnswerNeed` command: the answer channel checks again that the same request is pending, and a screen is read again
+`AnswerNeed` command, with the same checks: the request must still be pending, and an on-screen dialog is read again
 before any key is typed.
 """
 
@@ -380,7 +380,7 @@ async def run_phone_buttons(
 
 
 async def _run_with_shutdown_grace(work: Coroutine[None, None, None]) -> None:
-    """Await `work`, giving it a short grace period on shutdown so that its result is saved for the next engine."""
+    """Await `work`. If cancelled, give it `SHUTDOWN_SECS` to finish, so that its result is saved before a restart."""
     task = asyncio.create_task(work)
     try:
         await asyncio.shield(task)

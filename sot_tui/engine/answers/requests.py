@@ -98,7 +98,7 @@ class PendingRequests:
         self._publish_to_fleet()
 
     def replace(self, pending: PendingRequest, new_id: str, form: RequestForm, reason: str) -> None:
-        """Give a request a new id and form. An answer to the old id is refused with `reason`."""
+        """Replace a pending request's id and question. An answer to the old id is refused with `reason`."""
         self._remember_settled_request(pending.id, reason)
         pending.former_ids = (*pending.former_ids, pending.id)[-MAX_RETIRED_IDS:]
         pending.id, pending.form = new_id, form
@@ -165,7 +165,8 @@ class PendingRequests:
 def parse_choices(request: Request, command: AnswerNeed) -> list[int]:
     """Validate an answer and return the chosen options as zero-based indexes.
 
-    The result is empty for a text answer, and `REFUSAL` for the answer 0. Raises RefusedError if the answer is invalid.
+    The result is empty for a text answer, and `REFUSAL` if the user chose 0 to deny the request. Raises RefusedError if
+    the answer is invalid.
     """
     numbers = sorted(set(command.numbers))
     if bool(numbers) == bool(command.text.strip()):

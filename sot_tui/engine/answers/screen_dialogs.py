@@ -22,7 +22,7 @@ async def read_screen_requests(
 ) -> dict[str, Request]:
     """Return a request for each on-screen dialog that can be read in full, keyed by agent address.
 
-    The id depends on the dialog's exact text and on when it opened.
+    Each request's id depends on the dialog's exact text and on when it opened.
     """
 
     async def read_dialog(agent: Agent) -> Request | None:

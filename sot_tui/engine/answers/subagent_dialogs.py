@@ -30,7 +30,10 @@ class SubagentDialogCloser:
         self._core, self._dialogs, self._rows = core, dialogs, rows
 
     async def find(self, session: str, subagent: str) -> AnswerDialog | None:
-        """Return the keypress that closes this sub-agent's dialog, if it has just one request and that is on screen."""
+        """Return the keypress that closes a sub-agent's dialog.
+
+        There is one only if the sub-agent has a single open request, and its dialog is on screen.
+        """
         fleet, rows = self._core.fleet, self._rows()
         row = next((line.row for line in fleet.sessions.values() if line.id == session and line.row), None)
         count = sum((request.session, request.asker) == (session, subagent) for request in fleet.requests.values())

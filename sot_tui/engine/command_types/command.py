@@ -1,7 +1,7 @@
-"""The command table: every command's wire name, access level and result type.
+"""The command table: every command's name on the socket, access level and result type.
 
 A command enters the table when its class is defined. Handlers are registered separately (`engine/commands.py`), so a
-window that is only a client does not load them.
+dashboard whose engine runs in another process does not import them.
 """
 
 from __future__ import annotations

@@ -31,7 +31,7 @@ class ConversationPage(ResultWithError):
 
 @frozen
 class ReadConversationPage(Command[ConversationPage], name="read_conversation", access=READS):
-    """Return a part of a conversation log. It must belong to an agent in the list, or have been found by a search."""
+    """Return a part of a conversation log. The log must belong to a listed agent, or have been found by a search."""
 
     agent: str
     path: str
@@ -80,7 +80,10 @@ class ConversationSearchResults(ResultWithError):
 class SearchConversations(
     UsesCallerEnvironment, Command[ConversationSearchResults], name="search_conversations", access=READS
 ):
-    """Start a search of past conversations, or fetch more of its results. It stops if its results are not fetched."""
+    """Start a search of past conversations, or fetch more of its results.
+
+    A search stops by itself if the caller no longer fetches its results.
+    """
 
     search_id: str
     """Chosen by the caller. The first command with an id starts the search."""
@@ -95,7 +98,7 @@ class SearchConversations(
 
 
 class FinishedTask(NamedTuple):
-    """One finished turn of an agent. `conversation` holds its prompt."""
+    """One finished turn of an agent. The prompt that started the turn is in `conversation`."""
 
     conversation: FoundConversation
     answer: str

@@ -1,4 +1,4 @@
-"""Commands that inspect the locks, and clear a lock whose holder has died."""
+"""Commands that inspect the registry and inbox locks, and clear a lock whose holder has died."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ class PauseRegistryWrites(Command[CommandOutcome], name="rest_writes", access=WR
     rest: bool
 
     def refused(self, reason: str) -> CommandOutcome:  # noqa: ARG002
-        """Report success, because screens send this command automatically and the user should see no error."""
+        """Report success even when refused: screens send this command automatically, so no error should show."""
         return CommandOutcome(good=True)
 
 

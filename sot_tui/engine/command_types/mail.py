@@ -13,13 +13,13 @@ from sot_tui.engine.command_types.frozen_dataclass import frozen
 
 @frozen
 class SendMessage(Command[CommandOutcome], name="send", access=WRITES, if_refused="nothing was sent"):
-    """Send a message from the user's address. The result's text is the mail protocol's status line."""
+    """Send a message from the user's address. The result's text is a status line such as `filed -> @name`."""
 
     to: str
     text: str
 
     def is_user_only(self) -> bool:
-        """Return whether the text could count as the answer to a question, which only the user may give."""
+        """Return whether the text has a `[question ID` or `[answer ID` tag. Only the user may send such an answer."""
         return bool(re.search(r"\[(question|answer) [0-9a-f]{8}", self.text))
 
     def failed(self, reason: str) -> CommandOutcome:
@@ -149,7 +149,7 @@ class MarkMessageOpened(Command[CommandOutcome], name="mark_opened", access=WRIT
     letter: InboxMessage
 
     def refused(self, reason: str) -> CommandOutcome:  # noqa: ARG002
-        """Report success, because screens send this command automatically and the user should see no error."""
+        """Report success even when refused: screens send this command automatically, so no error should show."""
         return CommandOutcome(good=True)
 
 
@@ -168,7 +168,7 @@ class MailSearchPosition:
 
 @frozen
 class MailSearchResult(CommandResult):
-    """The hits of one step of a search, newest first within an inbox."""
+    """The hits from one `SearchMail` call, newest first within an inbox."""
 
     letters: tuple[InboxMessage, ...] = ()
     next: MailSearchPosition | None = None
@@ -183,7 +183,7 @@ class MailSearchResult(CommandResult):
 
 @frozen
 class SearchMail(Command[MailSearchResult], name="search", access=READS):
-    """Run one step of a search through all inboxes; continue from `MailSearchResult.next`. Nothing is marked read."""
+    """Search the next part of all inboxes. To continue, pass `MailSearchResult.next`. Nothing is marked as read."""
 
     words: tuple[str, ...] = ()
     """Each must occur in the message, its sender, recipient or project, in any case."""
@@ -296,13 +296,14 @@ class CollectEditorFile(Command[MessageBody], name="take_up", access=WRITES, if_
 
 @frozen
 class AdvanceCursor(Command[CommandOutcome], name="listed", access=WRITES):
-    """Mark a fetched batch of messages as read by moving the inbox cursor, once all of them are on screen.
+    """Mark a fetched batch of messages as read, once all of them are on screen.
 
-    The new cursor is computed from the batch's own bytes.
+    This moves the inbox's read position (cursor) to a value computed from the fetched bytes, not from the current
+    inbox.
     """
 
     batch: int
 
     def refused(self, reason: str) -> CommandOutcome:  # noqa: ARG002
-        """Report success, because screens send this command automatically and the user should see no error."""
+        """Report success even when refused: screens send this command automatically, so no error should show."""
         return CommandOutcome(good=True)

@@ -173,7 +173,7 @@ class PlanMergeUndo(UsesCallerEnvironment, Command[MergeUndoPreview], name="plan
 
 @frozen
 class UndoMerge(UsesCallerEnvironment, Command[CommandOutcome], name="undo_merge", if_refused="nothing was undone"):
-    """Undo a repository's last merge if it produced this commit, is not pushed and has no commits on top."""
+    """Undo a repository's last merge, provided that it produced `commit`, is not pushed and has no later commits."""
 
     repository: str
     commit: str

@@ -98,7 +98,7 @@ class RunPullRequestStep(
 class ReadPullRequestFeedback(
     UsesCallerEnvironment, Command[PullRequestJob], name="read_pull_request_feedback", access=USER_ONLY
 ):
-    """Fetch the failed checks' logs and the unresolved comments of an agent's pull request. Sends nothing."""
+    """Fetch the failed checks' logs and the unresolved comments of a pull request. Nothing is sent to the agent."""
 
     agent: str
 

@@ -91,7 +91,7 @@ class SaveReviewComment(Command[CommandOutcome], name="save_review_comment", acc
 
 @frozen
 class MarkChangesSeen(Command[CommandOutcome], name="mark_changes_seen", access=WRITES):
-    """Record the version of a folder that the user has looked at."""
+    """Record which version of a folder's files the user has reviewed."""
 
     folder: str
     version: ReviewedVersion

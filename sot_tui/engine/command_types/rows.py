@@ -86,7 +86,7 @@ class OpenShell(
 
 @frozen
 class EndRow(Command[CommandOutcome], name="end_row", access=WRITES, if_refused="nothing was changed"):
-    """Stop the process in an agent terminal (row), and keep the terminal listed or remove it."""
+    """Stop the process in an agent's terminal. With `remove`, also remove the terminal from the list."""
 
     row: str
     remove: bool
@@ -147,7 +147,7 @@ class FolderSuggestions(ResultWithError):
 
 @frozen
 class ListFolders(UsesCallerEnvironment, Command[FolderSuggestions], name="list_folders", access=READS):
-    """Return the folders whose path begins with a prefix, and the accounts. `~` is the user's home."""
+    """Return the folders whose path begins with a prefix, and the accounts that an agent can use. `~` is expanded."""
 
     prefix: str
 

@@ -1,9 +1,9 @@
 """The handshake of the control socket: validates a connection's first frame, and admits or rejects it.
 
-The first frame must be a hello (docs/reference/socket.md). The checks run in this order: it parses, its protocol
-version matches, it names its host and account, and it uses the message folder that this daemon serves. The kernel has
-already verified the account, so the account named in the hello decides nothing (decision 0041). A rejected connection
-gets exactly one error and nothing else. This module does no I/O, and keeps no state between hellos.
+The first frame must be a `hello` request (docs/reference/socket.md). The checks run in this order: it parses, its
+protocol version matches, it names its host and account, and it uses the message folder that this daemon serves. The
+kernel has already verified the client's OS account, so the name in the hello grants no access (decision 0041). A
+rejected connection gets exactly one error and nothing else. This module does no I/O and keeps no state.
 """
 
 from __future__ import annotations
@@ -121,7 +121,7 @@ class HandshakeValidator:
 
 
 def _check_dashboard_version(hello: ClientHello) -> HandshakeRejection | None:
-    """Reject a dashboard so old that it would fail on fields it does not know. It displays the rejection instead."""
+    """Reject a dashboard that is too old to decode this daemon's data, so that it shows an error and does not crash."""
     if hello.lenient or hello.client_id != "sot-tui" or not hello.name.startswith("dashboard-"):
         return None
     return HandshakeRejection("outdated_window", f"sot-tui was upgraded: {versions.REOPEN}")

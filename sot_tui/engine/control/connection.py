@@ -2,8 +2,8 @@
 
 A malformed or oversized line ends the connection, since nothing after it can be trusted (docs/reference/socket.md). Raw
 bytes that follow a frame are read and discarded. A peer that does not read a frame in time is dropped. A response waits
-until the previous one was read, so only events can pile up, and their total size is limited. Both ends use this class:
-a daemon for its clients, and a machine for its link to the hub.
+until the previous one was read, so only events can pile up, and their total size is limited. A daemon uses this class
+for each client, and for its own connection to the machine that relays mail (the hub).
 """
 
 from __future__ import annotations

@@ -2,8 +2,8 @@
 
 The daemon starts only if this account owns the socket's folders and no other account can enter them
 (docs/reference/socket.md). A socket that accepts a connection belongs to a live daemon and is never replaced. One that
-refuses connections is stale, and only the holder of the state root's lock removes it. The socket has mode 0600 from its
-creation. All functions that are not async block.
+refuses connections is stale, and only the holder of the daemon lock removes it. The socket has mode 0600 from its
+creation. The synchronous functions here do blocking I/O.
 """
 
 from __future__ import annotations
@@ -110,7 +110,7 @@ async def wait_for_listener(home: CommHome, in_thread: Awaitable[ControlSocketLi
 
 
 async def accept(listener: socket.socket) -> socket.socket:
-    """Return the next connection. asyncio's `sock_accept` loses one that arrives just as it is cancelled."""
+    """Accept the next connection. Replaces asyncio's `sock_accept`, which can lose a connection when cancelled."""
     loop, readable = asyncio.get_running_loop(), asyncio.Event()
     while True:
         with suppress(BlockingIOError):

@@ -274,9 +274,9 @@ class ControlServer:
         accepted.close()
 
     def _evict_connection(self, pid: int) -> bool:
-        """Make room for a connection from `pid` by closing one of another process that has too many open.
+        """Make room for a connection from process `pid`, and return whether that succeeded.
 
-        Return whether a connection was closed.
+        If another process has too many connections open, one of them is closed.
         """
         index = processes.choose_connection_to_evict([holder for holder, _ in self._connection_tasks.values()], pid)
         if index is None:

@@ -102,7 +102,10 @@ class ReviewService:
     # -- comments and marks --------------------------------------------------------------------------------------------
 
     async def load_review(self, folder: str) -> StoredReview:
-        """Return a folder's review comments and "viewed" marks, but not an earlier worktree's at the same path."""
+        """Return a folder's review comments and "viewed" marks.
+
+        The result is empty if they belong to a removed worktree that had the same path.
+        """
         store = ReviewStore(self._core.environ, folder)
         if await self._run_in_store_thread(store.is_worktree_removed):
             if self._may_write:

@@ -192,7 +192,10 @@ class GitStatusService:
             callback(folder, snapshot)
 
     def _publish(self, folders: Iterable[str] = ()) -> None:
-        """Update or remove the entries of these folders, and of those held back, in the state that dashboards see."""
+        """Copy these folders' git status to `Fleet.git`, along with any status that was stored but not yet published.
+
+        A folder without a stored status is removed from `Fleet.git`.
+        """
         statuses, held_back, self._unpublished = dict(self._core.fleet.git), self._unpublished, set()
         for folder in held_back.union(folders):
             if (snapshot := self.snapshots.get(folder)) is None:

@@ -1,4 +1,4 @@
-"""Copies an agent's conversation to another account. If that account has a different copy, it is backed up first."""
+"""Copies an agent's conversation to another account, first backing up any different copy that the account has."""
 
 from __future__ import annotations
 

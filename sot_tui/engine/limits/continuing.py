@@ -1,4 +1,4 @@
-"""Sends "continue" to agents stopped by a usage limit, a reboot or a kill, at most once per stop."""
+"""Sends "continue" to agents stopped by a usage limit, a reboot or a kill, at most once per interruption."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The environment in which a dashboard's command looks for agents, their settings and their conversations."""
+"""Finds the environment variables that a dashboard's command uses to locate agents, settings and conversations."""
 
 from __future__ import annotations
 

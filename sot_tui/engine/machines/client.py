@@ -91,7 +91,7 @@ class RemoteEngineClient:
         readonly: bool = False,
         why_not_user: Callable[[CommHome, int], str] | None = None,
     ) -> None:
-        """Tests pass `why_not_user` to replace the check that this process belongs to the user."""
+        """`why_not_user` lets tests replace the check that the user, and not an agent, started this process."""
         self._home, self._environ, self._readonly, self._why_not_user = home, environ, readonly, why_not_user
         self.machine = machine
         self.status = MachineStatus(ConnectionState.CONNECTING, home.clock.now())
@@ -204,7 +204,7 @@ class RemoteEngineClient:
         return connection.error, connection.heard_at
 
     async def _subscribe(self, connection: SshDaemonConnection, own_host: str) -> None:
-        """Greet the daemon and wait for its state. Raises MachineUnreachable."""
+        """Send the handshake, subscribe to the agents' state and wait for its first copy. Raises MachineUnreachable."""
         is_user = not self._readonly and not await self._pool.run(self._find_write_refusal)
         welcome = connection.send_request("hello", handshake.build_hello(own_host, is_dashboard=True))
         if is_user:

@@ -117,9 +117,9 @@ class SshDaemonConnection:
         self._write_frame(0, "evt", op, payload)
 
     async def request(self, op: str, payload: Mapping[str, Any]) -> RemoteReply:
-        """Send a request and collect all parts of its reply. Raises MachineUnreachable, which may be RequestNotSent.
+        """Send a request and collect all parts of its reply. Raises MachineUnreachable or its subclass RequestNotSent.
 
-        There is no timeout, because a merge may take minutes, and a dead connection is noticed by its silence.
+        There is no timeout, because a merge may take minutes. `_watch_for_silence` detects a dead connection instead.
         """
         first = part = await self.send_request(op, payload)
         texts: list[str] = []
@@ -216,9 +216,10 @@ class SshDaemonConnection:
             await self._on_event(frame.op, frame.payload)
 
     async def _watch_for_silence(self) -> None:
-        """End the connection if the daemon stays silent for too long.
+        """Ping the daemon regularly, and end the connection if it sends nothing for too long.
 
-        Silence is counted in checks rather than seconds, so that a pause of this process is not mistaken for it.
+        The timeout counts loop iterations rather than clock time, so that time this process spends suspended is
+        ignored.
         """
         pause, checks = SILENCE_SECS / _SILENCE_CHECKS, 0
         while not await wait_for_event(self.lost, pause):

@@ -1,10 +1,10 @@
 """Implements the `comm.file` request, which appends a client's message to an inbox.
 
-Checks follow the order in docs/reference/socket.md. The record of how inboxes are locked is reread for each delivery.
-This daemon appends only if the record's first line names its own lock manager, which bare `none` never does (RT1-22).
-Otherwise the machine that relays mail (the hub) refuses and explains how to recover, while any other machine forwards
-the message to the hub once and relays the reply (RT1-23). A message that came from the hub is delivered only to an
-address (handle) on this machine, and is never forwarded.
+Checks follow the order in docs/reference/socket.md. A file in the mail folder records how inboxes are locked, and is
+reread for each delivery. This daemon appends only if its first line names the lock manager that this daemon uses, and
+is not a bare `none` (RT1-22). Otherwise the machine that relays mail (the hub) refuses and explains how to recover,
+while any other machine forwards the message to the hub once and relays the reply (RT1-23). A message that came from the
+hub is delivered only to an address on this machine, and is never forwarded.
 
 `ok` means that the line has been flushed to disk. Each blocking step runs in its own thread, so one held inbox lock
 delays no other request. Messages that arrive for an inbox during a write are batched into one lock, write and flush,
@@ -123,7 +123,7 @@ class InboxDeliverer:
         log: Callable[[str, bool], None],
         offers: OfferToLinks = refuse_remote_delivery,
     ) -> None:
-        """`in_thread` runs each batch in its own thread. `log` takes a message and whether it is good news."""
+        """`in_thread` runs each batch in its own thread. `log` takes a log line and whether it reports a success."""
         self._home, self._environ, self._host = home, environ, host
         self._in_thread, self._log = in_thread, log
         self.offers = offers

@@ -1,8 +1,8 @@
-"""The hub's side of its connections (links) from other machines: relays mail for recipients it does not know.
+"""Relays mail between machines. It runs on the hub, the machine to which the others keep a connection (link).
 
-A message for an address (handle) that is not in the hub's registry is sent to all links at once, marked as forwarded,
-and their responses are combined into one result (RT2-03). A response counts only once, from the link that was asked,
-and before the timeout. The hub stops waiting for a link that disconnects. Messages are never stored or offered twice.
+A message for an address that is not in the hub's registry is sent to all linked machines at once, marked as forwarded,
+and their responses are combined into one result (RT2-03). A response counts only once, from the machine that was asked,
+and before the timeout. The hub stops waiting for a machine that disconnects. Messages are never stored or sent twice.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ _MAX_REQUEST_ID = (1 << 53) - 1
 
 @dataclass(eq=False, slots=True)
 class _LinkedMachine:
-    """Another machine that is connected to this one, which relays its mail (the hub)."""
+    """Another machine that is connected to this one in order to receive relayed mail."""
 
     connection: PeerConnection
     offer_slots: asyncio.Semaphore = field(default_factory=lambda: asyncio.Semaphore(OFFERS_LIMIT))
@@ -56,7 +56,7 @@ class _MessageAwaitingMachine:
 
 
 class MailHub:
-    """Tracks the machines linked to this daemon. Call it to offer a message to all of them."""
+    """Tracks the machines connected to this daemon. Calling an instance asks all of them to deliver a message."""
 
     def __init__(
         self,

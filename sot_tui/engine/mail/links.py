@@ -1,9 +1,9 @@
-"""This machine's link to its hub: a persistent ssh connection over which the hub offers mail for local sessions.
+"""This machine's persistent ssh connection (link) to the hub, the machine that relays mail to its agents.
 
-A machine keeps a link if it does not share the hub's comm home (DEL-02); this is decided once, at startup. Each offer
-is handled in its own task, so a locked inbox delays only its own mail (RT2-07). Offers are never forwarded. A lost link
-is reconnected with backoff, and ssh's last error line is reported as the reason. The ssh process and its children end
-with the engine.
+A machine keeps a link if it does not share the hub's mail folder (DEL-02); this is decided once, at startup. Each
+message from the hub is handled in its own task, so a locked inbox delays only its own mail (RT2-07). Such messages are
+never forwarded. A lost link is reconnected with backoff, and ssh's last error line is reported as the reason. The ssh
+process and its children end with the engine.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The dashboard's mail operations: counting unread messages, reading inboxes and sending as the user.
 
-The protocol rules are in `comm`; this module combines them for the screens. Every method blocks, so callers use named
-threads. Polls and sends act as the operator, whose identity is verified each time like any other sender's.
+The protocol rules are in `comm`; this module combines them for the screens. Every method blocks, so call it from a
+worker thread. Fetching new mail and sending use the user's address, which is verified each time like any sender's.
 """
 
 from __future__ import annotations
@@ -144,7 +144,8 @@ class MailService:
     def open_inbox(self, command: ReadInbox) -> MessagePage:
         """Return a page of an inbox.
 
-        A poll reads the user's own inbox, whose new messages can then be marked as read. A peek only looks at an inbox.
+        With `command.poll`, read the user's own inbox so that its new messages can be marked as read afterwards.
+        Without it, any inbox can be read, and its messages stay unread.
         """
         return self._read_own_inbox(command) if command.poll else self._peek_inbox(command)
 
@@ -256,6 +257,6 @@ class MailService:
 def _stale_unopened_entries(
     waits: Sequence[UnopenedMessage], messages: Sequence[InboxMessage], total: int
 ) -> list[UnopenedMessage]:
-    """Return the unopened-message entries that are stale, because the inbox was truncated or their line has changed."""
+    """Return the saved "unopened" flags that no longer apply, because the inbox was truncated or their line changed."""
     marks = {message.line: message.mark for message in messages}
     return [entry for entry in waits if entry.line > total or marks.get(entry.line, entry.mark) != entry.mark]

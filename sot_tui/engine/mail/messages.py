@@ -1,7 +1,8 @@
 """Converts inbox lines into messages for display.
 
-A line is directed mail if its `to` is the inbox's handle, and a broadcast copy if `to` is "" (FRM-11). Any other line,
-even a malformed one, is displayed but is never unread (FRM-12). Only the beginning of a long text is included.
+A line is a direct message if its `to` is the address of the inbox's owner, and a broadcast copy if `to` is "" (FRM-11).
+Any other line, even a malformed one, is displayed but never counts as unread (FRM-12). Only the beginning of a long
+text is included.
 """
 
 from __future__ import annotations

@@ -50,7 +50,7 @@ class CommHomeInitializer:
         return events
 
     async def keep_initialized(self, mark_healthy: Callable[[], None]) -> None:
-        """Set up the mail folder (comm home) and record how its inboxes are locked, again whenever it is replaced.
+        """Set up the mail folder and record how its inboxes are locked. Repeat this whenever the folder is replaced.
 
         This service does not recreate a deleted folder. If an agent session recreates it, the folder lacks the lock
         record that mail delivery requires, so it is set up again.

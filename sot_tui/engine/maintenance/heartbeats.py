@@ -1,7 +1,8 @@
 """Refreshes the registry timestamps of the user and the running agents, so that they count as online (LIV-04).
 
-Heartbeats pause while a lock recovery dialog is open, because every registry write reclaims a dead holder's lock. For
-the same reason, they leave a dead lock alone for a while when a dashboard window is open (decision 0047).
+Every registry write, including a heartbeat, clears a lock whose holder has died. To leave that decision to the user,
+heartbeats pause while a lock recovery dialog is open. They are also skipped for a while if a dashboard window is open
+and the lock's holder is dead (decision 0047).
 """
 
 from __future__ import annotations
@@ -132,7 +133,7 @@ class RegistryHeartbeats:
     async def _should_skip_heartbeat(self, handles: tuple[str, ...], next_s: float) -> bool:
         """Return whether to skip a heartbeat because it would clear a lock whose holder has died.
 
-        The next heartbeat is due in `next_s` seconds.
+        It is never skipped if one of `handles` would count as offline before the next one, due in `next_s` seconds.
         """
         if not self._window or self._config.get_str("clear_dead_locks") == "auto":
             return False

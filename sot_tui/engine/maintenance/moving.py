@@ -111,7 +111,7 @@ class _FolderMove:
                 store.save(replace(row, root=root))
 
     def link_old_drafts(self) -> None:
-        """If the mail folder moved too, create a symlink so that the next engine finds the user's drafts and marks."""
+        """If the mail folder moved too, create a symlink so that the engine still finds the user's drafts and flags."""
         comm = self._home.disk.real_path(self._home.path)
         if f"{comm}/".startswith(f"{self._new}/"):
             link = former_names.moved_home_link_path(

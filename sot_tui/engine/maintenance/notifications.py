@@ -25,7 +25,7 @@ DECISIONS_SECS = 2.0
 
 
 class NotificationServices:
-    """The push notification services. They start after the agents are listed, to keep the dashboard's start fast."""
+    """The push notification services. They wait for the first scan of agents, so that the dashboard starts fast."""
 
     def __init__(
         self,
@@ -52,7 +52,7 @@ class NotificationServices:
             await self._pusher.close(SHUTDOWN_SECS)
 
     async def _wait_for_push_service(self) -> PushService:
-        """Return the service that sends push notifications, once agents are listed and a target is configured."""
+        """Wait for the first scan of agents and for a configured push address, then return the push service."""
         await self._first_scan_done.wait()
         from sot_tui.notify import running_senders  # noqa: PLC0415  (keeps it out of startup time)
 

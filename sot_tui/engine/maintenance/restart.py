@@ -261,7 +261,7 @@ def _socket_listener_pid(home: CommHome, environ: Mapping[str, str]) -> int | No
 
 @contextmanager
 def _hold_upgrade_lock(home: CommHome, environ: Mapping[str, str]) -> Iterator[None]:
-    """Lock the file that marks an upgrade in progress. Other commands wait on it until the new daemon is ready."""
+    """Lock the file that marks an upgrade in progress. Other commands wait for this lock until the new daemon is up."""
     path = paths.upgrade_marker(environ)
 
     def has_lock() -> bool:

@@ -34,8 +34,8 @@ _PAST_TENSE = {plans.SQUASH: "Squashed", plans.REBASE: "Rebased"}
 class ConfirmedMerge:
     """One attempt at a queued merge.
 
-    `store_leftovers_tree` gets the id of the git tree that includes the agent's uncommitted files, and must save it to
-    disk before returning, so that a later attempt can recognise their commit.
+    `store_leftovers_tree` is called with the id of a git tree that includes the agent's uncommitted files. It must save
+    the id to disk before returning, so that a later attempt can recognise the commit made from that tree.
     """
 
     def __init__(self, context: MergeContext, job: MergeJob, store_leftovers_tree: Callable[[str], None]) -> None:

@@ -37,7 +37,10 @@ class AgentFolder(NamedTuple):
 def preview_merges(
     home: CommHome, agents: Sequence[AgentFolder], occupants: Sequence[FolderOccupant], into: str
 ) -> list[MergePreview]:
-    """Plan each agent's merge, and return the plans in merge order: as given, but a stacked branch after its parent."""
+    """Plan each agent's merge, and return the plans in merge order.
+
+    That is the order given, except that a branch based on another listed branch comes after it.
+    """
 
     def get_plan_or_error(agent: AgentFolder) -> MergePlan | str:
         try:
@@ -84,7 +87,10 @@ def _order_stacked_branches(planned: dict[AgentFolder, MergePlan]) -> dict[Agent
 
 
 def _add_queue_warnings(previews: Iterable[MergePreview], planned: dict[AgentFolder, MergePlan]) -> list[MergePreview]:
-    """Add the conflicts within the queue, both with the uncommitted work left out and with it committed."""
+    """Add a warning to each preview whose branch would conflict with an earlier merge in the list.
+
+    Conflicts are predicted twice: without the agents' uncommitted files, and as if those were committed.
+    """
     if len(planned) < 2:
         return list(previews)
     warnings = if_committed = _predict_conflicts_in_queue(planned, commits_first=False)
@@ -99,7 +105,7 @@ def _add_queue_warnings(previews: Iterable[MergePreview], planned: dict[AgentFol
 def _predict_conflicts_in_queue(planned: dict[AgentFolder, MergePlan], *, commits_first: bool) -> dict[str, str]:
     """Simulate merging the branches in order, without changing any ref.
 
-    Return a warning for each branch that conflicts, or that could not be tried on all the work before it.
+    Return a warning for each branch that conflicts, or that could not be tested against all the earlier branches.
     """
     tips: dict[tuple[str, str], str] = {}
     changed_by: dict[tuple[str, str], str] = {}
@@ -133,7 +139,7 @@ def _predict_conflicts_in_queue(planned: dict[AgentFolder, MergePlan], *, commit
 
 
 def _make_trial_commit(plan: MergePlan) -> str:
-    """Return a commit of a worktree's files that is on no branch. Raises SotError if they cannot all be read."""
+    """Return a new commit of a worktree's files, without moving any branch. Raises SotError if a file is unreadable."""
     snapshot = changes.read_changes(plan.source.path, store=f"{plan.common}/objects")
     if not snapshot.tree or snapshot.omitted:
         raise UnreadableError("some of its uncommitted files are too large or cannot be read")

@@ -106,7 +106,7 @@ class MergeQueue:
         await self._save()
 
     async def record_undo(self, commit: str, message: str) -> None:
-        """Mark the merge that landed this commit as undone, and the failures on top of it as outdated."""
+        """Mark the merge that created `commit` as undone, and later failed merges into its target as worth retrying."""
         for job in list(self._jobs.values()):
             if job.progress.commit == commit and job.progress.state is MergeState.MERGED:
                 self._set_state(job.id, MergeState.UNDONE, message)
@@ -114,7 +114,10 @@ class MergeQueue:
                 await self._save()
 
     def _withdraw_failures_after(self, undone: MergeProgress) -> None:
-        """Replace the reason and drop the prompt of each merge that failed on a target which is now gone."""
+        """Mark the merges into the same target that failed after the undone merge as "Try again".
+
+        Their prompts that ask the agent for a fix are dropped, since the undo may have removed the cause.
+        """
         text = f"Try again: it failed before the merge of {undone.branch} was undone"
         for job in list(self._jobs.values()):
             merge = job.progress

@@ -64,7 +64,7 @@ class EngineLink:
         return tuple(decode_value(FolderOccupant, item, lenient=True) for item in self.call("occupants"))
 
     def hang_up(self, *_: object) -> None:
-        """Behave from now on as if the engine were gone."""
+        """Disconnect from the engine, so that the worker reacts as it does when the engine exits."""
         with suppress(OSError):
             self._connection.shutdown(socket.SHUT_RDWR)
 

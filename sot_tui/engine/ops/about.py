@@ -1,4 +1,4 @@
-"""Control socket requests (ops) for the daemon's status, its frontends and its accounts (docs/reference/socket.md)."""
+"""Control socket requests about the daemon's status, connected UIs and agent accounts (docs/reference/socket.md)."""
 
 from __future__ import annotations
 
@@ -96,7 +96,7 @@ def _describe_accounts(environ: Mapping[str, str]) -> list[dict[str, object]]:
 
 
 async def send_frontend_command(context: OpContext, request: OpRequest) -> OpReply:
-    """Broadcast a command for the connected user interfaces (frontends), and reply with how many match its target."""
+    """Broadcast a command to the connected UIs (frontends). Reply with how many match the request's `target` name."""
     payload = request.as_dict()
     target = request.get_string("target", "")
     frontends = [peer for peer in context.roster.list_clients() if peer.hello.role is ClientRole.FE]

@@ -4,7 +4,7 @@ A fleet of a thousand agents takes half a megabyte, and most changes affect one 
 from the last fleet that it received, at first from an empty one. `apply_delta(old, compute_delta(old, new)) == new`
 holds, including the order of every mapping. Unknown fields are skipped.
 
-Over ssh, bytes count for more, so a record that has changed is sent as only its changed fields, under `patch`.
+To save bandwidth over ssh, only the changed fields of a record are sent to other machines, under the key `patch`.
 """
 
 from __future__ import annotations

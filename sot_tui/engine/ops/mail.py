@@ -41,7 +41,7 @@ async def deliver_message_to_inbox(context: OpContext, request: OpRequest) -> Op
 
 
 async def refuse_impersonation(context: OpContext, request: OpRequest, name: str) -> OpReply | None:
-    """Return a refusal if an agent sends from the user's address, or from a name that appears to start with it."""
+    """Return a refusal if an agent tries to act under the user's address, or a name that could be mistaken for it."""
     pid, handle = request.peer.pid, "".join(re.findall(r"[a-z0-9._-]+", name[:200].lower())[:1])
     resembles_operator = handle.startswith(operators.PREFIX) or handle == context.client.fleet.operator.lower()
     if not (handle and resembles_operator) or pid in {0, context.home.procs.pid()}:

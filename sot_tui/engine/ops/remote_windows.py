@@ -1,7 +1,7 @@
-"""The requests with which a dashboard on another machine follows this engine (docs/reference/socket.md).
+"""The requests with which a dashboard on another machine subscribes to this engine (docs/reference/socket.md).
 
-Changes are pushed, so that they take half a round trip. A push also goes out every few seconds when nothing changes:
-it carries this machine's time, and its absence tells the dashboard that the connection is dead.
+Changes are pushed, so the dashboard need not poll. A push with this machine's time also goes out every few seconds when
+nothing changes. If these stop arriving, the dashboard knows that the connection is dead.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ async def follow_fleet(context: OpContext, request: OpRequest) -> OpReply:
 
 
 async def get_command_fate(context: OpContext, request: OpRequest) -> OpReply:
-    """Report whether a command whose reply was lost has run, and make sure that it cannot run later."""
+    """Report whether a command whose reply was lost has run. If it has not, cancel it so that it cannot run later."""
     if refusal := await window_ops.refuse_unless_own_process(context, request.peer, request.op):
         return refusal
     age, now = request.as_dict().get("age"), context.client.now()

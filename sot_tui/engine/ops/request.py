@@ -31,7 +31,7 @@ class InvalidRequestPayload(Exception):
 
 
 class OpReply(NamedTuple):
-    """The response payload of a control socket request, with an optional event revision."""
+    """The response to a control socket request: its payload and, optionally, an event's sequence number (`rev`)."""
 
     payload: Mapping[str, object]
     rev: int | None = None

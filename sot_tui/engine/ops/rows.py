@@ -44,9 +44,9 @@ READY_POLL_SECS = 0.05
 
 
 async def assign_terminal_address(context: OpContext, request: OpRequest) -> OpReply:
-    """Assign an address (handle) to an agent terminal (row).
+    """Assign an address (handle) to the agent terminal named by the request's `workspace_id`.
 
-    If the caller runs outside any such terminal, only check that none has that address. See docs/reference/socket.md.
+    Without a `workspace_id`, only check that no terminal has that address. See docs/reference/socket.md.
     """
     row, handle = request.get_string("workspace_id", ""), request.get_string("handle")
     if row:
@@ -144,9 +144,10 @@ async def destroy_row(context: OpContext, request: OpRequest) -> OpReply:
 
 
 async def activate_row(context: OpContext, request: OpRequest) -> OpReply:
-    """Record that the user views an agent terminal (row). Its `done` flag is cleared only if the request sets `read`.
+    """Record that the user is viewing an agent's terminal.
 
-    See docs/reference/socket.md.
+    Its finished turn is marked as seen (`done` is cleared) only if the request sets `read`. See
+    docs/reference/socket.md.
     """
     key, read = request.get_string("workspace_id", ""), request.get_bool("read")
     row = context.rows.find(key) if key else None

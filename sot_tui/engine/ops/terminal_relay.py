@@ -1,8 +1,9 @@
 """Relays agents' terminals to a dashboard on another machine, as numbered channels of its one connection.
 
 A channel carries the terminal process's own protocol (`capsule_protocol`) unchanged, with one addition: when the screen
-changes, the relay requests the new screen itself and passes it on. So an echo takes one round trip instead of two. The
-dashboard acknowledges the screens that it has shown, which limits how many can be on their way over a slow link.
+changes, the relay requests the new screen itself and passes it on. So a typed key appears after one round trip instead
+of two. The dashboard acknowledges the screens that it has shown, which limits how many can be in transit over a slow
+connection.
 """
 
 from __future__ import annotations
@@ -133,7 +134,10 @@ async def open_terminal(context: OpContext, request: OpRequest) -> OpReply:
 
 
 def handle_terminal_event(request: OpRequest) -> None:
-    """Apply a client's input, acknowledgement or close to one of its channels. Raises InvalidRequestPayload."""
+    """Handle a client's event for an open terminal: input, a screen acknowledgement or a request to close.
+
+    Raises InvalidRequestPayload.
+    """
     relay = request.peer.terminals.get(_get_number(request, "channel"))
     if relay is None:
         return

@@ -1,8 +1,8 @@
 """The `tui.` requests of the control socket: reading all agents' state (the fleet), and running commands.
 
 Any process may read the fleet. Commands run only for the user's own processes: one that descends from an agent or an
-agent terminal, or whose ancestors cannot all be read, is refused (SUB-03, SUB-07). Our own windows get values as ASCII
-JSON text, in parts if it is long, so that a value of any content and length arrives unchanged.
+agent terminal, or whose ancestors cannot all be read, is refused (SUB-03, SUB-07). sot-tui dashboards get values as
+ASCII JSON text, in parts if it is long, so that a value of any content and length arrives unchanged.
 
 See docs/reference/socket.md.
 """
@@ -113,7 +113,10 @@ async def refuse_unless_user(context: OpContext, peer: ConnectedClient) -> OpRep
 
 
 def _subscribe_to_fleet(context: OpContext, peer: ConnectedClient, newest: Fleet) -> None:
-    """Subscribe a client to the next change of state. If one has already happened, notify it right after the reply."""
+    """Subscribe a client to the next change in the agents' state.
+
+    If the state has already changed since the snapshot `newest`, the client is notified right after the reply.
+    """
     peer.wants_changes = True
     if context.client.fleet.revision != newest.revision:
         asyncio.get_running_loop().call_soon(context.roster.notify_fleet_changed)
@@ -239,7 +242,10 @@ def _parse_command_fields(text: str) -> Any:
 
 
 def split_long_reply(peer: ConnectedClient, text: str, ticket: int = 0) -> dict[str, object]:
-    """Return the first part of a long reply, and store the rest for the client to fetch with a single ticket id."""
+    """Return a reply payload with the first part of `text`.
+
+    Any remainder is stored, and the payload's `more` field holds the id with which the client fetches it.
+    """
     if len(text) <= PART_CHARS:
         return {"json": text}
     ticket = ticket or max(peer.parts, default=0) + 1

@@ -50,7 +50,7 @@ SCAN_SECS = 0.05
 
 @dataclass(slots=True)
 class _QueueRunner:
-    """A queue's worker, with its task and the events that synchronize with its steps."""
+    """A prompt queue's worker, its task, and the events used to wake it and to wait for its next delivery check."""
 
     worker: PromptQueueWorker
     task: asyncio.Task[None] | None = None
@@ -74,7 +74,10 @@ class PromptDispatcher:
         work: ThreadRunner,
         forget_turn: Callable[[str], None],
     ) -> None:
-        """`forget_turn` gets a terminal's id when its agent accepts a prompt, to clear any interrupted turn."""
+        """`forget_turn` is called with a terminal's id when its agent accepts a prompt.
+
+        It clears the record that the agent's last turn was interrupted.
+        """
         self._forget_turn = forget_turn
         self._core, self._clock, self._sessions, self._drafts, self._work = (
             core,

@@ -217,7 +217,10 @@ class _TypingAttempt:
         raise _TypingAborted(DeliveryStatus.NOT_NOW, CHANGING)
 
     async def _send_paste_in_parts(self, client: CapsuleClient) -> None:
-        """Send a paste too long for one write. The terminal blocks other input meanwhile, and always ends the paste."""
+        """Send a paste that is too long for one write.
+
+        The terminal host process blocks other input meanwhile, and always sends the end-of-paste marker.
+        """
         try:
             if await client.paste("".join(pastes.split_into_pastes(self._text, self._style))):
                 raise _TypingAborted(DeliveryStatus.FAILED, "it did not read the whole prompt: check its input box")

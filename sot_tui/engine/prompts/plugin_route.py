@@ -1,7 +1,7 @@
-"""Delivers prompts to Claude Code through our plugin's module (`agents/files/bridge.ts`).
+"""Delivers prompts to Claude Code through sot-tui's plugin (`agents/files/bridge.ts`).
 
-Prompts travel only from the engine to the plugin. A connection represents only its own parent process, so a command
-that an agent runs can neither send a prompt nor receive another agent's.
+Prompts travel only from the engine to the plugin. A connection receives prompts only for the parent of the process that
+opened it. So a command that an agent runs can neither send a prompt nor receive another agent's.
 """
 
 from __future__ import annotations

@@ -90,7 +90,10 @@ class UnavailableRoute:
 
 @dataclass(frozen=True, slots=True)
 class MissingPluginRoute:
-    """A placeholder for a Claude Code in another terminal that runs without the plugin. It says which step is left."""
+    """Stands in for a Claude Code that was started outside sot-tui and runs without the plugin.
+
+    Every delivery fails, with a message that says whether the plugin is not installed or only not loaded.
+    """
 
     config_folder: str
     work: ThreadRunner

@@ -98,7 +98,7 @@ class PromptQueueWorker:
         )
 
     async def _check_readiness(self, agent: Agent, prompt_route: PromptRoute) -> PromptReadiness:
-        """Return whether the agent can accept a prompt, according to both its delivery route and the engine's state."""
+        """Return whether the agent can accept a prompt. Its delivery route and its known state must both say so."""
         verdict = rules.get_state_with_source(self._core.fleet, agent, self._clock.now())
         is_text_question = verdict.fact == "question" or verdict.source == MAIL
         # Outside our terminals, rejecting Codex's plan leaves no trace. Only the next prompt clears the request.

@@ -31,7 +31,7 @@ _OUTPUT_LINES = 100
 
 
 class PullRequestJobs:
-    """The jobs that are running, and the results of the last few."""
+    """Tracks the running pull request jobs, and keeps the results of the last few finished ones."""
 
     def __init__(
         self, merges: MergeQueue, run_command: Callable[[EndRow], Awaitable[CommandOutcome]], in_thread: ThreadRunner
@@ -81,7 +81,7 @@ class PullRequestJobs:
             self._cancelled.add(job_id)
 
     def close(self) -> None:
-        """Disconnect from all workers. Each stops its check, or completes a push or merge that has begun."""
+        """Disconnect from all workers. Each stops the project's check command, but completes a begun push or merge."""
         for task in self._tasks.values():
             task.cancel()
 

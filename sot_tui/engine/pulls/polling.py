@@ -1,8 +1,8 @@
 """Follows the pull requests of this machine's agents, and publishes them as `Fleet.pull_requests` (decision 0074).
 
-A repository is asked once a minute while one of its agents has an open pull request. Otherwise it is asked only when a
-branch appears on a remote at a commit that has not been looked up, or an agent's answer mentions a pull request.
-Polling runs no git. Other processes write the same cache, so its file is checked for changes too.
+GitHub is queried once a minute for each repository in which an agent has an open pull request. Otherwise it is queried
+only when a branch is pushed at a commit that has not been looked up, or an agent's answer mentions a pull request.
+Polling runs no git. Other processes write the same cache file, so that is checked for changes too.
 """
 
 from __future__ import annotations
@@ -77,7 +77,7 @@ class PullRequestPoller:
             self._pool.close()
 
     async def publish_cache(self) -> None:
-        """Read the cache if its file has changed, and show its pull requests in the list."""
+        """Read the pull request cache if its file has changed, and publish its contents to the dashboards."""
         cache = self._tracker.cache
         async with self._publishing:
             if (version := await self._pool.run(cache.file_version)) != self._file_version:

@@ -1,1 +1,1 @@
-"""Rows: the agent terminals that this machine runs, each owned by its own capsule process."""
+"""The agent terminals (rows) that this machine runs. Each is owned by its own host process (capsule)."""

@@ -1,12 +1,12 @@
-"""The capsule: a process per row that owns the agent's terminal and outlives the dashboard and the daemon.
+"""The capsule: the process that owns one agent's terminal (row), and outlives the dashboard and the daemon.
 
 It is started in the project folder, with the agent's environment, as `sot-capsule -P -m sot_tui.engine.rows.capsule ROW
 --run ID --cols N --lines N [--resume] -- AGENT...`.
 
-The initial process validates its arguments, takes the row's lock and forks once. The child detaches and runs the agent.
-The parent prints one line, either JSON or `refused: ` and a reason, and exits with 0 (started), 69 (refused, nothing
-runs) or 70 (another capsule holds the row). A capsule imports no screen or daemon code, and never creates a file or
-socket that another user could open.
+The initial process validates its arguments, takes the terminal's lock and forks once. The child detaches and runs the
+agent. The parent prints one line, either JSON or `refused: ` and a reason, and exits with 0 (started), 69 (refused,
+nothing runs) or 70 (another capsule holds the lock). A capsule imports no screen or daemon code, and never creates a
+file or socket that another user could open.
 """
 
 from __future__ import annotations
@@ -206,8 +206,9 @@ def _start_agent(
 ) -> tuple[CapsuleLoop | None, str, CapsuleStartReport]:
     """Start the agent. Return the main loop (None on failure), the socket path and the start result.
 
-    `run.json` is written first, so that no agent runs unrecorded, and is then updated with the agent's pid. The file
-    that names the current run is written last, so that it never refers to a run that failed to start.
+    Each start of an agent (a run) is recorded in a `run.json`. It is written first, so that no agent runs unrecorded,
+    and is then updated with the agent's pid. The file that names the current run is written last, so that it never
+    refers to a run that failed to start.
     """
     recorded = lean_imports.evaluate_in_child_process(lambda: run_folder.is_recording_enabled(disk))
     clock, procs, run_writer = (
