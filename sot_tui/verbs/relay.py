@@ -56,7 +56,7 @@ def text_after(argv: list[str]) -> int:
 def _find_hub_and_publish(is_send: bool, text: str) -> ExitCode:
     """Publish a notice to every dashboard through the daemon on the main machine (hub).
 
-    A missing daemon is reported before an empty message is, to match the protocol's shell scripts.
+    If the daemon is missing and the message is empty too, the daemon is reported, as in the protocol's shell scripts.
     """
     home = current_home()
     host = names.declared_host(os.environ, home.procs)

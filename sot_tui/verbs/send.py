@@ -60,7 +60,7 @@ def text_after(argv: list[str]) -> int:
 
 
 def parse_recipient(operands: list[str]) -> str:
-    """Return the first argument as a recipient (`@handle`), or "" if it is not one.
+    """Return the first argument as a recipient (`@address`), or "" if it is not one.
 
     An argument without `@` could be message text, so it counts only if it is a registered address.
     """

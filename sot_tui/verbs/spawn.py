@@ -67,7 +67,7 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
 def split_agent_arguments(argv: list[str], args: options.ParsedArgs) -> tuple[list[str], tuple[str, ...] | None]:
     """Return this command's positional arguments, and the agent's arguments after `--` (None without `--`).
 
-    For compatibility, a lone `-- WORD` names the folder, unless WORD is an option.
+    For compatibility, in `spawn -- WORD` the one word is this command's folder argument, unless it is an option.
     """
     if "--" not in argv or args.values.get("--task") == "--":
         return args.positionals, None

@@ -128,7 +128,10 @@ def _update_terminal_status(home: CommHome, handle: str, verb: StatusVerb, text:
 
 
 def _write_status(home: CommHome, handle: str, row: str | None, verb: StatusVerb, text: str | None) -> ExitCode:
-    """Write the status under the registry lock. `row` is the caller's verified terminal, or None for a daemon."""
+    """Write a session's status under the registry lock.
+
+    `row` is the agent terminal that the caller was verified to run in, or None if a daemon is reporting.
+    """
     origin = os.environ.get("COMM_STATUS_ORIGIN", "")
     result = entry_updates.apply_status_updates(
         home, handle, row, [StatusUpdate(verb, text, origin)], RegistryTimeout.RULED

@@ -75,7 +75,7 @@ class WakeAttempt:
     def __init__(
         self, goal: WakeAttemptGoal, row: TerminalWakeContext, now: float, rest: ScreenStillnessTracker = UNSEEN
     ) -> None:
-        """Start an attempt. `rest` holds how long earlier attempts saw the screen stay unchanged."""
+        """Start an attempt. `rest` is how long the screen has been unchanged, carried over from earlier attempts."""
         self._goal, self._row = goal, row
         self.rest = rest
         """How long the screen has been unchanged, across all attempts."""
@@ -92,7 +92,7 @@ class WakeAttempt:
     def next_step(self, observation: TerminalObservation, now: float) -> WakeStep:
         """Decide from the terminal's current state whether to wait, type, press Enter or stop.
 
-        Typing or Enter is assumed to happen unless `undo_step` is called.
+        If the caller does not perform a returned typing or Enter step, it must call `undo_step`.
         """
         if self._stage is _WakeStage.SENT:
             return self._step_after_enter(observation, now)

@@ -116,7 +116,7 @@ class CellPalette:
         return target
 
     def style_with_hyperlink(self, style: CellStyle, address: str) -> CellStyle:
-        """Return `style` with a different hyperlink. A new URL counts towards the cache limit by its size."""
+        """Return `style` with `address` as its hyperlink. A longer URL uses up more of the cache's size limit."""
         attributes = (*style.attributes[:-1], address)
         if attributes not in self._styles:
             self.count_cached_cells(style, 1 + len(address) // _CELL_BYTES)

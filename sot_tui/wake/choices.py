@@ -1,8 +1,8 @@
-"""Parses a dialog's options, and the keys that select each: numbers, arrows and Enter, or keys named in its hints.
+"""Parses the options of an agent's dialog, and how to select each: by number, by arrows and Enter, or by a named key.
 
 Only used for agents that are known to be waiting for an answer, so a numbered menu counts even without a recognised
-frame. The whole dialog is returned, with a flag if the agent truncated it. A line of a command is never mistaken for
-the frame. No I/O.
+frame. The whole dialog is returned, with a flag if the agent truncated it. If the dialog shows a shell command, no line
+of that command is mistaken for the dialog's frame. No I/O.
 """
 
 from __future__ import annotations
@@ -69,7 +69,7 @@ class ParsedDialog(NamedTuple):
 
     @property
     def refusal_option_index(self) -> int | None:
-        """The 0-based index of the dialog's plain No, or None if it must be refused with Esc."""
+        """The 0-based index of the option that only says No. None if there is no such option, so Esc must be used."""
         noes = (
             choice
             for choice, effect in enumerate(self.effects)

@@ -2,8 +2,8 @@
 
 There is a dialog if no input box is visible and a frame reaches the bottom of the screen: below a horizontal rule
 (Claude Code), below the transcript (Codex), in a box (Gemini CLI, Copilot CLI) or next to a bar (opencode). Its kind is
-determined from the frame alone, never from the transcript above. Menus and pickers that the user opened do not count.
-One read is unreliable, so callers read twice and compare (`DialogDebouncer`).
+determined from the frame alone, never from the transcript above. Menus and pickers that the user opened do not count. A
+single look at the screen is unreliable, so callers look twice and compare (`DialogDebouncer`).
 """
 
 from __future__ import annotations

@@ -90,7 +90,7 @@ class ScreenGrid(CursorMovements):
         return [GridRow([cell] * self.columns) for _ in range(count)]
 
     def freeze_rows(self, earlier: tuple[tuple[Cell, ...], ...]) -> tuple[tuple[Cell, ...], ...]:
-        """Return the rows as immutable tuples, reusing the objects in `earlier` for rows that have not changed."""
+        """Return the rows as immutable tuples. Unchanged rows reuse their tuples from the last result, `earlier`."""
         return tuple([row.frozen or freeze_row(row, earlier, y) for y, row in enumerate(self.rows)])
 
     @property
@@ -193,7 +193,7 @@ class ScreenGrid(CursorMovements):
             offset = stop
 
     def _follows_zero_width_joiner(self) -> bool:
-        """Return whether the cell before the cursor ends in a zero-width joiner, which the next character joins."""
+        """Return whether the cell before the cursor ends in a zero-width joiner, so the next character joins it."""
         x = self.cursor.x
         cells = self.rows[self.cursor.y].cells
         return x > 0 and (cells[x - 1].data or cells[x - 2].data)[-1] == _JOINER

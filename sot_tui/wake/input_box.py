@@ -124,7 +124,7 @@ def is_text_gone_from_input_box(screen: ScreenSnapshot, style: InputBoxStyle, te
 def selected_menu_entry(screen: ScreenSnapshot, style: InputBoxStyle, before: ScreenSnapshot) -> str:
     """Return the command that Enter would select in a newly opened menu, or "" if there is none.
 
-    `before` is an earlier snapshot of the screen, used to tell that the menu is new.
+    `before` is an earlier snapshot of the screen. Lines that it already showed do not count as menu entries.
     """
     box, old = find_input_box(screen, style), set(screen_lines(before))
     if box is None:

@@ -37,7 +37,10 @@ def _percent_encode(match: re.Match[str]) -> str:
 
 
 def parse_clipboard_write(arguments: str) -> str:
-    """Return the base64 payload of an OSC 52 clipboard write, or "" for a query, a clear or another selection."""
+    """Return the base64 payload of an OSC 52 sequence that writes text to the clipboard.
+
+    Returns "" if the sequence reads or clears the clipboard, or targets something else, such as the primary selection.
+    """
     selections, _, payload = arguments.partition(";")
     is_clipboard = not selections or "c" in selections or "s" in selections
     return payload if is_clipboard and decode_clipboard_text(payload) else ""

@@ -1,10 +1,10 @@
 """Decides whether an agent should be woken for unread mail, and whether typing into its terminal is safe.
 
 WAK-01 to WAK-12 require a Claude Code terminal with an empty input box, 1.5 s without a change above the box's lower
-border, and no `stop_at` under a minute old. That is not enough: the box can look idle for 19 s while a turn is
-streaming. So any sign that the agent is working also prevents the wake. The signs were chosen by measuring false
-positives and negatives on every recording (docs/internals/terminals.md). They can only forbid a wake, never allow one,
-and those that can linger in an idle terminal expire. No I/O: the caller passes in the time and the screen.
+border, and no Stop hook started in the last minute (`stop_at`). That is not enough: the box can look idle for 19 s
+while a turn is streaming. So any sign that the agent is working also prevents the wake. The signs were chosen by
+measuring false positives and negatives on recorded sessions (docs/internals/terminals.md). A sign can only forbid a
+wake, never allow one. Signs that can stay on an idle screen expire. No I/O: the caller passes in the time and screen.
 """
 
 from __future__ import annotations
@@ -91,7 +91,7 @@ class TerminalObservation(NamedTuple):
 
 
 class TerminalWakeContext(NamedTuple):
-    """The facts about an agent's terminal, other than its screen, that decide whether it may be woken."""
+    """The state of an agent and its terminal, apart from the screen, that decides whether the agent may be woken."""
 
     agent: str = catalog.DEFAULT.key
     vim: bool = False
@@ -204,9 +204,8 @@ def decide_wake(
 ) -> WakeDecision:
     """Decide what may be typed into the terminal of an agent that has unread mail.
 
-    `still_s` is how many seconds its screen has been unchanged. `rest_s` is the same duration, but measured by polls
-    that are seconds apart. So `rest_s` is only used to expire old signs that the agent is working, never to allow
-    typing.
+    `still_s` is how many seconds its screen has been unchanged. `rest_s` measures the same with polls that are seconds
+    apart and can miss a change. So `rest_s` only expires old signs that the agent is working, and never allows typing.
     """
     prompt_state = prompt.read_claude_prompt(observation.screen)
 

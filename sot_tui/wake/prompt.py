@@ -50,7 +50,7 @@ _OTHER_AGENT = re.compile(r"Message @\S")
 
 
 class InputBoxVerdict(Enum):
-    """Whether an agent's input box is empty, holds our new-mail notice (the wake line), or neither.
+    """Whether an agent's input box is empty, holds the new-mail notice that sot-tui types, or neither.
 
     The value is what `sot-tui screen` prints.
     """
@@ -71,7 +71,7 @@ class PromptBoxPosition(NamedTuple):
 
 
 class PromptState(NamedTuple):
-    """The state of an agent's prompt on one screen."""
+    """What one screen shows about an agent's input box, including whether it is free to type into."""
 
     verdict: InputBoxVerdict
     reason: str = ""
@@ -96,7 +96,7 @@ NO_GLYPH = "no prompt glyph under the cursor"
 
 
 def read_claude_prompt(screen: ScreenSnapshot, wake_line: str = WAKE_LINE) -> PromptState:
-    """Return the state of the prompt on a Claude Code screen."""
+    """Return the state of the input box on a Claude Code screen."""
     lines = screen_lines(screen)
     box = _find_claude_input_box(screen, lines)
     if box is None:
@@ -123,7 +123,7 @@ def read_claude_prompt(screen: ScreenSnapshot, wake_line: str = WAKE_LINE) -> Pr
 
 
 def read_codex_prompt(screen: ScreenSnapshot) -> PromptState:
-    """Return the state of the prompt on a Codex screen. This is only for display: Codex is never woken by typing."""
+    """Return the state of the input box on a Codex screen. This is only for display: Codex is never woken by typing."""
     lines = screen_lines(screen)
     cursor_row = screen.cursor_y
     line = lines[cursor_row]
@@ -255,9 +255,8 @@ def _read_input_box_text(screen: ScreenSnapshot, box: PromptBoxPosition) -> str:
 def _without_drawn_cursor(cells: list[Cell], column: int) -> list[Cell]:
     """Return a screen row without the block cursor that Claude Code draws itself.
 
-    The character under that cursor is in reverse video and never dim, whether it starts a dim suggestion or the user's
-    draft. It counts as part of a suggestion only if the next cell is dim. A space under the cursor stays a space either
-    way.
+    The character under that cursor is never dim, so it does not show whether it starts a dim suggestion or the user's
+    draft. It is treated as part of a suggestion only if the next cell is dim. A space stays a space either way.
     """
     after = cells[column + 1] if column + 1 < len(cells) else None
     if cells[column].reverse and after is not None and after.dim:

@@ -73,7 +73,10 @@ def erase_split_wide_char(cells: list[Cell], x: int) -> None:
 
 
 def freeze_row(row: GridRow, earlier: tuple[tuple[Cell, ...], ...], y: int) -> tuple[Cell, ...]:
-    """Return a screen row's cells as a cached tuple. If `earlier[y]` is equal, that same object is reused."""
+    """Return a screen row's cells as a tuple, and cache it on the row.
+
+    If row `y` of the previous snapshot `earlier` has the same cells, its tuple is reused.
+    """
     frozen = tuple(row.cells)
     if y < len(earlier) and frozen == earlier[y]:
         frozen = earlier[y]

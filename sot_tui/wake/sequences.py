@@ -409,5 +409,5 @@ def _ignore_sequence() -> None:
 
 
 def _osc_reply_terminator(end: str) -> str:
-    """Return the terminator for an OSC reply, which matches that of the query."""
+    """Return the terminator for an OSC reply: the same one that the program used in its query."""
     return end if end == "\x07" else "\x1b\\"

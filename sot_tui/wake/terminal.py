@@ -130,7 +130,10 @@ class TerminalEmulator(SequenceInterpreter):
         return rows
 
     def history_wrap_counts(self, start: int, stop: int) -> list[int]:
-        """For each scrollback row in a range, return how many cells belong to a line that wraps onto the next row."""
+        """For each scrollback row in a range, return how many cells it filled before it wrapped, or 0 if it did not.
+
+        A row that is wider than the screen is now also gives 0.
+        """
         history, columns = self._grid.history, self._grid.columns
         joined = [history[index][2] for index in range(max(0, start), min(stop, len(history)))]
         return [count if count <= columns else 0 for count in joined]

@@ -1,9 +1,9 @@
 """Sends one request to a daemon and reads its response (docs/reference/socket.md).
 
-A frame is one line of compact JSON of at most 1 MiB, with fields in the order `v,id,kind,op,payload`. The hello and the
-request are sent together, both with id 1. The first response with the request's op is the answer; transport errors
-after it are ignored (RES-06). Nothing is sent until the listener is known to run as the same user. Requests are never
-retried and always have a timeout.
+A frame is one line of compact JSON of at most 1 MiB, with fields in the order `v,id,kind,op,payload`. The opening
+(hello) frame and the request are sent together, both with id 1. The first response with the request's `op` is the
+answer; transport errors after it are ignored (RES-06). Nothing is sent until the listener is known to run as the same
+user. Requests are never retried and always have a timeout.
 """
 
 from __future__ import annotations
@@ -431,7 +431,7 @@ class _SshTransport:
 
 
 def build_ssh_bridge_command(address: SshEndpoint, *, shared: tuple[str, ...]) -> list[str]:
-    """Return the ssh command that runs the bridge on another machine.
+    """Return the ssh command that runs `sotd stdio-bridge` on another machine, to reach its daemon.
 
     `shared` holds ssh's connection sharing options. The target follows `--` so that a host name is never parsed as an
     option. The remote login shell may be fish or tcsh, so it is only used to start `sh`.

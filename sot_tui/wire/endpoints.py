@@ -66,7 +66,7 @@ def parse_endpoint(endpoint: str) -> UnixEndpoint | SshEndpoint | None:
 
 
 def find_local_daemon(home: CommHome, environ: Mapping[str, str], explicit: str = "") -> EndpointLookup:
-    """Find the local daemon's endpoint. There is no fallback if an explicit endpoint is unsupported."""
+    """Find the local daemon's endpoint. If the user set an unsupported one, no other endpoint is tried."""
     configured = explicit or environ.get("SOT_SPAWN_ENDPOINT", "")
     if configured:
         return (

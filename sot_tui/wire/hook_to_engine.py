@@ -1,8 +1,8 @@
 """Connects an agent's waiting hook process to the engine that may answer its request.
 
-The listener on this socket can grant permissions. So no sot-tui variable can redirect the socket, and nothing is sent
-until the kernel confirms that the listener runs as the same user and holds the daemon lock.
-See docs/internals/agent-integration.md.
+Whoever listens on the hook socket can approve the agent's permission requests. So no sot-tui environment variable can
+redirect the socket, and nothing is sent until the kernel confirms that the listener runs as the same user and holds the
+daemon lock. See docs/internals/agent-integration.md.
 """
 
 from __future__ import annotations
@@ -26,10 +26,10 @@ CONNECT_SECS = 2.0
 
 
 def engine_environ_for_process(pid: int, environ: Mapping[str, str]) -> Mapping[str, str]:
-    """Return environment variables that point to the state directory of the engine that manages a process.
+    """Return the environment with which to find the state directory of the engine that manages process `pid`.
 
-    If the process runs in an agent terminal, that is the directory of the terminal's host process (capsule). Otherwise
-    `environ` is returned.
+    If the process runs in an agent terminal, the result is only `XDG_STATE_HOME`, taken from the command line of the
+    process that hosts the terminal. Otherwise `environ` is returned.
     """
     for ancestor in processes.iter_ancestors(pid):
         argv = processes.read_cmdline(ancestor)

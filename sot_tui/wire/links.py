@@ -106,10 +106,9 @@ def hub_link_endpoint(hosts: Topology | NoRoute | None, host: str) -> SshEndpoin
 
 
 def find_unlinked_machines(hosts: Topology | NoRoute | None, host: str, linked: Iterable[str]) -> tuple[str, ...]:
-    """Return the machines that should be linked to `host` but are not.
+    """Return the machines that should have a link to the hub `host` but are not in `linked`.
 
-    Only the hub named in the topology expects links. A daemon that acts as a hub just because its comm folder is local
-    expects none.
+    Empty unless `hosts.toml` names `host` as the hub, even if it acts as one because its messaging folder is local.
     """
     if not isinstance(hosts, topology.Topology) or hosts.hub != host:
         return ()

@@ -88,9 +88,8 @@ def route_to_hub(hosts: Topology, host: str, runtime_dir: str) -> str | NoRoute:
 def format_routes(hosts: Topology, host: str, runtime_dir: str, local_endpoint: str) -> tuple[str, ...]:
     """Return the lines that list a machine's routes to the hub and the other machines (docs/reference/socket.md).
 
-    A linked machine reaches others through the hub, and the hub reaches it through that link's socket. Raises
-    RefusedError
-    if `host` is not listed.
+    A machine with a link (a lasting connection) to the hub reaches other machines through the hub. The hub reaches that
+    machine through the link's socket. Raises RefusedError if `host` is not listed.
     """
     route = route_to_hub(hosts, host, runtime_dir)
     if isinstance(route, NoRoute):

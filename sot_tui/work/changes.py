@@ -138,7 +138,10 @@ def read_changes(
 
 
 def use_object_store(reader: GitReader, work_tree: checkout.Checkout, store: str, *others: str) -> None:
-    """Make git write objects to `store`, and look for them there, in the repository and in `others`."""
+    """Make `reader` write new git objects to the folder `store` instead of the repository.
+
+    Objects are still read from the repository, and also from `store` and the folders in `others`.
+    """
     escaped = (path.replace("\\", "\\\\").replace('"', '\\"') for path in (f"{work_tree.common}/objects", *others))
     reader.environ["GIT_ALTERNATE_OBJECT_DIRECTORIES"] = ":".join(f'"{path}"' for path in escaped)
     reader.environ["GIT_OBJECT_DIRECTORY"] = store
@@ -190,7 +193,7 @@ def _compare_with_base_branch(reader: GitReader, snapshot: GitSnapshot) -> GitSn
 
 
 def _write_working_tree(reader: GitReader, snapshot: GitSnapshot, index: str) -> tuple[str, tuple[ChangedFile, ...]]:
-    """Write the working files as a git tree. Return its id and the changes that it omits."""
+    """Write the working files as a git tree. Return its id, and the changed files that were not stored in it."""
     head = snapshot.work_tree.head or snapshot.fork
     if snapshot.clean:
         return head, ()

@@ -25,7 +25,7 @@ MAX_LISTED_PATHS = 10
 
 
 class ConflictForecast(NamedTuple):
-    """The merge conflicts predicted for one checkout. A conflict with its base branch comes first."""
+    """The merge conflicts predicted for one checkout. Any conflict with its base branch is listed first."""
 
     conflicts: tuple[PredictedConflict, ...] = ()
     error: str = ""
@@ -123,7 +123,7 @@ class ConflictForecaster:
 def _keep_own_conflicts(
     result: _TrialResult, one: _ChangedPaths, other: _ChangedPaths, with_base: tuple[str, ...]
 ) -> _TrialResult:
-    """Keep only the conflicts in files that both checkouts changed and that do not already conflict with the base."""
+    """Narrow a conflict between two checkouts to files that both changed and that do not conflict with the base."""
     shared = ((one.files | one.folders) & (other.files | other.folders)).difference(with_base)
     return result._replace(paths=tuple(path for path in result.paths if path in shared))
 

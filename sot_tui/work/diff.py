@@ -1,4 +1,4 @@
-"""Builds the lines of a diff between two git trees, folds unchanged runs, and finds changed words within a line.
+"""Builds the lines of a diff between two git trees, collapses unchanged lines, and finds the changed words in a line.
 
 Each part of git's patch is matched to its file by blob ids, so quoted paths never have to be parsed.
 """
@@ -27,7 +27,10 @@ _CONTEXT_LINES, _MAX_WORDS = 3, 200
 
 
 class DiffLine(NamedTuple):
-    """One line of a diff, or a placeholder (fold) for hidden unchanged lines, with the first one's line number."""
+    """One line of a diff, or a placeholder (fold) for hidden unchanged lines.
+
+    A placeholder has the line number of the first hidden line.
+    """
 
     sign: str
     text: str = ""
@@ -38,9 +41,9 @@ class DiffLine(NamedTuple):
 
 
 def read_patches(reader: GitReader, old: str, new: str, files: tuple[ChangedFile, ...]) -> dict[str, tuple[str, ...]]:
-    """Return the hunks of each file between the trees `old` and `new`, by path.
+    """Return the patch text for each file that differs between the trees `old` and `new`, by path.
 
-    A file that became a link has two patches, and one that is beyond the size limits has none.
+    A file that became a symlink has two patches, a deletion and an addition. A file over the size limits has none.
     """
     lines_left, fitting = MAX_LINES, []
     for lines, _, file in sorted(((file.added or 0) + (file.removed or 0), file.path, file) for file in files):

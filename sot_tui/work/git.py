@@ -1,6 +1,7 @@
 """Runs git with a timeout, without prompts, and without the variables that a git hook inherits.
 
-If git fails, is missing or times out, the result carries the error message. Callers must treat the answer as unknown.
+If git fails, is missing or times out, the result carries the error message. Callers must then treat whatever they asked
+git as unknown.
 """
 
 from __future__ import annotations
@@ -48,7 +49,10 @@ class Repository(NamedTuple):
 
     @property
     def project(self) -> str:
-        """Return the path that worktrees are named after: `api` for the bare clones `api/.bare` and `api.git`."""
+        """Return the path that worktrees are named after.
+
+        That is the main worktree's path, or `api` for the bare clones `api/.bare` and `api.git`.
+        """
         if not self.main.bare:
             return self.main.path
         parent, name = os.path.split(self.main.path)
@@ -181,7 +185,10 @@ def count_hidden_files(path: str) -> int | None:
 
 
 def find_process_in_folder(path: str, ignored_rows: Collection[str] = ()) -> str:
-    """Return the pid of a process that works inside `path`, "" if there is none, or `UNKNOWN_PROCESS`."""
+    """Return the pid of a process that works inside `path`, or "" if there is none.
+
+    Returns `UNKNOWN_PROCESS` if the system cannot tell. Processes in the agent terminals `ignored_rows` do not count.
+    """
     pids = processes.find_processes_in_folder(path)
     if pids is processes.UNKNOWN:
         return UNKNOWN_PROCESS

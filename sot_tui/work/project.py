@@ -82,7 +82,10 @@ def parse_settings(config: Sequence[tuple[str, str]]) -> ProjectSettings:
 
 
 def pending_setup(top: str) -> tuple[str, str]:
-    """Return the set-up command that a worktree still needs (or ""), and the flag file to remove once it succeeds."""
+    """Return the set-up command that a worktree still needs (or ""), and the path of the file that marks it pending.
+
+    The caller deletes that file once the command has succeeded.
+    """
     flag_file = f"{git.git_folder(top)}/{SETUP_PENDING_FILE}" if os.path.isfile(f"{top}/.git") else ""
     with suppress(SotError):
         return read_settings(top).setup if os.path.exists(flag_file) else "", flag_file

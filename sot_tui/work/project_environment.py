@@ -1,6 +1,7 @@
 """Removes environment variables that belong to another project: direnv, virtualenv, conda, npm and git.
 
-Users start agents for many projects from one terminal. Variables of the terminal's own project are kept.
+Users start agents for many projects from one terminal, so an agent could inherit the wrong project's variables. They
+are kept if the agent starts in the project that they belong to.
 """
 
 from __future__ import annotations
@@ -61,16 +62,19 @@ def strip_other_project_variables(environ: Mapping[str, str], root: str) -> dict
 
 
 def _is_project_python_env(python: str, root: str, cwd: str) -> bool:
-    """Return whether a Python environment belongs to a project.
+    """Return whether the Python environment at the path `python` belongs to the project at `root`.
 
-    For an environment in a central location, the user's working directory decides.
+    An environment in a central folder, such as conda's `envs`, belongs to it if `cwd` is inside the project.
     """
     is_central = os.path.dirname(python).endswith("envs") and "/.pixi/" not in python
     return _is_inside_folder(cwd if is_central and not _is_inside_folder(python, root) else python, root)
 
 
 def _remove_variables(environ: Mapping[str, str], folder: str, prefixes: tuple[str, ...]) -> dict[str, str]:
-    """Remove variables by prefix, and remove all paths inside `folder` unless it contains the home directory."""
+    """Return `environ` without the variables that start with one of `prefixes`, and without paths inside `folder`.
+
+    The paths are kept if `folder` contains the home directory.
+    """
     cleaned, too_wide = {}, _is_inside_folder(environ.get("HOME", ""), folder)
     for name, value in environ.items():
         parts = [part for part in value.split(":") if too_wide or not f"{part}/".startswith(f"{folder.rstrip('/')}/")]

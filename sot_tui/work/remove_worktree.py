@@ -44,7 +44,7 @@ def read_removal_state(
 def reason_to_keep_for_stacked_worktrees(repo: Repository, tree: Worktree, target: str) -> str:
     """Return why `tree` must be kept after its merge into `target` because another worktree is based on it, or "".
 
-    When `tree` is removed, such a worktree inherits its base. That is only correct if `target` is that base.
+    Removing `tree` moves that other worktree onto the base of `tree`. This is correct only if `target` is that base.
     """
     try:
         if worktree_state.find_base(repo, tree).name == target:
@@ -144,8 +144,8 @@ def _save_unreachable_commits(top: str, tree: Worktree) -> None:
 def _plan_new_bases(repo: Repository, tree: Worktree) -> dict[str, worktrees.WorktreeOrigin]:
     """Return updated origin records for the worktrees that are based on `tree`, keyed by their git folder.
 
-    Each record names the base of `tree` instead of its branch. Otherwise those worktrees would take any later branch
-    with the same name as their base.
+    Each record replaces the branch of `tree`, which is being deleted, with that branch's own base. Otherwise a later
+    branch with the same name would become the base of those worktrees.
     """
     stacked = {}
     for git_folder in filter(None, (worktrees.read_git_folder_link(other.path) for other in repo.linked)):

@@ -51,7 +51,7 @@ def format_age(at: float, now: float) -> str:
 
 
 def describe_notes(status: GitStatus) -> list[str]:
-    """Return the notes about a checkout as users read them. The JSON output keeps the short forms."""
+    """Return a checkout's status notes for display, with the short `NO_BASE` note spelled out."""
     return ["no branch to merge into" if note == NO_BASE else note for note in status.notes]
 
 

@@ -34,9 +34,9 @@ class GitReader:
         self.folder, self.environ, self._deadline = folder, dict(_READ_ONLY_ENV), time.monotonic() + timeout
 
     def output_bytes(self, *args: str, stdin: bytes = b"") -> bytes:
-        """Run git and return its output.
+        """Run git and return its output. Raises UnreadableError on failure.
 
-        Raises UnreadableError on failure, but not for exit code 1 without an error.
+        Exit code 1 counts as success if git printed no error message.
         """
         # Git enters the folder itself. A forked child that is there before its exec cannot be told from the user's
         # own processes, and would stop a merge from removing the worktree.

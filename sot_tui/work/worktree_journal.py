@@ -184,7 +184,10 @@ class Journal:
         return f"it has files that exist only there: {worktrees.join_truncated(names, 3)}" if names else ""
 
     def _compare_folder(self, commit: str) -> tuple[list[str], list[str]]:
-        """Return the files in the folder that differ from `commit`, and those that it lacks, ignored or not."""
+        """Return two lists of the folder's files: those that differ from `commit`, and those that are not in `commit`.
+
+        The second list includes git-ignored files.
+        """
         from tempfile import TemporaryDirectory  # noqa: PLC0415  (slow to import)
 
         with TemporaryDirectory(prefix="sot-leftovers-") as scratch:
@@ -196,7 +199,7 @@ class Journal:
         return [name for name in modified if os.path.lexists(f"{self.folder}/{name}")], others
 
     def _find_git_folder(self) -> str:
-        """Return git's own folder for the worktree, which can outlast the worktree's `.git` file, or ""."""
+        """Return the worktree's git folder in the repository, or "". It is found even if the `.git` file is gone."""
         wanted = f"{os.path.realpath(self.folder)}/.git"
         with suppress(FileNotFoundError):
             for name in os.listdir(f"{self._common}/worktrees"):

@@ -1,7 +1,7 @@
 """`sot-tui wait`: wait for an answer or the end of an agent's turn, as the dashboard would detect it.
 
-It always has a timeout, wakes no agent and marks no mail as read. The only thing it writes is an update that keeps the
-waiting session listed as online, because an answer cannot be delivered to a stale address.
+It always has a timeout, wakes no agent and marks no mail as read. Its only write keeps the calling session listed as
+online, because an answer cannot be delivered to a session that looks offline.
 """
 
 from __future__ import annotations

@@ -20,7 +20,10 @@ if TYPE_CHECKING:
 
 
 def resolve_agent(home: CommHome, fleet: Fleet, query: str, *, first: bool = False) -> Agent:
-    """Return the agent with this name. Raises RefusedError if it is unknown or, unless `first` is set, ambiguous."""
+    """Return the agent with this name. Raises RefusedError if there is none.
+
+    An ambiguous name also raises RefusedError, unless `first` is set to accept the first match.
+    """
     return agent_names.resolve_agent(fleet, fleet_snapshot.read_user_marks(home), query, first=first)
 
 
@@ -30,9 +33,9 @@ def find_matching_agents(home: CommHome, fleet: Fleet, name: str) -> list[Agent]
 
 
 def run_on_agents_machine(home: CommHome, command: list[str], names: Sequence[str]) -> int | None:
-    """Run a command on another machine if its agents are named `NAME@machine`, and return its exit code.
+    """If `names` have the form `NAME@machine`, run `command` on that machine and return its exit code.
 
-    Returns None if the names are for this machine to look up. Raises UsageError if they are on different machines.
+    Returns None if the caller should look the agents up locally. Raises UsageError if they are on different machines.
     """
     qualified = [name for name in names if "@" in name[1:]]
     if qualified and os.path.lexists(home.registry) and (fleet := fleet_snapshot.read_fleet(home)):

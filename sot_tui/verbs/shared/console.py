@@ -1,8 +1,7 @@
 """Output, error reporting and caller identification for the subcommands.
 
 stdout carries data and stderr diagnostics (RES-01, RES-02). Both are written straight to their descriptors. A pipe gets
-the bytes unchanged; on a terminal, control characters in untrusted text are escaped. Subcommands make no policy
-decisions: they print the messages that lower layers return.
+the bytes unchanged; on a terminal, control characters in untrusted text are escaped.
 """
 
 from __future__ import annotations

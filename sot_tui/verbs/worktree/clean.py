@@ -1,7 +1,7 @@
 """`sot-tui worktree-clean`: remove merged worktrees that `worktree-new` created.
 
 The user's work is never removed: a worktree is kept if it has changes, untracked files or unmerged commits, or cannot
-be inspected. Git is never run with `--force`, so changes made in the meantime are safe too.
+be inspected. Git is never run with `--force`, so files changed after that inspection are safe too.
 """
 
 from __future__ import annotations

@@ -220,7 +220,10 @@ class _MergeCommand:
         return _PlannedMerge(agent, plan, choices)
 
     def _follow_new_base(self, merge: _PlannedMerge) -> _PlannedMerge:
-        """Return the planned merge, replanned and confirmed again if an earlier merge changed the branch's base."""
+        """Return `merge` unchanged, unless an earlier merge changed its branch's base.
+
+        In that case, plan it again and ask the user to confirm. Raises RefusedError if the user declines.
+        """
         folder = merge.plan.source.path
         if self._args.has("--into") or checkout.find_checkout(folder).base == merge.plan.target:
             return merge
@@ -230,7 +233,7 @@ class _MergeCommand:
         return merge
 
     def _rehearse(self, merge: _PlannedMerge, rehearsed: dict[tuple[str, str], str]) -> MergeResult:
-        """Dry-run a merge on top of the earlier dry runs of this command.
+        """Dry-run a merge on top of the dry runs for the agents named earlier on the command line.
 
         `rehearsed` maps (repository, target branch) to the commit that the last dry run produced, and is updated here.
         """
@@ -268,7 +271,7 @@ class _MergeCommand:
         return code
 
     def _confirm(self, subject: str) -> bool:
-        """Ask the user to confirm, even if stdout is a pipe.
+        """Ask the user on the terminal whether to go ahead, even if stdout is a pipe, and return the answer.
 
         Returns True without asking if no terminal is behind stdin, or with `--yes` or `--dry-run`.
         """

@@ -1,8 +1,8 @@
 """`sot-tui worktree-new`: create a git worktree for another agent (NAM-08).
 
-Its branch is `wt/<name>`, and its folder is `worktrees/<repo>-wt-<name>` beside the repository. A process that is
-denied an identity is stopped before git changes anything. Existing folders and branches are never overwritten or
-reused.
+Its branch is `wt/<name>`, and its folder is `worktrees/<repo>-wt-<name>` beside the repository. If the caller fails the
+session identity check, the command stops before git changes anything. Existing folders and branches are never
+overwritten or reused.
 """
 
 from __future__ import annotations
@@ -98,7 +98,7 @@ def main(argv: list[str]) -> int:
 
 
 def _run_setup_command(path: str) -> str:
-    """Run the project's setup command, for a worktree in which no agent is started. Return an error, or ""."""
+    """Run the project's setup command in a new worktree that gets no agent. Return an error, or "" on success."""
     command, note = projects.pending_setup(path)
     if command and (not os.isatty(0) or projects.confirm_setup_command(command, note)):
         print_stderr(f"Setting up: {command}")

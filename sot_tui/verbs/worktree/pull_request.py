@@ -83,7 +83,11 @@ def run_if_pull_request(context: MergeContext, agent: BranchAgent, args: ParsedA
 
 
 def _implies_pull_request(context: MergeContext, folder: str, args: ParsedArgs, method: str) -> bool:
-    """Return whether the branch's pull request is merged, or the project's method is `pr` and there is work to push."""
+    """Return whether to handle the branch as a pull request although `--pr` was not given.
+
+    That is so if its pull request is already merged, or if the project's merge method is `pr` and the branch has a pull
+    request or work to push.
+    """
     try:
         source = checkout.find_checkout(folder)
     except SotError:

@@ -1,7 +1,7 @@
-"""`sot-tui worktree-sync`: remind agents whose worktree is behind its base, or merge the base into this one.
+"""`sot-tui worktree-sync`: remind agents whose worktree is behind its base, or merge the base into the current one.
 
 If the registry is unreadable, the failure line ends in `nobody was reminded` (WRI-19). A reminder is a message, so the
-sender needs a verified handle. A merge requires a clean worktree, and is aborted at once if it conflicts.
+sender needs a verified address. A merge requires a clean worktree, and is aborted at once if it conflicts.
 """
 
 from __future__ import annotations

@@ -48,6 +48,6 @@ def log_command(home: CommHome, environ: Mapping[str, str], machine: RemoteMachi
 
 
 def describe_fate(fate: object) -> str:
-    """Return the log text for a command whose connection was lost: it ran, it did not run, or that is unknown."""
+    """Return the log text that says whether a remote command ran before its connection was lost, if that is known."""
     outcome = "it ran" if fate == "ran" else "it did not run" if fate == "not_run" else "whether it ran is unknown"
     return f"cut off; {outcome}"

@@ -61,7 +61,7 @@ def parse_welcome(machine: RemoteMachine, payload: dict[str, Any]) -> RemoteDaem
 
 
 def describe_missing_feature(machine: RemoteMachine, daemon: RemoteDaemon) -> str:
-    """Return what to upgrade after a machine's daemon has refused a command that it does not know."""
+    """Return the message that tells the user to upgrade a machine whose daemon has refused a command as unknown."""
     return (
         f"{machine.name} runs sot-tui {daemon.version}, which cannot do this; "
         f"`sot-tui machine add {machine.target}` upgrades it"

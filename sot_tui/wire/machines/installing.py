@@ -96,7 +96,7 @@ def install_this_version(
 
 
 def _write_some(descriptor: int, data: memoryview) -> memoryview:
-    """Write one chunk to a ready pipe without blocking. Return the unwritten bytes, or none if it is closed."""
+    """Write one chunk to a ready pipe without blocking. Return the unwritten bytes, or b"" if the pipe is closed."""
     try:
         return data[os.write(descriptor, data[:512]) :]
     except BrokenPipeError:

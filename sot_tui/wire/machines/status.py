@@ -12,7 +12,7 @@ FATE_FOLLOWS = "once it is back, you will be told whether this arrived"
 
 
 def format_failure(action: str, reason: str) -> str:
-    """Format a failure, such as "Not sent: REASON". It starts with "Perhaps not" if the command may have run."""
+    """Format a failure, such as "Not sent: REASON", or "Perhaps not sent: REASON" if the command may have run."""
     return f"{'Perhaps not' if reason.endswith(FATE_FOLLOWS) else 'Not'} {action}: {reason}"
 
 

@@ -53,7 +53,10 @@ def machines_file(environ: Mapping[str, str]) -> str:
 
 
 def parse_machine(target: str, name: str = "") -> RemoteMachine:
-    """Build a machine from what the user typed. The name defaults to the host's first label. Raises UsageError."""
+    """Build a machine from the ssh destination that the user typed. Raises UsageError if it or `name` is invalid.
+
+    `name` defaults to the host name up to its first dot.
+    """
     match = _SSH_TARGET.fullmatch(target) if len(target) <= _TARGET_CHARS else None
     if match is None:
         raise UsageError(f"'{sanitize(target, 80)}' is not an ssh host; use HOST, USER@HOST or ssh://USER@HOST:PORT")

@@ -32,7 +32,7 @@ _CONTROL_CHARACTERS = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f]")
 
 
 def parse_untrusted_json(text: str) -> Any:
-    """Parse JSON from another machine as `make_harmless` describes. Raises ValueError."""
+    """Parse JSON from another machine, making control characters visible and bounding numbers. Raises ValueError."""
     try:
         return make_harmless(json.loads(text))
     except RecursionError:

@@ -111,9 +111,9 @@ class BaseFinder:
         return self._read_branch(new_name) if new_name else branch
 
     def _skip_if_landed(self, parent: refs.BranchRefs, head: str, above: frozenset[str]) -> BaseBranch:
-        """Return `parent` as the base, unless it is a short-lived branch that has been merged into its own base.
+        """Choose between the branch `parent` and that branch's own base.
 
-        In that case, return the branch that it was merged into.
+        Returns the latter if `parent` is a short-lived branch that has already been merged into it.
         """
         unchanged = BaseBranch(parent.name, parent.ref)
         self.consulted_refs |= {refs.HEADS + parent.name, *parent.remotes}
@@ -169,7 +169,7 @@ class BaseFinder:
         return "" if ref.startswith("refs/tags/") else ref.removeprefix(refs.HEADS)
 
     def _list_main_checkout_branches(self, at: int) -> list[str]:
-        """Return the branches that the main checkout was on during the second `at`, earliest first."""
+        """Return the branches that the main checkout was on during the one second at timestamp `at`, earliest first."""
         names = [refs.checked_out_branch(self._reader, self._common)]
         if not self._reader.output_text(f"--git-dir={self._common}", "rev-parse", "-q", "--verify", "HEAD"):
             return []

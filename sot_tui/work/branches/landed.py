@@ -54,7 +54,7 @@ class TargetComparison(NamedTuple):
 
 
 class _Arrival(NamedTuple):
-    """Evidence that a branch, up to `tip`, was copied to the target."""
+    """Evidence that a branch's commits up to `tip` were squashed or rebased onto its target branch."""
 
     tip: str
     copies: tuple[str, ...]
@@ -112,7 +112,7 @@ def compare_with_target(
 def was_committed_to(reader: GitReader, branch: str) -> bool | None:
     """Return whether a branch holds a commit that was made on it. None if its reflog does not go back to its creation.
 
-    This tells a merged branch from one that has no work yet: neither has a commit that its target lacks.
+    This distinguishes a merged branch from a new one with no work yet. Comparing either with its target shows nothing.
     """
     reflog = refs.read_reflog(reader, refs.HEADS + branch) if branch else []
     if reflog and _list_own_merged_commits(reader, branch, reflog[0].commit):
@@ -143,7 +143,10 @@ def _list_own_merged_commits(reader: GitReader, branch: str, fork: str) -> list[
 
 
 def find_reverted_commits(reader: GitReader, head: str, commits: Sequence[str]) -> list[str]:
-    """Return those of a branch's merged `commits` (oldest first) that have been undone in their descendant `head`."""
+    """Return the commits in `commits` that were merged but have since been undone in the history of `head`.
+
+    `commits` must be oldest first.
+    """
     if not commits or commits[-1] == head:
         return []
     paths = set().union(*patches.read_changed_paths(reader, [("", commit) for commit in commits]))
@@ -166,7 +169,7 @@ def find_reverted_commits(reader: GitReader, head: str, commits: Sequence[str]) 
 def _find_squashed_commits(
     reader: GitReader, head: str, tip: str, unmerged: Sequence[str], known_squashes: Mapping[str, str]
 ) -> list[str]:
-    """Return the commits in `unmerged` up to which the branch has been squashed or rebased onto the target `head`."""
+    """Return commits from `unmerged` whose work, with all work before it, was squashed or rebased onto `head`."""
     if not unmerged:
         return []
     if found := _find_squashed_ancestors(reader, head, tip, unmerged, known_squashes):
@@ -295,9 +298,10 @@ def _find_named_reverts(messages: dict[str, str]) -> tuple[str, ...]:
 def _find_undone_files(
     reader: GitReader, work: patches.Patch, arrived: str, head: str, paths: Collection[str]
 ) -> list[frozenset[bytes]]:
-    """Return the files in which every edit of `work` was reverted between the commits `arrived` and `head`.
+    """Return the files in which every edit of the patch `work` was later reverted.
 
-    A file that was merely renamed does not count as reverted.
+    `arrived` is the commit at which the patch reached the target branch, and `head` is that branch's tip. A file that
+    was merely renamed does not count as reverted.
     """
     undone = work.files_undone_by(patches.read_patch(reader, arrived, head, paths))
     renames = (

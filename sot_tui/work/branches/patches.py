@@ -1,4 +1,4 @@
-"""Reads git patches in a form that can be compared between commits: without line numbers, and exact in all else.
+"""Reads git patches in a form that can be compared between commits: line numbers are dropped, and all else is kept.
 
 `git patch-id` cannot do this. It ignores white space, and cannot tell that one patch includes or reverses another.
 """
@@ -23,7 +23,7 @@ _EDITED_LINES = re.compile(rb"(?m)(?:^ (.*)\n|^)((?:-.*\n(?:\\.*\n)?)*)((?:\+.*\
 
 
 class Edit(NamedTuple):
-    """A run of replaced lines, or a change of a file's mode, name or binary content."""
+    """One change in a patch: adjacent lines that were replaced, or a new file mode, name or binary content."""
 
     removed: bytes
     added: bytes
@@ -121,7 +121,7 @@ def read_renamed_files(reader: GitReader, old: str, new: str) -> list[frozenset[
 
 
 def pathspecs(paths: Collection[str]) -> list[str]:
-    """Return the arguments that limit a git command to `paths`, or none if there are too many."""
+    """Return the arguments that limit a git command to `paths`. With too many paths, return no arguments."""
     return [f":(top,literal){path}" for path in sorted(paths)] if len(paths) <= _MAX_PATHSPECS else []
 
 

@@ -164,7 +164,10 @@ class _ResultBuilder:
 
     @contextmanager
     def _earlier_tips_merged(self) -> Iterator[None]:
-        """Temporarily make git treat earlier squashes as merges, so that a branch cannot conflict with its own."""
+        """Temporarily make git treat the branch's earlier squashes into the target as real merges.
+
+        Otherwise the branch could conflict with its own squashed work.
+        """
         plan, scratch = self._plan, self._scratch
         if plan.commits.earlier_tips:
             parents = scratch.git_output("rev-parse", f"{plan.commits.start}^@").split()

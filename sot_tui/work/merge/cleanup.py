@@ -1,4 +1,4 @@
-"""Decides whether a merged worktree can be removed, and ends its agents and removes it."""
+"""Decides whether a merged worktree can be removed. If it can, stops the agents in it and removes it."""
 
 from __future__ import annotations
 
@@ -44,9 +44,9 @@ def reason_to_keep_worktree(
     *,
     committed: bool = False,
 ) -> str:
-    """Return why `worktree-clean` would keep a worktree, or "".
+    """Return why `worktree-clean` would keep a worktree, or "" if it would remove it.
 
-    With `ending`, assume that the merge is done and that the agents and shells it lists have exited.
+    If `ending` is given, assume that the merge is done and that the agents and shells in `ending` have exited.
     """
     if all(tree.path != other.path for other in repo.linked):
         return "it is the project's main folder"

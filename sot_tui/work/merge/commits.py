@@ -29,7 +29,8 @@ class MergeCommits(NamedTuple):
 def select_commits(folder: str, branch: str, tip: str, target: str, onto: str, *, is_current: bool) -> MergeCommits:
     """Select the commits of `branch` to merge onto the commit `onto`.
 
-    `is_current` means that `onto` is the tip of `target`. Otherwise it is where earlier merges would leave `target`.
+    With `is_current`, `onto` is the tip of `target`. Otherwise it is the tip that `target` would have after other
+    planned merges.
     """
     reader = GitReader(folder)
     comparison = landed.compare_with_target(reader, target, tip, branch)

@@ -74,7 +74,7 @@ class MergeStoppedError(RefusedError):
 
 
 class MergeContext(NamedTuple):
-    """The messaging folder and callbacks that the engine or the CLI supplies to a merge. Each may raise SotError."""
+    """The messaging folder and callbacks that the engine or the CLI gives a merge. The callbacks may raise SotError."""
 
     home: CommHome
     list_occupants: Callable[[], Sequence[FolderOccupant]]
@@ -95,7 +95,7 @@ class MergeContext(NamedTuple):
             raise MergeStoppedError(MergeFailure.CANCELLED, "Cancelled. Nothing was merged")
 
     def begin_stage(self, stage: MergeStage) -> None:
-        """Report the next stage, unless the merge has been cancelled."""
+        """Report that the merge has reached `stage`. Raises MergeStoppedError instead if it has been cancelled."""
         self.raise_if_cancelled()
         self.on_stage(stage)
 

@@ -1,8 +1,8 @@
-"""Moves a checked-out branch to a finished commit, either completely or not at all.
+"""Moves a checked-out branch to the commit that a merge has built, either completely or not at all.
 
-Git runs in its own session, so it finishes even if we are killed. In case git itself is killed, both commits are
-written to a journal first, and `undo_interrupted_fast_forward` reverts the files that git had written. Files edited
-since are left alone.
+Git runs in its own session, so it finishes even if sot-tui is killed. In case git itself is killed, the old and new
+commit ids are written to a journal first, and `undo_interrupted_fast_forward` reverts the files that git had written.
+Files edited since are left alone.
 """
 
 from __future__ import annotations

@@ -41,7 +41,10 @@ class Hook(NamedTuple):
 def find_hooks(
     checkout: str, common: str, config: Mapping[str, str], onto: str, changes: Sequence[ChangedPath]
 ) -> tuple[Hook, ...]:
-    """Return the hooks that git would find if it applied `changes` to the commit `onto` in `checkout`."""
+    """Return the git hooks that `checkout` would have after `changes` are applied to the commit `onto`.
+
+    The changes matter because `core.hooksPath` may name a tracked folder.
+    """
     folder = os.path.expanduser(config.get("core.hookspath", f"{common}/hooks"))
     modes: dict[str, str] = {}
     if not os.path.isabs(folder) and not os.path.normpath(folder).startswith(".."):
@@ -60,7 +63,7 @@ def find_hooks(
 
 
 def write_hook_wrappers(folder: str, hooks: Sequence[Hook], *, announce: bool = False) -> None:
-    """Create a folder of wrapper scripts for `core.hooksPath`, which record the hook that fails.
+    """Create a folder for `core.hooksPath` with a script for each hook, which runs it and records a failure.
 
     Only hooks that run before a commit are wrapped, unless `announce` is set, which wraps all of them.
     """

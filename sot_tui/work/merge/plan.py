@@ -102,7 +102,7 @@ class MergePlan(NamedTuple):
 
     @property
     def merge_options(self) -> str:
-        """The target's `branch.NAME.mergeOptions`."""
+        """The git setting `branch.NAME.mergeOptions` of the target branch, or "" if it is not set."""
         return self.config.get(f"branch.{self.target}.mergeoptions", "")
 
     @property
@@ -182,7 +182,10 @@ def plan_merge(
 
 
 def list_targets(plan: MergePlan) -> list[str]:
-    """List the local branches that could be the merge target: the planned one, then the most recently changed."""
+    """List the local branches that could be the merge target.
+
+    The planned target comes first, and `wt/` branches come last. Otherwise the most recently changed come first.
+    """
     options = ("--sort=-committerdate", f"--count={_MAX_TARGETS}", "--format=%(refname:lstrip=2)")
     names = git.output(plan.source.path, "for-each-ref", *options, "refs/heads").split("\n")
     others = sorted(names, key=lambda name: name.startswith(worktrees.BRANCH_PREFIX))

@@ -58,7 +58,7 @@ def ask_to_fix_defects(plan: MergePlan, defects: ResultDefects) -> str:
 def ask_to_fix_command(plan: MergePlan, command: str, output: Sequence[str]) -> str:
     """Return a prompt that asks the agent to fix a command that failed on the merged result.
 
-    `command` describes the command, and is used as the first words of the prompt.
+    `command` is the subject of the prompt's first sentence: "<command> fails on ...".
     """
     branch, target = plan.source.branch, plan.target
     if target == branch or not plan.behind:

@@ -1,6 +1,7 @@
 """Records a repository's latest merges, to undo one or to find out after a crash whether it completed.
 
-A merge is recorded before its target branch moves. So it only counts as done if the target contains its commit.
+A merge is recorded before its target branch moves, so a record alone proves nothing. The merge counts as done only if
+the target branch contains its commit.
 """
 
 from __future__ import annotations

@@ -1,8 +1,9 @@
 """The scratch worktree, in which a merge is built and checked (decision 0070).
 
-It belongs to a small repository of its own that borrows the user's objects and settings and has a copy of the refs. So
-the target branch can be checked out in it under its real name, `git worktree list` does not show it, and git commands
-in a hook or check cannot move the user's branches. Use it only while holding the repository's merge lock.
+It belongs to a separate small repository, which shares the objects and settings of the user's repository and has a copy
+of its refs. So the target branch can be checked out under its real name, `git worktree list` does not show the scratch
+worktree, and git commands in a hook or check cannot move the user's branches. Use it only while holding the
+repository's merge lock.
 """
 
 from __future__ import annotations
@@ -70,7 +71,10 @@ class ScratchWorktree:
         """Whether nothing is left in it from earlier merges."""
 
     def prepare(self) -> None:
-        """Check out the target branch as it is in the plan, creating or repairing the scratch worktree if needed."""
+        """Check out the target branch at the commit that the merge builds on.
+
+        The scratch worktree is created or repaired first if needed.
+        """
         try:
             previous = git.output_or_empty(self.path, *self._places(), "rev-parse", "HEAD")
             self._write_repository()
@@ -82,7 +86,7 @@ class ScratchWorktree:
             _delete_path(f"{self._git_folder}/objects/{name}")
 
     def recreate(self) -> None:
-        """Delete the scratch worktree and check out the target branch from nothing."""
+        """Delete the scratch worktree and create it again, with the target branch checked out."""
         _delete_path(self._parent)
         _delete_path(self._git_folder)
         self.is_new = True
@@ -131,13 +135,13 @@ class ScratchWorktree:
         return path
 
     def add_local_files(self) -> None:
-        """Add what commands need besides the tracked files: the `.worktreeinclude` files and the submodules."""
+        """Add what the project's commands need besides tracked files: `.worktreeinclude` files and submodules."""
         if errors := ignored_files.copy_included_files(self._plan.checkout, self.path):
             raise RefusedError(f"The scratch worktree could not be prepared: {errors[0]}")
         self.check_out_submodules()
 
     def check_out_submodules(self) -> None:
-        """Check out the submodules that the user or the agent has, from their clones and without the network."""
+        """Check out each submodule from its clone in the user's or the agent's checkout, without using the network."""
         if not os.path.lexists(f"{self.path}/.gitmodules"):
             return
         tree = self.git_output("write-tree")
@@ -157,7 +161,7 @@ class ScratchWorktree:
                     break
 
     def copy_objects_to_repository(self, commit: str) -> None:
-        """Give the user's repository the objects that were created here for `commit`."""
+        """Copy the git objects that the scratch repository created for `commit` into the user's repository."""
         wanted = f"{commit}\n^{self._plan.commits.start}\n^{self._plan.source.head}\n".encode()
         args = (*self._places(), "pack-objects", "--revs", "--local", "--stdout", "--quiet")
         pack = git.run(self.path, *args, stdin_data=wanted, timeout=git.WRITE_TIMEOUT_S)
@@ -244,7 +248,7 @@ class ScratchWorktree:
         )
 
     def _list_missing_config_files(self) -> list[str]:
-        """List the config files that apply to the user's checkout but not here, because they depend on its path."""
+        """List the git config files that apply to the user's checkout by its path, and so not to this worktree."""
         plan = self._plan
         if not any(key.startswith(("includeif.gitdir", "extensions.worktreeconfig")) for key in plan.config):
             return []
@@ -261,9 +265,9 @@ def _list_config_files(folder: str) -> list[str]:
 
 
 def _build_clean_environment(scratch: str, checkouts: tuple[str, ...]) -> dict[str, str]:
-    """Return this process's environment without what ties it to an agent or to another checkout of the project.
+    """Return this process's environment without the variables that refer to an agent or to another checkout.
 
-    An active virtualenv or a PYTHONPATH would otherwise make the check test that checkout's code.
+    An active virtualenv or a PYTHONPATH would otherwise make the project's check test that other checkout's code.
     """
     agent_variables = {
         name for agent in catalog.BUILT_IN.values() for name in (*agent.marks, *agent.telltales, agent.session_variable)

@@ -1,8 +1,8 @@
 """Executes a merge plan: builds and checks the merge commit, moves the target branch to it, and cleans up.
 
-Only the commit that the user was shown is merged, and only what they were shown is removed. The target moves to exactly
-the commit that was checked, and only if it has not moved since that commit was built. Nothing is forced, reset or
-pushed.
+Only the commit that the user was shown is merged, and clean-up removes only what the plan listed. The target branch
+moves to exactly the commit that was checked, and only if the branch has not moved since that commit was built. Nothing
+is forced, reset or pushed.
 """
 
 from __future__ import annotations
@@ -103,7 +103,8 @@ def _raise_if_blocked(plan: MergePlan, options: MergeOptions) -> None:
 def _update_plan(context: MergeContext, shown: MergePlan, *, repair: bool) -> MergePlan:
     """Return the plan, recomputed if the target branch has moved or was blocked, or if git's settings changed.
 
-    Raises MergeStoppedError if it has more commits or other project commands than the plan that the user confirmed.
+    Raises MergeStoppedError if the new plan has more commits, or different set-up or check commands, than the one that
+    the user confirmed.
     """
     _raise_if_source_changed(shown)
     plan = shown
@@ -139,7 +140,7 @@ def _plan_with_tip(context: MergeContext, shown: MergePlan, tip: str, onto: str 
 
 
 def _plan_with_new_tip(context: MergeContext, plan: MergePlan, tip: str, onto: str = "") -> MergePlan:
-    """Plan again for the commit `tip`, which adds the uncommitted files to the branch."""
+    """Plan the merge again for `tip`, the new commit that holds the agent's previously uncommitted files."""
     new_plan = _plan_with_tip(context, plan, tip, onto)
     if new_plan.settings != plan.settings:
         raise MergeStoppedError(MergeFailure.BRANCH_CHANGED, "The project's commands have changed. Look again")

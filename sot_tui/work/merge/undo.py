@@ -1,4 +1,4 @@
-"""Undoes a repository's last merge, as long as nothing is built on it and it has not been pushed.
+"""Undoes a repository's last merge, as long as no later work is based on it and it has not been pushed.
 
 The target branch returns to its earlier commit, and the merged branch and its worktree are recreated if they were
 removed. The undone commit is saved under a ref, and uncommitted changes in the target's folder are kept.

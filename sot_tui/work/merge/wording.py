@@ -35,7 +35,7 @@ def format_title(plan: MergePlan, options: MergeOptions, *, done: bool = False) 
 
 
 def find_obstacle(plan: MergePlan, options: MergeOptions) -> MergeResult | None:
-    """Return the failure that the plan already shows to be certain, or None if the merge can start."""
+    """Return a failed result if the plan already shows that the merge cannot succeed, or None if it can start."""
 
     def build_failure(failure: MergeFailure, message: str, prompt: str = "") -> MergeResult:
         return MergeResult(ok=False, message=message, fix_prompt=prompt, failure=failure)
@@ -164,7 +164,7 @@ def _describe_merge(plan: MergePlan, options: MergeOptions) -> list[tuple[str, s
 
 
 def list_steps_skipped_on_request(plan: MergePlan, options: MergeOptions) -> list[str]:
-    """Name the check and the hooks that the options turn off."""
+    """Name the project's check command and the git hooks that the user's merge options turn off."""
     would_run = plan.hooks_to_run(options._replace(hooks=True))
     unverified = [name for name in would_run if name not in plan.hooks_to_run(options)]
     return ["the check"] * bool(plan.settings.check and not options.check) + [_name_hooks(unverified)] * bool(

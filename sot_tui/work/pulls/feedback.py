@@ -51,9 +51,10 @@ class FeedbackPrompt(NamedTuple):
 
 
 def build_feedback_prompt(tracker: PullRequestTracker, folder: str, checkout: Checkout) -> FeedbackPrompt:
-    """Build a prompt from a pull request's unhandled feedback, or from all of it if everything has been handled.
+    """Build a prompt from the feedback on a pull request that the user has not yet handled.
 
-    Raises RefusedError if there is no open pull request or no feedback.
+    If all of it has been handled, all of it is used. Raises RefusedError if there is no open pull request or no
+    feedback.
     """
     layout = remotes.read_remote_layout(checkout.top)
     pull, reply = tracker.look_up(checkout, layout, with_text=True)

@@ -1,4 +1,4 @@
-"""Decides which pull request belongs to a checkout. Branch names get reused, so the two must share a commit."""
+"""Decides which pull request belongs to a checkout. Branch names get reused, so a match also needs a shared commit."""
 
 from __future__ import annotations
 
@@ -64,5 +64,5 @@ def find_pull_request(checkout: Checkout, pulls: Sequence[PullRequest]) -> PullR
 
 
 def holds_commit(pull: PullRequest, commit: str) -> bool:
-    """Return whether a commit is one of the pull request's own."""
+    """Return whether `commit` is the pull request's head or one of its listed commits."""
     return commit == pull.head or commit in pull.commits

@@ -297,7 +297,11 @@ def _plan_for_open_pull_request(
 
 
 def _plan_server_merge(plan: PullRequestPlan, pull: PullRequest, *, allows_auto_merge: bool) -> PullRequestPlan:
-    """Choose between merging now and auto-merge, which GitHub accepts only while a requirement is unmet."""
+    """Choose between merging a pull request on GitHub now and turning on auto-merge.
+
+    GitHub accepts auto-merge only while a requirement, such as a review, is unmet. If neither is possible, the returned
+    plan is blocked.
+    """
     if pull.auto_merge:
         return plan._replace(blocker=f"Auto-merge is on: GitHub merges #{pull.number} when its requirements are met")
     if pull.merge_state != "blocked":

@@ -38,7 +38,7 @@ class CommitSummary(NamedTuple):
 
 
 class ProjectCommits(NamedTuple):
-    """The commits that a pull request's target repository already has: the tip of its base, and all other tips."""
+    """The commits that a pull request's target repository already has: its base branch's tip, and all its tips."""
 
     base_tip: str
     all_tips: set[str]

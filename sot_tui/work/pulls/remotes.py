@@ -55,7 +55,8 @@ class RemoteLayout(NamedTuple):
     def choose_push_remote(self, branch: str, login: str, owner: str = "") -> Remote:
         """Return the remote to push a branch to. Raises RefusedError if there is none on GitHub.
 
-        `login` is the user's GitHub account, whose fork is preferred. `owner` restricts the choice to one repository.
+        `login` is the user's GitHub account, whose fork is preferred. With `owner`, only that account's repositories
+        count.
         """
         usable = {
             remote.name: remote

@@ -1,6 +1,6 @@
 """Carries out a pull request plan: the project's check and the push, or the merge on GitHub and the clean-up.
 
-Only the commits that the user was shown are pushed or merged, and only what they were shown is removed.
+Only the commits that the user was shown are pushed or merged, and clean-up removes only what the plan listed.
 """
 
 from __future__ import annotations
@@ -60,9 +60,9 @@ def fingerprint_plan(plan: PullRequestPlan) -> str:
 def execute_plan(
     context: MergeContext, shown: PullRequestPlan, options: PullRequestOptions, *, is_fresh: bool = False
 ) -> MergeResult:
-    """Carry out the plan that the user was shown, after checking that it is still accurate. Never raises.
+    """Carry out the plan that the user was shown, after verifying that it is still accurate. Never raises.
 
-    `is_fresh` means that the plan was just made, so it is only checked again after the project's check command.
+    `is_fresh` means that the plan was just made. It is then verified only after the project's check command has run.
     """
     result = _check_and_take_step(context, shown, options, is_fresh=is_fresh)
     if not shown.blocker:

@@ -106,7 +106,10 @@ class PullRequestTracker:
         return self.link_folder(folder, checkout)
 
     def _poll_without_remote(self, checkout: Checkout, timeout: float) -> None:
-        """Ask gh about a clone with no remote on a known GitHub host. A wrapper script may tell gh where it is."""
+        """Cache a branch's open pull requests for a clone that has no remote on a known GitHub host.
+
+        gh may still find the repository, for example through a wrapper script.
+        """
         if self._claim_poll(checkout.common, GitHubRepository()) is None:
             return
         pulls = query.list_open_pull_requests(checkout.top, checkout.branch, timeout)
@@ -118,9 +121,10 @@ class PullRequestTracker:
             )
 
     def _claim_poll(self, git_dir: str, address: GitHubRepository | None) -> CacheContents | None:
-        """Record that a request is sent now and return the cache's contents, or None if the last was too recent.
+        """Reserve the next GitHub request for a clone by recording the time, and return the cache's contents.
 
-        If `address` is None, the cached one is used.
+        Returns None if the last request was too recent. `address` is the clone's GitHub repository, or None to use the
+        cached one.
         """
         now = self._clock.now()
         with self.cache.editing() as contents:
@@ -201,7 +205,7 @@ def _may_be_open(status: PullRequestStatus, checkout: Checkout) -> bool:
 
 
 def _with_address(cached: CachedRepository, address: GitHubRepository) -> CachedRepository:
-    """Set a cache entry's repository, dropping its pull requests if they were another repository's."""
+    """Return the cache entry with `address` as its GitHub repository. An entry for another repository is emptied."""
     is_same = not cached.address.host or cached.address.is_same_as(address)
     return cached._replace(address=address) if is_same else CachedRepository(address)
 

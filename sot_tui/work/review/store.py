@@ -155,7 +155,10 @@ class ReviewStore:
 
 
 def _read_record(path: str, empty: Any) -> Any:
-    """Read a JSON file into a named tuple like `empty`. Return None if it is missing, unreadable or malformed."""
+    """Read a JSON file into a named tuple of the same type as `empty`.
+
+    Returns None if the file is missing, unreadable or malformed.
+    """
     fields = JsonFile(Disk(), path).fields_or_empty()
     if all(type(fields.get(key)) is type(value) for key, value in empty._asdict().items()):
         return type(empty)(*(fields[key] for key in empty._fields))
