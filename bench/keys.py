@@ -128,6 +128,6 @@ def _start_writer(fleet: Fleet) -> subprocess.Popen[bytes]:
 
 
 def _writes(fleet: Fleet) -> int:
-    book = registry.read(fleet.home)
+    book = registry.read_registry(fleet.home)
     assert isinstance(book, registry.Registry)
     return int(book.agents[max(book.agents)].get("writes", 0))

@@ -33,9 +33,9 @@ def figures(folder: Path) -> Iterator[Figure]:
     _, big, huge = fleet.handles
     now = format_timestamp(time.time())
     lines = [frames.encode_frame("writer", big, "w", f"number {at}. {_BODY}", now) for at in range(1, _LINES + 1)]
-    with open(fleet.home.inbox(big), "wb") as file:
+    with open(fleet.home.inbox_path(big), "wb") as file:
         file.write(b"".join(lines))
-    with open(fleet.home.inbox(huge), "wb") as file:
+    with open(fleet.home.inbox_path(huge), "wb") as file:
         file.write(frames.encode_frame("writer", huge, "w", "a short one", now))
         file.write(frames.encode_frame("writer", huge, "w", "a huge one " + "x" * _HUGE_BYTES, now))
     with fleet.dashboard() as pane:

@@ -45,7 +45,7 @@ def prepare(folder: Path) -> dict[str, str]:
         found.agents["other"] = {"host": "box", "workspace_id": "", "last_seen": format_timestamp(home.clock.now())}
         return True
 
-    written = registry.update(home, add_other, registry.RegistryTimeout.RULED)
+    written = registry.update_registry(home, add_other, registry.RegistryLockTimeout.RULED)
     assert isinstance(written, registry.RegistryWritten), written
     return {"PATH": os.defpath, "HOME": str(folder / "home"), "SOT_COMM_HOME": home.path, "LANG": "C.UTF-8"}
 

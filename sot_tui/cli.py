@@ -106,12 +106,12 @@ def main(argv: list[str] | None = None) -> int:
     reason.
     """
     if argv is not None:
-        return _run_reporting_errors(argv)
+        return _run_command_and_report_errors(argv)
     args = [*_subcommand_from_program_name(sys.argv[0]), *sys.argv[1:]]
     if _split_machine_option(args)[1] in ([], [READ_ONLY]):
-        return _run_reporting_errors(args)  # the dashboard is long-running, and stops its own threads
+        return _run_command_and_report_errors(args)  # the dashboard is long-running, and stops its own threads
     gc.disable()
-    code = _run_reporting_errors(args)
+    code = _run_command_and_report_errors(args)
     for stream in (sys.stdout, sys.stderr):
         with suppress(AttributeError, OSError, ValueError):  # closed or missing
             stream.flush()
@@ -122,13 +122,13 @@ def _subcommand_from_program_name(program: str) -> list[str]:
     """Return the subcommand implied by the executable's name, such as `["poll"]` for `comm-poll.sh`."""
     if not os.path.basename(program).startswith("comm-"):
         return []
-    from sot_tui.setup.scripts import verb_for_script
+    from sot_tui.setup.scripts import subcommand_for_script
 
-    verb = verb_for_script(program)
+    verb = subcommand_for_script(program)
     return [verb] if verb else []
 
 
-def _run_reporting_errors(argv: list[str]) -> int:
+def _run_command_and_report_errors(argv: list[str]) -> int:
     """Run the command, and turn any exception into an error message and an exit code."""
     if os.name == "nt":
         print(_NO_WINDOWS, file=sys.stderr)
@@ -151,7 +151,7 @@ def _split_machine_option(args: list[str]) -> tuple[str | None, list[str]]:
     return (value, before + rest[1:]) if equals else ("".join(rest[1:2]), before + rest[2:])
 
 
-def _run_on_machine(host: str, args: list[str]) -> int:
+def _run_command_on_other_machine(host: str, args: list[str]) -> int:
     """Open the dashboard for one other machine, or run a subcommand against it."""
     from sot_tui.verbs.machines import on_machine
 
@@ -159,7 +159,7 @@ def _run_on_machine(host: str, args: list[str]) -> int:
     if args in ([], [READ_ONLY]):
         return _open_dashboard(readonly=bool(args), on=host)
     if args[0] not in on_machine.RUN_HERE:
-        return on_machine.run_there(machine, args)
+        return on_machine.run_on_remote_machine(machine, args)
     from sot_tui.verbs.shared.console import print_help_if_requested
 
     module = __import__(subcommand_module_name(args[0]), fromlist=["main"])
@@ -168,7 +168,7 @@ def _run_on_machine(host: str, args: list[str]) -> int:
 
 def _dispatch_command(args: list[str]) -> int:
     host, args = _split_machine_option(args)
-    return _dispatch_local_command(args) if host is None else _run_on_machine(host, args)
+    return _dispatch_local_command(args) if host is None else _run_command_on_other_machine(host, args)
 
 
 def _dispatch_local_command(args: list[str]) -> int:
@@ -186,19 +186,19 @@ def _dispatch_local_command(args: list[str]) -> int:
         if print_help_if_requested(args[1:], module.USAGE, text_after):
             return 0
         if verb != "hook" and os.environ.get("CODEX_THREAD_ID"):
-            from sot_tui.comm.home import current_home
-            from sot_tui.session.codex_thread import codex_sandbox_advice, prepare_verb_environment
+            from sot_tui.comm.home import get_current_comm_home
+            from sot_tui.session.codex_thread import build_codex_sandbox_advice, prepare_subcommand_environment
 
-            print_stderr(*codex_sandbox_advice(current_home(), os.environ, verb))
-            prepare_verb_environment(current_home(), os.environ, verb)
+            print_stderr(*build_codex_sandbox_advice(get_current_comm_home(), os.environ, verb))
+            prepare_subcommand_environment(get_current_comm_home(), os.environ, verb)
         if verb not in NEVER_UPGRADE and (message := _upgrade_daemon()):
             print_stderr(f"sot-tui: {message}")
         return int(module.main(args[1:]))
     if verb in {"-h", "--help", "help", "--help-all"}:
-        from sot_tui.verbs.shared.command_overview import full_help, short_help
+        from sot_tui.verbs.shared.command_overview import format_full_help, format_short_help
 
         # Scripts read the list of commands from --help, so only a terminal gets the short one.
-        write_stdout(short_help(VERBS) if verb != "--help-all" and os.isatty(1) else full_help(VERBS))
+        write_stdout(format_short_help(VERBS) if verb != "--help-all" and os.isatty(1) else format_full_help(VERBS))
         return 0
     if verb == "--version":
         write_stdout(_format_version() + "\n")
@@ -223,20 +223,20 @@ def _upgrade_daemon() -> str | None:
     from sot_tui.base.errors import SotError
 
     try:
-        with open(paths.daemon_lock(os.environ), "rb") as lock:
+        with open(paths.daemon_lock_path(os.environ), "rb") as lock:
             is_current = lock.read(4096).split(b"\n")[3:4] == [about.version().encode()]
-        if is_current and not os.path.exists(paths.upgrade_marker(os.environ)):
+        if is_current and not os.path.exists(paths.upgrade_marker_path(os.environ)):
             return None
-        from sot_tui.comm.home import current_home
+        from sot_tui.comm.home import get_current_comm_home
         from sot_tui.wire import versions
 
-        if not versions.is_upgrade_due(home := current_home(), os.environ):
+        if not versions.is_upgrade_due(home := get_current_comm_home(), os.environ):
             return None
     except (OSError, SotError):
         return None  # no engine has run yet, or the verb reports what is wrong
     from sot_tui.engine.maintenance import restart
 
-    return restart.upgrade(home, os.environ)
+    return restart.upgrade_daemon(home, os.environ)
 
 
 def subcommand_module_name(verb: str) -> str:

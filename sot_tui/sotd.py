@@ -14,7 +14,7 @@ from contextlib import suppress
 from sot_tui.base import options, user_input
 from sot_tui.base.errors import SotError, UsageError
 from sot_tui.comm import names
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.verbs.shared.console import print_stderr, write_stdout
 from sot_tui.wire import endpoints, topology
 
@@ -109,9 +109,9 @@ def main(argv: list[str] | None = None) -> int:
     Without `argv` it uses `sys.argv`, and every command but `run` ends with `os._exit`, as in `cli.main`.
     """
     if argv is not None:
-        return _run_reporting_errors(argv)
+        return _dispatch_and_report_errors(argv)
     gc.disable()  # the daemon enables it again after its imports
-    code = _run_reporting_errors(sys.argv[1:])
+    code = _dispatch_and_report_errors(sys.argv[1:])
     if sys.argv[1:2] == ["run"]:
         return code
     for stream in (sys.stdout, sys.stderr):
@@ -120,7 +120,7 @@ def main(argv: list[str] | None = None) -> int:
     os._exit(code)
 
 
-def _run_reporting_errors(args: list[str]) -> int:
+def _dispatch_and_report_errors(args: list[str]) -> int:
     try:
         return _parse_and_dispatch(args)
     except KeyboardInterrupt:
@@ -142,7 +142,7 @@ def _parse_and_dispatch(args: list[str]) -> int:
     parsed = options.ParsedArgs([], [], "")
     if args and args[0] in _USAGES:
         parsed = options.parse_args(args[1:], _USAGES[args[0]], 0 if args[0] == "comm" else None)
-        if parsed.has("-h", "--help"):
+        if parsed.has_option("-h", "--help"):
             write_stdout(_USAGES[args[0]])
             return 0
         if parsed.error:
@@ -163,7 +163,9 @@ def _dispatch_command(args: list[str], values: dict[str, str]) -> int:
             return _run_comm_subcommand(rest)
         case ["session-socket-path", *rest] if len(rest) <= 1:
             write_stdout(
-                endpoints.socket_path_for_label(current_home(), os.environ, (rest or [endpoints.DEFAULT_LABEL])[0])
+                endpoints.socket_path_for_label(
+                    get_current_comm_home(), os.environ, (rest or [endpoints.DEFAULT_LABEL])[0]
+                )
                 + "\n"
             )
             return 0
@@ -191,7 +193,7 @@ def _run_comm_subcommand(args: list[str]) -> int:
     if args and args[0] not in verbs:
         from sot_tui.setup import other_sotd  # noqa: PLC0415  (as above)
 
-        other_sotd.pass_on_if_possible(os.environ, ["comm", *args])
+        other_sotd.exec_other_sotd_if_present(os.environ, ["comm", *args])
     if not args or args[0] not in verbs:
         message = f"comm has no command {args[0]!r}" if args else "comm needs a command"
         raise UsageError(f"{message}; use one of {', '.join(verbs)}")
@@ -204,7 +206,9 @@ def _run_daemon(extra: list[str], values: dict[str, str]) -> int:
         raise UsageError(f"unexpected word {extra[0]}" if extra else "the path of a socket is absolute")
     from sot_tui.engine import daemon  # noqa: PLC0415  (slow to import)
 
-    return daemon.main(current_home(), socket, while_rows="--while-rows" in values, replace="--replace" in values)
+    return daemon.main(
+        get_current_comm_home(), socket, while_rows="--while-rows" in values, replace="--replace" in values
+    )
 
 
 def _run_maintenance_command(args: list[str]) -> int:
@@ -212,11 +216,11 @@ def _run_maintenance_command(args: list[str]) -> int:
 
     match args:
         case ["stop"]:
-            write_stdout(f"{restart.stop(current_home(), os.environ)}\n")
+            write_stdout(f"{restart.stop_daemon(get_current_comm_home(), os.environ)}\n")
         case ["restart"]:
-            write_stdout(f"{restart.restart(current_home(), os.environ)}\n")
+            write_stdout(f"{restart.restart_daemon(get_current_comm_home(), os.environ)}\n")
         case ["moved", *folders] if len(folders) in {1, 2} and all(folder[:1] not in {"", "-"} for folder in folders):
-            write_stdout(f"{moving.apply_folder_move(current_home(), os.environ, *folders)}\n")
+            write_stdout(f"{moving.apply_folder_move(get_current_comm_home(), os.environ, *folders)}\n")
         case _:
             takes = "OLD [NEW], two folders" if args[0] == "moved" else "no arguments"
             raise UsageError(f"{args[0]} takes {takes}")
@@ -230,10 +234,10 @@ def _run_stdio_bridge(extra: list[str], values: dict[str, str]) -> int:
     if "--start" in values:
         from sot_tui.engine.maintenance import restart  # noqa: PLC0415  (slow to import)
 
-        restart.start_if_absent(current_home(), os.environ)
+        restart.start_daemon_if_absent(get_current_comm_home(), os.environ)
     from sot_tui.wire import bridge  # noqa: PLC0415  (no other command needs it)
 
-    error = bridge.run(current_home(), path)
+    error = bridge.bridge_to_daemon_socket(get_current_comm_home(), path)
     if error:
         print_stderr(error)
     return 1 if error else 0
@@ -254,7 +258,7 @@ def _bridge_socket_path(values: dict[str, str]) -> str:
         if not isinstance(endpoint, endpoints.UnixEndpoint):
             raise UsageError(f"cannot bridge to {values['--endpoint']}: only to a unix: socket on this machine")
         return endpoint.path
-    path = endpoints.local_socket_path(current_home(), os.environ)
+    path = endpoints.local_socket_path(get_current_comm_home(), os.environ)
     if not path:
         raise UsageError(f"SOT_SOCKET is no absolute path: {os.environ.get('SOT_SOCKET', '')!r}")
     return path
@@ -265,8 +269,8 @@ def _find_hub_endpoint() -> str:
 
     Raises SotError if the configured topology does not provide one.
     """
-    home = current_home()
-    route = endpoints.read_route_to_hub(home, os.environ, names.declared_host(os.environ, home.procs))
+    home = get_current_comm_home()
+    route = endpoints.read_route_to_hub(home, os.environ, names.get_configured_host_name(os.environ, home.procs))
     if isinstance(route, topology.NoRoute):
         raise SotError(route.reason)
     return route or f"unix:{endpoints.local_socket_path(home, os.environ)}"
@@ -276,8 +280,8 @@ def _print_topology_plan(extra: list[str], values: dict[str, str]) -> int:
     host = values.get("--self", "")
     if extra or not host:
         raise UsageError("topology plan needs --self MACHINE")
-    home = current_home()
-    hosts = topology.read(os.environ, home.disk)
+    home = get_current_comm_home()
+    hosts = topology.read_topology(os.environ, home.disk)
     if isinstance(hosts, topology.NoRoute):
         raise SotError(hosts.reason)
     if hosts is None:

@@ -64,7 +64,7 @@ def main(argv: list[str]) -> int:
     if usage_error or operands or not port.isdecimal() or int(port) not in _PORTS:
         return report_usage_error(USAGE, f"sot-tui web: {usage_error or 'say --write, or --port and a number'}")
     try:
-        return asyncio.run(_serve_dashboard(int(port), writes=args.has("--write")))
+        return asyncio.run(_serve_dashboard(int(port), writes=args.has_option("--write")))
     except ImportError:
         print_stderr(
             "sot-tui web: the extra is not installed; install again with it, as in pipx install --force '.[web]'"
@@ -152,4 +152,4 @@ def _is_from_another_os_user(request: web.Request) -> bool:
     The token alone cannot rule that out, because any user can read it in the browser's command line.
     """
     caller, listener = request.get_extra_info("peername"), request.get_extra_info("sockname")
-    return not caller or peers.is_other_user_on_loopback(caller, listener)
+    return not caller or peers.is_loopback_peer_other_user(caller, listener)

@@ -19,9 +19,9 @@ from typing import Any, Self
 from sot_tui.base.race_points import set_race_point_listener
 from sot_tui.comm import registry_lock
 from sot_tui.comm.home import CommHome, ensure_comm_home
-from sot_tui.comm.mounts import home_reads_are_never_stale
-from sot_tui.comm.registry import Registry, RegistryTimeout, RegistryWritten, update
-from sot_tui.comm.registry_lock import HeldRegistryLock, acquire, clear_stale_lock, release
+from sot_tui.comm.mounts import comm_home_guarantees_fresh_reads
+from sot_tui.comm.registry import Registry, RegistryLockTimeout, RegistryWritten, update_registry
+from sot_tui.comm.registry_lock import HeldRegistryLock, acquire_registry_lock, clear_stale_lock, release_registry_lock
 
 DEADLINE_S = 60.0
 """How long to wait for a reply. This only ends a hung test."""
@@ -95,7 +95,7 @@ def make_reclaimable_home(folder: Path) -> CommHome:
         home = CommHome(str(path / "comm"))
         if path.parent.exists():
             ensure_comm_home(home)
-            if home_reads_are_never_stale(home):
+            if comm_home_guarantees_fresh_reads(home):
                 return home
     import pytest  # imported late, because every actor process loads this module
 
@@ -143,19 +143,19 @@ def _main() -> None:
         set_race_point_listener(at)
         match said["do"]:
             case "take":
-                outcome = acquire(home, RegistryTimeout[said["wait"]])
+                outcome = acquire_registry_lock(home, RegistryLockTimeout[said["wait"]])
                 held = outcome if isinstance(outcome, HeldRegistryLock) else None
                 _say(taken=held is not None, said=getattr(outcome, "message", ""))
             case "release":
                 assert held is not None
-                release(home, held)
+                release_registry_lock(home, held)
                 _say(released=True)
             case "forget":
                 held = None
                 registry_lock._reset_mutex_after_fork()
                 _say(forgotten=True)
             case "write":
-                written = update(home, _adds(said["name"]), RegistryTimeout[said["wait"]])
+                written = update_registry(home, _adds(said["name"]), RegistryLockTimeout[said["wait"]])
                 _say(written=isinstance(written, RegistryWritten), said=getattr(written, "message", ""))
             case "clear":
                 cleared = clear_stale_lock(home)

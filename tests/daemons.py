@@ -42,7 +42,7 @@ class FakeEngine:
             happens()
         return self.home.clock.now()
 
-    def listen(self, changed: Callable[[], None]) -> Callable[[], None]:
+    def subscribe_to_changes(self, changed: Callable[[], None]) -> Callable[[], None]:
         self.listeners.append(changed)
         return lambda: self.listeners.remove(changed)
 
@@ -83,7 +83,7 @@ async def daemon(
     rows: FakeRowSupervisor | None = None,
     environ: Mapping[str, str] | None = None,
     offers: OfferToLinks | None = None,
-    no_person: Callable[[CommHome, int], str] = ancestry.non_user_reason,
+    no_person: Callable[[CommHome, int], str] = ancestry.explain_why_process_is_not_user,
     path: str = "",
 ) -> AsyncIterator[Daemon]:
     """Run the server for the duration of the `async with` block."""

@@ -55,12 +55,12 @@ class JoinedSession(Session):
 
     def share_locks(self) -> None:
         """Write the lock manager record that lets this machine take inbox locks."""
-        Path(self.home.lock_manager).write_text(f"{mounts.identify_lock_manager(self.home)}\nm1\n")
+        Path(self.home.lock_manager_file_path).write_text(f"{mounts.identify_lock_manager(self.home)}\nm1\n")
 
     def mail(self, *senders: str, to: object = "h") -> None:
         """Replace the inbox with one message from each sender."""
         lines = [json.dumps({"from": sender, "to": to, "msg": "m"}) for sender in senders]
-        Path(self.home.inbox("h")).write_text("".join(line + "\n" for line in lines))
+        Path(self.home.inbox_path("h")).write_text("".join(line + "\n" for line in lines))
 
     def says(self, *texts: str, prompt: str = "go") -> None:
         """Write a transcript with one prompt and these answers."""
@@ -85,7 +85,7 @@ class JoinedSession(Session):
         self, turn: turn_end.TurnEndEvent, home: CommHome | None = None
     ) -> turn_end.TurnExtended | turn_end.TurnEndAllowed:
         """Run the end-of-turn check without recording its result."""
-        return turn_end.check_turn_end(home or self.home, self.who_am_i(), turn)
+        return turn_end.decide_turn_end(home or self.home, self.who_am_i(), turn)
 
     def held(self, **more: Any) -> str:
         """Assert that the check holds the turn open, and return the reason."""
@@ -101,7 +101,7 @@ class JoinedSession(Session):
 
     def prompt(self, text: str, key: str = KEY) -> str:
         """Run the hook for a submitted prompt."""
-        return hook_events.begin_turn(self.home, self.who_am_i(), text, key)
+        return hook_events.record_turn_start(self.home, self.who_am_i(), text, key)
 
     def event(self, **fields: object) -> HookInput:
         """Return a hook input with these fields."""

@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base import config, processes
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.comm.registry import RegistryReadFailed
 from sot_tui.fleet import as_json, scan
 from sot_tui.wire import client, endpoints
@@ -76,10 +76,10 @@ class Machine:
             self.daemon = None
 
     def ask(self, op, **payload):
-        home = current_home()
+        home = get_current_comm_home()
         endpoint = f"unix:{endpoints.local_socket_path(home, os.environ)}"
         answer = client.send_request(
-            home.clock, endpoint, client.client_identity({}, "box", "", home.path), op, payload, DEADLINE_SECS
+            home.clock, endpoint, client.build_client_identity({}, "box", "", home.path), op, payload, DEADLINE_SECS
         )
         return getattr(answer, "payload", {})
 
@@ -113,7 +113,9 @@ class Machine:
     def pids(self):
         """Return the pids of all processes that use this machine's home folder."""
         return [
-            pid for pid in processes.all_pids() if processes.read_env_vars(pid, ["HOME"]) == {"HOME": str(self.home)}
+            pid
+            for pid in processes.list_all_pids()
+            if processes.read_env_vars(pid, ["HOME"]) == {"HOME": str(self.home)}
         ]
 
 
@@ -156,7 +158,7 @@ class AgentInRow(RunningAgent):
 
     def line(self):
         """Return the row's `list --json` entry. It is computed in this process, because it is polled."""
-        home = current_home()
+        home = get_current_comm_home()
         fleet = scan.read_fleet(home, os.environ, config.load_config(os.environ, home.disk))
         assert not isinstance(fleet, RegistryReadFailed), fleet
         listed = json.loads(json.dumps(as_json.serialize_fleet(fleet, home.clock.now())))

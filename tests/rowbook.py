@@ -52,7 +52,7 @@ class FakeRowSupervisor:
     def row_handle(self, row: Row) -> str:
         return row.agent_handle or row.agent_name
 
-    def find_handle_holder(self, handle: str) -> str:
+    def find_row_id_by_handle(self, handle: str) -> str:
         held = (row.id for row in self.list_rows() if row.phase not in FINAL_PHASES and self.row_handle(row) == handle)
         return next(held, "")
 
@@ -100,7 +100,7 @@ class FakeRowSupervisor:
         self.rows[key] = replace(self.rows[key], phase=TerminalPhase.READY)
         return self.rows[key]
 
-    async def type(self, key: str, data: bytes, *, enter: bool) -> Typed | TerminalRequestRefused:
+    async def type_input(self, key: str, data: bytes, *, enter: bool) -> Typed | TerminalRequestRefused:
         row = self.find(key)
         assert row is not None
         if row.phase is not TerminalPhase.READY:
@@ -115,7 +115,7 @@ class FakeRowSupervisor:
             self.typed.append((row.id, b"\r", True))
         return Typed(len(data), "sent" if enter else "not_sent")
 
-    async def screen(self, key: str) -> TerminalSnapshot | TerminalRequestRefused:
+    async def read_screen(self, key: str) -> TerminalSnapshot | TerminalRequestRefused:
         row = self.find(key)
         if row is None:
             return TerminalRequestRefused("unknown_workspace", f"unknown workspace: {key}")
@@ -123,7 +123,7 @@ class FakeRowSupervisor:
         terminal.feed("❯ hi\r\n日\x1b[2;3H".encode(), 0)
         return TerminalSnapshot(terminal.snapshot(0), "ready", 0, synchronizing=False)
 
-    def listen(self, changed: Callable[[str, Row], None]) -> Callable[[], None]:
+    def subscribe_to_changes(self, changed: Callable[[str, Row], None]) -> Callable[[], None]:
         self.listeners.append(changed)
         return lambda: self.listeners.remove(changed)
 

@@ -119,7 +119,7 @@ class Process:
     def arguments(self, pid):
         return processes.read_arguments(pid)
 
-    def next_serial(self) -> int:
+    def next_temp_file_number(self) -> int:
         self._serial += 1
         return self._serial
 

@@ -18,7 +18,7 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base import processes
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.machines import ssh_connection
 from sot_tui.engine.machines.client import RemoteEngineClient
 from sot_tui.wire import client
@@ -73,7 +73,7 @@ class OtherMachine:
     def client(self, **options):
         """Return a dashboard's client for this machine. Use it with `async with`."""
         options.setdefault("why_not_user", lambda _home, _pid: "")
-        return RemoteEngineClient(current_home(), os.environ, self.machine, **options)
+        return RemoteEngineClient(get_current_comm_home(), os.environ, self.machine, **options)
 
     def run(self, *words):
         """Run `sot-tui` in its project, and return the output."""
@@ -90,7 +90,7 @@ class OtherMachine:
     def ask(self, op, **payload):
         """Send a request straight to its daemon."""
         endpoint, caller = f"unix:{self.folder}/run/sot/sessions/sot.sock", client.ClientIdentity(self.name, "", "cli")
-        answer = client.send_request(current_home().clock, endpoint, caller, op, payload, DEADLINE_SECS)
+        answer = client.send_request(get_current_comm_home().clock, endpoint, caller, op, payload, DEADLINE_SECS)
         return getattr(answer, "payload", {})
 
     def do(self, name, **fields):
@@ -136,7 +136,7 @@ class OtherMachine:
 
     def pids(self):
         home = {"HOME": self.env["HOME"]}
-        return [pid for pid in processes.all_pids() if processes.read_env_vars(pid, ["HOME"]) == home]
+        return [pid for pid in processes.list_all_pids() if processes.read_env_vars(pid, ["HOME"]) == home]
 
 
 class OtherMachines:
@@ -152,7 +152,7 @@ class OtherMachines:
         """Make a machine. If `listed`, it is also in this machine's list, as after `sot-tui machine add`."""
         self.made.append(made := OtherMachine(self.folder / name, name))
         if listed:
-            stored.save_machine(current_home(), os.environ, made.machine)
+            stored.save_machine(get_current_comm_home(), os.environ, made.machine)
         return made
 
     def calls(self):

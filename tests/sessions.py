@@ -87,7 +87,7 @@ class Session:
     @property
     def slot(self) -> Path:
         """The path of the session's default self file."""
-        return Path(self.home.self_folder) / f"box-a__{self.environ.get('SOT_WORKSPACE_ID') or 'nopane'}.txt"
+        return Path(self.home.identity_folder) / f"box-a__{self.environ.get('SOT_WORKSPACE_ID') or 'nopane'}.txt"
 
     def claims(self, text: str, path: Path | None = None) -> Session:
         """Write `text` to the self file, replacing `{root}` with the project folder."""
@@ -103,7 +103,7 @@ class Session:
 
     def registry(self, text: str) -> Session:
         """Write this exact text as the registry."""
-        path = Path(self.home.registry)
+        path = Path(self.home.registry_path)
         path.parent.mkdir(mode=0o700, exist_ok=True)
         path.write_text(text, encoding="utf-8")
         return self
@@ -124,7 +124,7 @@ class Session:
 
     def agents(self) -> dict[str, Any]:
         """Return the current registry entries."""
-        found: dict[str, Any] = json.loads(Path(self.home.registry).read_text(encoding="utf-8"))["agents"]
+        found: dict[str, Any] = json.loads(Path(self.home.registry_path).read_text(encoding="utf-8"))["agents"]
         return found
 
     def who_am_i(self, pin: PinnedIdentity | None = None) -> SessionIdentity:
@@ -144,9 +144,9 @@ class Session:
 
     def refused(self, name: str = "", *, repin: bool = False) -> joining.JoinFailure:
         """Try to join, and assert that it fails without changing the registry."""
-        before = Path(self.home.registry).read_bytes() if Path(self.home.registry).exists() else None
+        before = Path(self.home.registry_path).read_bytes() if Path(self.home.registry_path).exists() else None
         outcome = self.join(name, repin=repin)
         assert isinstance(outcome, joining.JoinFailure), outcome
         if before is not None:
-            assert Path(self.home.registry).read_bytes() == before
+            assert Path(self.home.registry_path).read_bytes() == before
         return outcome

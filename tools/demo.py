@@ -85,9 +85,9 @@ def _die_with_the_lock(folder: Path) -> None:
     home = CommHome(f"{folder}/comm", procs=BoxProcs())
     with open(folder / "turn", "rb") as turn:
         fcntl.flock(turn, fcntl.LOCK_EX)
-        held = registry_lock.acquire(home, registry_lock.RegistryTimeout.RULED)
+        held = registry_lock.acquire_registry_lock(home, registry_lock.RegistryLockTimeout.RULED)
         if isinstance(held, registry_lock.HeldRegistryLock):
-            (folder / "fallen").write_text(f"{home.lock}\n{held.record.line}", encoding="utf-8")
+            (folder / "fallen").write_text(f"{home.lock_path}\n{held.record.lock_file_line}", encoding="utf-8")
         os._exit(0)
 
 
@@ -154,8 +154,8 @@ class Demo:
     def proves_deaths(self) -> bool:
         """Tell whether a dead holder's lock can be cleared here; where it cannot, nobody dies."""
         return current_process_record(
-            self.home.procs, fresh_reads=mounts.home_reads_are_never_stale(self.home)
-        ).has_all_proof_fields
+            self.home.procs, fresh_reads=mounts.comm_home_guarantees_fresh_reads(self.home)
+        ).has_all_identity_fields
 
     # -- the processes -----------------------------------------------------------------------------------------------
 
@@ -263,7 +263,7 @@ _FOLDERS = {
 def _own_folder() -> Path:
     """Make the folder, where a death can be proved if that is anywhere."""
     bases = [base for base in BASES if os.access(base, os.W_OK)] or [tempfile.gettempdir()]
-    proved = [base for base in bases if mounts.home_reads_are_never_stale(CommHome(base))]
+    proved = [base for base in bases if mounts.comm_home_guarantees_fresh_reads(CommHome(base))]
     return Path(os.path.realpath(tempfile.mkdtemp(prefix="sot-demo-", dir=(proved or bases)[0])))
 
 

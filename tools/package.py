@@ -58,7 +58,7 @@ class Files(BuildHookInterface):
         name = commit(self.root)
         # Uncommitted changes are newer than their commit. A source distribution already has its time.
         is_edited = name != about.read_build_commit(self.root)
-        built = int(time.time()) if is_edited else about.build_time(self.root)
+        built = int(time.time()) if is_edited else about.read_commit_time(self.root)
         stamps = {"sot_tui/COMMIT": f"{name}\n", "sot_tui/COMMIT_TIME": f"{built}\n"}
         build_data["force_include"].update(self._written(stamps))
         if self.target_name == "wheel":

@@ -216,7 +216,7 @@ class Stage:
         self.scene = _scene(folder)
         self.home = CommHome(f"{folder}/comm", MountedDisk(), self.clock, Box())
         ensure_comm_home(self.home)
-        registry.update(self.home, self._fill, registry.RegistryTimeout.RULED)
+        registry.update_registry(self.home, self._fill, registry.RegistryLockTimeout.RULED)
         for message in READ:
             self._file(message)
         batch = inbox.read_unread_batch(self.home, ME)
@@ -248,8 +248,8 @@ class Stage:
 
     def die_with_the_lock(self, age: float) -> None:
         """Have a process of this box take the registry lock and die, so many seconds ago."""
-        registry_lock.acquire(self.home._replace(procs=Mortal()), registry_lock.RegistryTimeout.RULED)
-        os.utime(self.home.lock, (self.clock.now() - age, self.clock.now() - age))
+        registry_lock.acquire_registry_lock(self.home._replace(procs=Mortal()), registry_lock.RegistryLockTimeout.RULED)
+        os.utime(self.home.lock_path, (self.clock.now() - age, self.clock.now() - age))
 
 
 class Staged(Engine):

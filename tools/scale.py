@@ -24,8 +24,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from bench.shared.fleets import fill
 from sot_tui.base.disk import Disk
 from sot_tui.comm.home import CommHome, ensure_comm_home
-from sot_tui.comm.registry import LIVE_SECS, Registry, RegistryWritten, update
-from sot_tui.comm.registry_lock import POLL_S, RegistryTimeout
+from sot_tui.comm.registry import LIVE_SECS, Registry, RegistryWritten, update_registry
+from sot_tui.comm.registry_lock import POLL_S, RegistryLockTimeout
 from sot_tui.engine.liveness import PASS_SECS
 from sot_tui.hooks.heartbeat import MIN_INTERVAL_SECS
 from sot_tui.hooks.hook_events import STATUS_REFRESH_SECS
@@ -124,30 +124,30 @@ def read_bytes(handles: int, size: float, habits: Habits) -> float:
 # -- the writers -------------------------------------------------------------------------------------------------------
 
 
-def asked(handles: int, habits: Habits, seed: int = 1) -> Iterator[tuple[float, RegistryTimeout]]:
+def asked(handles: int, habits: Habits, seed: int = 1) -> Iterator[tuple[float, RegistryLockTimeout]]:
     """Return when somebody wants to write, and how long it waits, in order."""
     chance = random.Random(seed)  # noqa: S311  (nothing is kept secret by it)
     rates = (
-        (2 * handles / habits.turn, RegistryTimeout.RULED),
-        (2 * handles / habits.mail, RegistryTimeout.TOUCH),
-        (habits.working * handles / STATUS_REFRESH_SECS, RegistryTimeout.HEARTBEAT),
+        (2 * handles / habits.turn, RegistryLockTimeout.RULED),
+        (2 * handles / habits.mail, RegistryLockTimeout.TOUCH),
+        (habits.working * handles / STATUS_REFRESH_SECS, RegistryLockTimeout.HEARTBEAT),
     )
-    coming: list[tuple[float, int, float, RegistryTimeout]] = []
+    coming: list[tuple[float, int, float, RegistryLockTimeout]] = []
     order = count()
     for rate, wait in rates:
         heapq.heappush(coming, (chance.expovariate(rate), next(order), rate, wait))
     for _ in range(boxes_of(handles)):  # a daemon stamps all its handles in one write, each minute
-        heapq.heappush(coming, (chance.uniform(0, PASS_SECS), next(order), 0.0, RegistryTimeout.RULED))
+        heapq.heappush(coming, (chance.uniform(0, PASS_SECS), next(order), 0.0, RegistryLockTimeout.RULED))
     while True:
         at, number, rate, wait = heapq.heappop(coming)
         yield at, wait
         heapq.heappush(coming, (at + (chance.expovariate(rate) if rate else PASS_SECS), number, rate, wait))
 
 
-def run(hold: float, wanted: Iterator[tuple[float, RegistryTimeout]], seconds: float = SIMULATED_S) -> Counts:
+def run(hold: float, wanted: Iterator[tuple[float, RegistryLockTimeout]], seconds: float = SIMULATED_S) -> Counts:
     """Let them all at one lock that each write holds for `hold` seconds; a waiter looks again each `POLL_S`."""
     free_at, busy = 0.0, 0.0
-    trying: list[tuple[float, int, float, RegistryTimeout]] = []
+    trying: list[tuple[float, int, float, RegistryLockTimeout]] = []
     waits: list[float] = []
     ruled, missed, loose, skipped, order = 0, 0, 0, 0, count()
     begin = seconds / 10
@@ -168,10 +168,13 @@ def run(hold: float, wanted: Iterator[tuple[float, RegistryTimeout]], seconds: f
             heapq.heappush(trying, (now + POLL_S, next(order), since, wait))
             continue
         elif counts:
-            missed, skipped = missed + (wait is RegistryTimeout.RULED), skipped + (wait is not RegistryTimeout.RULED)
+            missed, skipped = (
+                missed + (wait is RegistryLockTimeout.RULED),
+                skipped + (wait is not RegistryLockTimeout.RULED),
+            )
         if counts:
             waits.append(now - since)
-            ruled, loose = ruled + (wait is RegistryTimeout.RULED), loose + (wait is not RegistryTimeout.RULED)
+            ruled, loose = ruled + (wait is RegistryLockTimeout.RULED), loose + (wait is not RegistryLockTimeout.RULED)
     counted = seconds - begin
     p99 = statistics.quantiles(waits, n=100, method="inclusive")[98] if len(waits) > 1 else 0.0
     return Counts(
@@ -217,14 +220,14 @@ def measured(folder: Path) -> tuple[Hold, dict[int, int]]:
             began = time.perf_counter()
             _written(homes[number % 2], partial(_stamp, number))
             samples.append(time.perf_counter() - began)
-        took[handles], sizes[handles] = statistics.median(samples), os.stat(homes[0].registry).st_size
+        took[handles], sizes[handles] = statistics.median(samples), os.stat(homes[0].registry_path).st_size
         steps = len(disk.steps)
     per_handle = (took[5000] - took[100]) / 4900
     return Hold(max(took[100] - 100 * per_handle, 0.0), per_handle, steps), sizes
 
 
 def _written(home: CommHome, change: Callable[[Registry], bool]) -> None:
-    outcome = update(home, change, RegistryTimeout.RULED)
+    outcome = update_registry(home, change, RegistryLockTimeout.RULED)
     if not isinstance(outcome, RegistryWritten):
         raise SystemExit(f"the registry could not be written: {outcome}")
 
@@ -258,8 +261,8 @@ seed. The timeouts and intervals are the product's own, and the cost of one writ
 * Each machine has {HANDLES_PER_BOX} sessions. Its engine updates their `last_seen` in one write every
   {PASS_SECS:.0f} s, and reads the registry every {LOOK_S:.0f} s.
 * A waiting writer retries the lock every {POLL_S * 1e3:.0f} ms. Required writes (a status, a join, the engine's update)
-  wait {RegistryTimeout.RULED.value:.0f} s, and then count as *missed*. A `last_seen` update
-  waits {RegistryTimeout.TOUCH.value:.0f} s and a
+  wait {RegistryLockTimeout.RULED.value:.0f} s, and then count as *missed*. A `last_seen` update
+  waits {RegistryLockTimeout.TOUCH.value:.0f} s and a
   heartbeat does not wait; these count as *skipped*, and the next one makes up for them. A handle stays live for
   {LIVE_SECS} s, so up to ten updates in a row can fail.
 """

@@ -65,7 +65,7 @@ class Server(Fleet):
     def kill_processes(self) -> None:
         """Kill the daemon, terminals and ssh sessions, which are recognized by this server's home folder."""
         home = {"HOME": self.environ["HOME"]}
-        pids = processes.all_pids()
+        pids = processes.list_all_pids()
         assert isinstance(pids, list), "the processes cannot be listed"
         for pid in pids:
             if processes.read_env_vars(pid, ["HOME"]) == home:

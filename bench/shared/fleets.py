@@ -39,7 +39,7 @@ class Fleet:
         self.handles = [f"Project-{number:04}-{host}" for number in range(handles)]
         ensure_comm_home(self.home)
         mounts.record_lock_manager(self.home, named_hub=True)
-        written = registry.update(self.home, self._join_all, registry.RegistryTimeout.RULED)
+        written = registry.update_registry(self.home, self._join_all, registry.RegistryLockTimeout.RULED)
         assert isinstance(written, registry.RegistryWritten), written
         for number, handle in enumerate(self.handles):
             self._mail(handle, read=number % 5 != 0)
@@ -65,7 +65,7 @@ class Fleet:
                 book.agents[handle] = {key: value for key, value in entry.items() if value is not None}
             return True
 
-        written = registry.update(self.home, change, registry.RegistryTimeout.RULED)
+        written = registry.update_registry(self.home, change, registry.RegistryLockTimeout.RULED)
         assert isinstance(written, registry.RegistryWritten), written
 
     def _join_all(self, book: registry.Registry) -> bool:
@@ -91,9 +91,9 @@ class Fleet:
 
     def _mail(self, handle: str, *, read: bool) -> None:
         line = frames.encode_frame("writer", handle, "writer", "numbers please", format_timestamp(time.time()))
-        _put(self.home.inbox(handle), line * LINES_EACH)
+        _put(self.home.inbox_path(handle), line * LINES_EACH)
         if read:
-            _put(self.home.cursor(handle), cursor.format_cursor(LINES_EACH, line[:-1]).encode("ascii"))
+            _put(self.home.cursor_path(handle), cursor.format_cursor(LINES_EACH, line[:-1]).encode("ascii"))
 
 
 def on_screen(handle: str) -> str:

@@ -16,7 +16,7 @@ from sot_tui.comm.home import CommHome
 def main() -> None:
     """Write until nobody holds the other end of stdin any more."""
     home, pause = CommHome(sys.argv[1]), 1 / float(sys.argv[2])
-    book = registry.read(home)
+    book = registry.read_registry(home)
     assert isinstance(book, registry.Registry)
     handles = sorted(book.agents)
     due, number = time.monotonic(), 0
@@ -28,7 +28,7 @@ def main() -> None:
             found.agents[handles[-1]]["writes"] = number
             return True
 
-        registry.update(home, change, registry.RegistryTimeout.RULED)
+        registry.update_registry(home, change, registry.RegistryLockTimeout.RULED)
 
 
 if __name__ == "__main__":

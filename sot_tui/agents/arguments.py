@@ -7,7 +7,7 @@ definition lists such arguments. An option that the definition does not list is 
 from __future__ import annotations
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
@@ -34,7 +34,7 @@ class CliArgument(NamedTuple):
             return self.words[0]
         return self.words[1] if len(self.words) > 1 else self.words[0][len(self.option) :].removeprefix("=")
 
-    def matches_any(self, names: str) -> bool:
+    def matches_any_option(self, names: str) -> bool:
         """Return whether this option is one of the space-separated `names`.
 
         A name can select one setting: `-c=KEY` matches the arguments `-c KEY=VALUE`.
@@ -55,7 +55,7 @@ def parse_arguments(table: AgentDefinition, argv: Sequence[str]) -> list[CliArgu
             takes_value = arg == option and option not in table.options.switches.split()
         elif takes_value:
             parsed[-1] = parsed[-1]._replace(words=(*parsed[-1].words, arg))
-            takes_value = parsed[-1].matches_any(table.options.lists)
+            takes_value = parsed[-1].matches_any_option(table.options.lists)
         else:
             parsed.append(CliArgument("", (arg,)))
     return parsed + [CliArgument("", (arg,)) for arg in tail[1:]]
@@ -67,14 +67,14 @@ def split_at_double_dash(argv: Sequence[str]) -> tuple[Argv, Argv]:
     return tuple(argv[:index]), tuple(argv[index:])
 
 
-def arguments_for_restart(table: AgentDefinition, argv: Sequence[str]) -> Argv:
+def select_arguments_for_restart(table: AgentDefinition, argv: Sequence[str]) -> Argv:
     """Return the arguments to reuse on restart, dropping prompts and options that apply to one start only."""
     options = table.options
     once = f"{options.prompts} {options.selectors} {options.once} {options.batch}"
     return _flatten_arguments(
         argument
         for argument in parse_arguments(table, argv)
-        if (not argument.matches_any(once) if argument.option else not options.takes_prompt)
+        if (not argument.matches_any_option(once) if argument.option else not options.takes_prompt)
     )
 
 
@@ -83,7 +83,9 @@ def strip_permission_mode(table: AgentDefinition, argv: Sequence[str]) -> Argv:
     head, tail = split_at_double_dash(argv)
     return (
         *_flatten_arguments(
-            argument for argument in parse_arguments(table, head) if not argument.matches_any(table.options.modes)
+            argument
+            for argument in parse_arguments(table, head)
+            if not argument.matches_any_option(table.options.modes)
         ),
         *tail,
     )
@@ -93,7 +95,7 @@ def has_option_or_subcommand(table: AgentDefinition, argv: Sequence[str], names:
     """Return whether the arguments contain one of the named options, or begin with one of the named subcommands."""
     parsed = parse_arguments(table, argv)
     subcommand = next((argument.value for argument in parsed if not argument.option), "")
-    return subcommand in names.split() or any(argument.matches_any(names) for argument in parsed)
+    return subcommand in names.split() or any(argument.matches_any_option(names) for argument in parsed)
 
 
 def detect_interactive_agent(command: Sequence[str], tables: Mapping[str, AgentDefinition]) -> AgentDefinition | None:
@@ -117,11 +119,13 @@ def find_argument_error(table: AgentDefinition, argv: Sequence[str], *, from_use
     if sum(len(arg.encode()) + 1 for arg in argv) > MAX_BYTES:
         return f"the arguments are longer than {MAX_BYTES >> 10} KiB"
     for argument in () if from_user else parse_arguments(table, argv):
-        first, shown = argument.words[0], sanitize(argument.words[0], 40)
+        first, shown = argument.words[0], sanitize_line(argument.words[0], 40)
         is_cluster = not first.startswith("--") and first != argument.option
-        if not argument.option or is_cluster or argument.matches_any(table.options.prompts):
+        if not argument.option or is_cluster or argument.matches_any_option(table.options.prompts):
             return f"'{shown}' could be a prompt, which only the user can give; use --task, which is sent as a message"
-        if len(argument.words) > 1 and not argument.matches_any(" ".join((*_ALWAYS_VALUED, table.options.modes))):
+        if len(argument.words) > 1 and not argument.matches_any_option(
+            " ".join((*_ALWAYS_VALUED, table.options.modes))
+        ):
             return f"the value after {shown} could be a prompt, which only the user can give; write --option=value"
     return None
 

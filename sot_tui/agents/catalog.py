@@ -59,7 +59,7 @@ def find_agent_by_app_name(app: str) -> AgentDefinition | None:
     return next((table for table in BUILT_IN.values() if app and table.app == app), None)
 
 
-def list_accounts(table: AgentDefinition, environ: Mapping[str, str]) -> dict[str, str]:
+def list_account_folders(table: AgentDefinition, environ: Mapping[str, str]) -> dict[str, str]:
     """Return the config folders of the user's additional accounts (logins) for one agent, by account name."""
     from sot_tui.comm.names import is_file_safe_handle  # noqa: PLC0415  (capsules import this module but must not load comm)
 

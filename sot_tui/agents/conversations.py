@@ -102,11 +102,13 @@ def read_config_folder(home: CommHome, row_folder: str, agent: str) -> str:
 
 def _write_terminal_state_file(home: CommHome, row_folder: str, name: str, text: str) -> None:
     paths.make_folder(home.disk, row_folder)
-    temp_path = f"{row_folder}/.{FILE}.{home.procs.pid()}.{home.procs.next_serial()}"
+    temp_path = f"{row_folder}/.{FILE}.{home.procs.pid()}.{home.procs.next_temp_file_number()}"
     home.disk.replace(temp_path, f"{row_folder}/{name}", os.fsencode(text))
 
 
-def record_reported_conversation(home: CommHome, row_folder: str, agent: str, reported: str, folder: str = "") -> None:
+def store_reported_conversation_id(
+    home: CommHome, row_folder: str, agent: str, reported: str, folder: str = ""
+) -> None:
     """Store the conversation id that an agent reported. Errors are ignored, since the next report retries."""
     if is_valid_conversation_id(reported) and os.path.isdir(row_folder):
         with suppress(OSError):
@@ -136,7 +138,7 @@ def can_resume_conversation(table: AgentDefinition, folder: str, conversation: s
     return not table.conversation or bool(find_transcript_files(table, folder, conversation))
 
 
-def set_config_folder(table: AgentDefinition, environ: dict[str, str], folder: str) -> None:
+def set_config_folder_variable(table: AgentDefinition, environ: dict[str, str], folder: str) -> None:
     """Update `environ` so that the agent uses `folder` as its config folder.
 
     To select the default folder, the agent's folder variable is removed. Setting it to the default path would change
@@ -148,7 +150,7 @@ def set_config_folder(table: AgentDefinition, environ: dict[str, str], folder: s
             environ[table.folder_variable] = folder
 
 
-def find_legacy_conversation(table: AgentDefinition, folder: str, root: str, created: float) -> str:
+def find_conversation_for_legacy_row(table: AgentDefinition, folder: str, root: str, created: float) -> str:
     """Find the conversation of an agent terminal (row) saved in the old format 1, which recorded no id.
 
     The result is the newest conversation in the terminal's working directory that was written after the terminal was

@@ -69,7 +69,7 @@ def _find_agent_file_error(disk: Disk, path: str, key: str, fields: dict[str, An
         return f"{path}: the name {key} is taken; rename the file"
     if not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9._-]{0,23}", key):
         return f"{path}: an agent's name has up to 24 letters, digits, dots, dashes and underscores; rename the file"
-    if unknown := config.unknown_key_warnings(
+    if unknown := config.format_unknown_key_warnings(
         path, fields, KEYS, lambda name: config.format_key_location(path, disk, name)
     ):
         return unknown[0]

@@ -25,7 +25,7 @@ FOOTER_LINES = 12
 """The mode is looked for in this many non-empty lines at the bottom of the screen."""
 
 
-class _ObservedMode(NamedTuple):
+class _ObservedPermissionMode(NamedTuple):
     mode: str
     at: float
 
@@ -58,7 +58,7 @@ def find_last_permission_mode(
     return min((seen.mode for seen in (shown, recorded) if seen and seen.mode in order), key=order.index, default=None)
 
 
-def arguments_for_resume(table: AgentDefinition, argv: Sequence[str], mode: str | None) -> Argv:
+def build_resume_arguments(table: AgentDefinition, argv: Sequence[str], mode: str | None) -> Argv:
     """Return the arguments that resume a conversation in its last permission mode.
 
     The mode that skips all permission checks is restored only if the agent's own arguments already allow it. So no file
@@ -70,11 +70,11 @@ def arguments_for_resume(table: AgentDefinition, argv: Sequence[str], mode: str 
     if mode is None:
         return tuple(argv)
     parsed, unchecked = arguments.parse_arguments(table, argv), table.modes[-1][0]
-    requests_unchecked = any(argument.matches_any(table.options.unchecked) for argument in parsed)
+    requests_unchecked = any(argument.matches_any_option(table.options.unchecked) for argument in parsed)
     if (
         mode == unchecked
         and not requests_unchecked
-        and not any(argument.matches_any(table.allow_unchecked) for argument in parsed)
+        and not any(argument.matches_any_option(table.allow_unchecked) for argument in parsed)
     ):
         return others
     keep_allowed = (table.allow_unchecked,) if requests_unchecked and table.allow_unchecked else ()
@@ -85,13 +85,15 @@ def _mode_file_path(row_folder: str, table: AgentDefinition) -> str:
     return f"{row_folder}/conversation-mode.{table.key}"
 
 
-def _read_stored_mode(disk: Disk, path: str) -> _ObservedMode | None:
+def _read_stored_mode(disk: Disk, path: str) -> _ObservedPermissionMode | None:
     with suppress(OSError):
-        return _ObservedMode(disk.read_up_to(path, 64).decode("ascii", "replace").strip(), disk.stat(path).st_mtime)
+        return _ObservedPermissionMode(
+            disk.read_up_to(path, 64).decode("ascii", "replace").strip(), disk.stat(path).st_mtime
+        )
     return None
 
 
-def _read_transcript_mode(table: AgentDefinition, path: str) -> _ObservedMode | None:
+def _read_transcript_mode(table: AgentDefinition, path: str) -> _ObservedPermissionMode | None:
     """Return the last permission mode recorded in a transcript, with the file's modification time."""
     import mmap  # noqa: PLC0415  (capsules do not read transcripts)
 
@@ -101,5 +103,5 @@ def _read_transcript_mode(table: AgentDefinition, path: str) -> _ObservedMode | 
         with mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as data:
             records = parse_records_containing(data, f'"{table.mode_key}"'.encode())  # type: ignore[arg-type]  # it acts as bytes
             mode = next(filter(None, (get_nested_text(record, table.mode_key) for record in records)), "")
-        return _ObservedMode(mode, os.fstat(file.fileno()).st_mtime) if mode else None
+        return _ObservedPermissionMode(mode, os.fstat(file.fileno()).st_mtime) if mode else None
     return None

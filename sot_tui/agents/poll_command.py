@@ -14,7 +14,7 @@ SCRIPT = "comm-poll.sh"
 BY_NAME = (f"{program.NAME} poll", SCRIPT)
 
 
-def absolute_poll_command(environ: Mapping[str, str]) -> str:
+def build_absolute_poll_command(environ: Mapping[str, str]) -> str:
     """Return the `sot-tui poll` command with the program's full path, so that it does not depend on PATH."""
     return f"{program.shell_quote(program.stable_executable_path(environ))} poll"
 
@@ -22,30 +22,33 @@ def absolute_poll_command(environ: Mapping[str, str]) -> str:
 def is_poll_command(line: str, environ: Mapping[str, str]) -> bool:
     """Return whether a command line is exactly the mail poll command."""
     line = line.strip(" \n")
-    return line in BY_NAME or (line.endswith(" poll") and line == absolute_poll_command(environ))
+    return line in BY_NAME or (line.endswith(" poll") and line == build_absolute_poll_command(environ))
 
 
-def safe_poll_commands(environ: Mapping[str, str], workspace: str) -> list[str]:
+def list_auto_approvable_poll_commands(environ: Mapping[str, str], workspace: str) -> list[str]:
     """Return the spellings of `sot-tui poll` that are safe to run without asking the user.
 
     A spelling is safe if an agent cannot make it run another program by writing to its workspace or a temp folder. Used
-    for agents that cannot be made to run `absolute_poll_command`.
+    for agents that cannot be made to run `build_absolute_poll_command`.
     """
     writable = [os.path.realpath(folder) for folder in (workspace, "/tmp", environ.get("TMPDIR") or "/tmp")]  # noqa: S108
     own_path = program.stable_executable_path(environ)
     if _is_writable_by_agent(own_path, writable):
         return []
-    spellings = [absolute_poll_command(environ)]
-    executable = _find_on_safe_path(program.NAME, environ, writable)
+    spellings = [build_absolute_poll_command(environ)]
+    executable = _find_program_on_trusted_path(program.NAME, environ, writable)
     if executable and os.path.realpath(executable) == os.path.realpath(own_path):
         spellings.append(BY_NAME[0])
         own_script = f"{paths.tui_state_folder(environ)}/bin/{SCRIPT}"
-        if not environ.get(program.BIN_VARIABLE) and _find_on_safe_path(SCRIPT, environ, writable) == own_script:
+        if (
+            not environ.get(program.BIN_VARIABLE)
+            and _find_program_on_trusted_path(SCRIPT, environ, writable) == own_script
+        ):
             spellings.append(SCRIPT)
     return spellings
 
 
-def _find_on_safe_path(name: str, environ: Mapping[str, str], writable: list[str]) -> str:
+def _find_program_on_trusted_path(name: str, environ: Mapping[str, str], writable: list[str]) -> str:
     """Search PATH for a program, stopping at the first folder that the agent can write to."""
     for folder in environ.get("PATH", "").split(os.pathsep):
         if _is_writable_by_agent(f"{folder or '.'}/{name}", writable):

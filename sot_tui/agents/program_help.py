@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 HELP_SECS = 15.0
 
 
-def supports_option(program: str, option: str, environ: Mapping[str, str]) -> bool:
+def program_supports_option(program: str, option: str, environ: Mapping[str, str]) -> bool:
     """Return whether `program --help` mentions an option. Returns False if the program does not respond."""
     try:
         return (
@@ -26,5 +26,5 @@ def supports_option(program: str, option: str, environ: Mapping[str, str]) -> bo
 
 @lru_cache(maxsize=4)
 def _read_help_output(program: str, _changed_at: int, environ: tuple[tuple[str, str], ...]) -> bytes:
-    result = runner.run([program, "--help"], HELP_SECS, env=dict(environ), cwd="/")
+    result = runner.run_program([program, "--help"], HELP_SECS, env=dict(environ), cwd="/")
     return result.stdout + result.stderr

@@ -97,7 +97,7 @@ def get_start_options(table: AgentDefinition) -> StartOptions:
     return _OPTIONS.get(table.key, StartOptions())
 
 
-def supported_hooks(table: AgentDefinition, version: Version) -> tuple[HookSpec, ...]:
+def list_hooks_supported_by_version(table: AgentDefinition, version: Version) -> tuple[HookSpec, ...]:
     """Return the hooks that a version of the agent accepts; an unknown version counts as the newest."""
     since = dict(get_start_options(table).events_since)
     return tuple(entry for entry in table.hooks if not version or version >= since.get(entry.event, ()))

@@ -43,7 +43,7 @@ def read_build_commit(root: str = _ROOT) -> str:
 
 
 @cache
-def build_time(root: str = _ROOT) -> str:
+def read_commit_time(root: str = _ROOT) -> str:
     """Return the time of this build's commit in epoch seconds, or "" if it is unknown.
 
     The time tells which of two builds of the same release is newer.
@@ -89,6 +89,6 @@ def _read_text_file(path: str) -> str:
         return ""
 
 
-def dashboard_name(pid: int) -> str:
+def format_dashboard_client_name(pid: int) -> str:
     """Return the name under which a dashboard appears in the daemon's list of connected clients."""
     return f"dashboard-{pid}"

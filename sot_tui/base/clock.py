@@ -65,7 +65,7 @@ def has_timestamp_format(text: object) -> bool:
     return isinstance(text, str) and len(text) == _TIMESTAMP_CHARS and _matches_timestamp_template(text)
 
 
-def is_live_timestamp(last_seen: object, now: float, secs: float) -> bool:
+def is_last_seen_recent(last_seen: object, now: float, secs: float) -> bool:
     """Return whether an agent's `last_seen` timestamp is recent enough for the agent to count as live.
 
     No other rule decides liveness. Timestamps are compared as strings, as the protocol's daemon and shell scripts do,
@@ -133,7 +133,7 @@ def format_duration(secs: float) -> str:
     return f"{minutes // 60}h {minutes % 60:02}m" if minutes >= 60 else f"{minutes}m" if minutes else f"{int(secs)}s"
 
 
-def start_of_day_and_week(now: float) -> tuple[float, float]:
+def get_day_and_week_start_times(now: float) -> tuple[float, float]:
     """Return the timestamps at which the current day and the current week (from Monday) began, in local time."""
     day = time.localtime(now)
     today, monday = (time.mktime((*day[:2], day[2] - days_back, 0, 0, 0, 0, 0, -1)) for days_back in (0, day.tm_wday))

@@ -13,7 +13,7 @@ from enum import Enum
 from sot_tui.base import paths, text_encoding, user_input
 from sot_tui.base.disk import Disk
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -258,7 +258,7 @@ def load_config(environ: Mapping[str, str], disk: Disk | None = None) -> Config:
                 )
             else:
                 values[key.name], sources[key.name] = value, SettingSource.FILE
-    warnings += unknown_key_warnings(path, table, known, lambda name: format_key_location(path, disk, name))
+    warnings += format_unknown_key_warnings(path, table, known, lambda name: format_key_location(path, disk, name))
     if not isinstance(bindings := table.get("keys", {}), dict):
         warnings.append(f"{path}: 'keys' is not a table like [keys]{format_key_location(path, disk, 'keys')}")
         bindings = None
@@ -270,10 +270,10 @@ class SettingsFile:
 
     def __init__(self, environ: Mapping[str, str]) -> None:
         self._environ = environ
-        self._version = self._read_version()
+        self._version = self._read_file_fingerprint()
         self.config = load_config(environ)
 
-    def _read_version(self) -> tuple[int, ...]:
+    def _read_file_fingerprint(self) -> tuple[int, ...]:
         try:
             info = Disk().target_stat(paths.settings_file(self._environ))
         except (OSError, ValueError):
@@ -282,7 +282,7 @@ class SettingsFile:
 
     def reload_if_changed(self) -> bool:
         """Reload the settings if the file was modified, and return whether `config` may have changed."""
-        if (version := self._read_version()) == self._version:
+        if (version := self._read_file_fingerprint()) == self._version:
             return False
         self._version, previous, self.config = version, self.config, load_config(self._environ)
         return self.config != previous or bool(self.config.key_bindings)  # their line numbers may have moved
@@ -383,7 +383,7 @@ def _parse_time_of_day(text: str) -> int | None:
     return total if int(hour) < _HOURS_PER_DAY and int(minute) < _MINUTES_PER_HOUR else None
 
 
-def unknown_key_warnings(
+def format_unknown_key_warnings(
     where: str, names: Iterable[str], known: Sequence[str], line: Callable[[str], str] = lambda _: ""
 ) -> list[str]:
     """Return a warning for each unknown key. If there are many, the list is cut short and ends with a count."""
@@ -438,7 +438,7 @@ def parse_toml(text: str) -> dict[str, Any]:
     try:
         return tomllib.loads(text)
     except ValueError as error:  # the message may quote a key of any length
-        raise ValueError(sanitize(str(error), _MAX_ERROR_CHARS) + _suggest_toml_fix(text, str(error))) from error
+        raise ValueError(sanitize_line(str(error), _MAX_ERROR_CHARS) + _suggest_toml_fix(text, str(error))) from error
     except RecursionError as error:  # the parser is recursive and has no depth limit
         raise ValueError("it is nested too deeply") from error
 

@@ -15,7 +15,7 @@ from sot_tui.base import about, paths
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.disk import Disk
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -27,12 +27,12 @@ _MAX_ENTRY_CHARS = 32 << 10
 
 def crash_log_path(environ: Mapping[str, str]) -> str:
     """Return the path of the crash log, which exists only after a crash."""
-    return f"{paths.state_root(environ)}/crash.log"
+    return f"{paths.daemon_state_folder(environ)}/crash.log"
 
 
 def warnings_log_path(environ: Mapping[str, str]) -> str:
     """Return the path of the log of errors and warnings that the dashboard survived."""
-    return f"{paths.state_root(environ)}/warnings.log"
+    return f"{paths.daemon_state_folder(environ)}/warnings.log"
 
 
 def last_crash_time(disk: Disk, environ: Mapping[str, str]) -> float | None:
@@ -52,15 +52,17 @@ def report_crash(environ: Mapping[str, str], error: BaseException) -> str:
     try:
         _append_log_entry(crash_log_path(environ), "crash", trace)
     except OSError as failure:
-        return f"{summary}. {sanitize(crash_log_path(environ))} could not be written: {failure.strerror}\n{trace}"
-    message = f"{summary}. The traceback is in {sanitize(crash_log_path(environ))}"
+        return f"{summary}. {sanitize_line(crash_log_path(environ))} could not be written: {failure.strerror}\n{trace}"
+    message = f"{summary}. The traceback is in {sanitize_line(crash_log_path(environ))}"
     return f"{message}\n{trace}" if environ.get("SOT_TRACEBACK") else message
 
 
 def log_warning(environ: Mapping[str, str], source: str, error: BaseException | None = None) -> None:
     """Log a problem that is not fatal. `source` must not contain user data."""
     with suppress(OSError):
-        _append_log_entry(warnings_log_path(environ), sanitize(source), format_error(environ, error) if error else "")
+        _append_log_entry(
+            warnings_log_path(environ), sanitize_line(source), format_error(environ, error) if error else ""
+        )
 
 
 def format_error(environ: Mapping[str, str], error: BaseException) -> str:
@@ -84,7 +86,7 @@ def _iter_chained_exceptions(error: BaseException | None, seen: set[int]) -> Ite
 
 
 def _summarize_error(environ: Mapping[str, str], error: BaseException) -> str:
-    return type(error).__name__ + (f": {sanitize(str(error))}" if environ.get("SOT_TRACEBACK") else "")
+    return type(error).__name__ + (f": {sanitize_line(str(error))}" if environ.get("SOT_TRACEBACK") else "")
 
 
 def _append_log_entry(log: str, title: str, trace: str) -> None:

@@ -42,7 +42,7 @@ def parse_statfs_flags(data: bytes) -> int:
     return int(flags)
 
 
-def host_uuid() -> str:
+def read_host_uuid() -> str:
     """Return the machine's UUID in the form that `ioreg` prints; raises OSError when it cannot be read."""
     import ctypes  # noqa: PLC0415  (as above)
 
@@ -59,7 +59,7 @@ def format_uuid(data: bytes) -> str:
     return "-".join((digits[:8], digits[8:12], digits[12:16], digits[16:20], digits[20:]))
 
 
-def boot_session() -> str:
+def read_boot_session_uuid() -> str:
     """Return the UUID of the current boot session. Raises OSError if it cannot be read."""
     import ctypes  # noqa: PLC0415  (as above)
 
@@ -71,7 +71,7 @@ def boot_session() -> str:
     return buffer.raw[: size.value].split(b"\0", 1)[0].decode("ascii", "replace")
 
 
-def process_start_time(pid: int) -> str | None:
+def read_process_start_time(pid: int) -> str | None:
     """Return when a process started, in whole epoch seconds; None when there is no such process.
 
     Raises OSError when it cannot be read.

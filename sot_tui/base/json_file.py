@@ -45,16 +45,16 @@ class JsonFile(NamedTuple):
         except (jsonline.StrictJsonError, LookupError, TypeError, ValueError, AttributeError, OverflowError) as error:
             raise DamagedFileError(errno.EBADMSG, "it is damaged") from error
 
-    def read_or(self, parse: Callable[[dict[str, Any]], T], fallback: T) -> T:
+    def read_or_default(self, parse: Callable[[dict[str, Any]], T], fallback: T) -> T:
         """Read the file, or return `fallback` on any failure. For caches and data whose loss is harmless."""
         try:
             return self.read(parse)
         except OSError:
             return fallback
 
-    def fields_or_empty(self) -> dict[str, Any]:
+    def read_fields_or_empty(self) -> dict[str, Any]:
         """Return the file's unparsed fields, or an empty dict on any failure."""
-        return self.read_or(lambda fields: fields, {})
+        return self.read_or_default(lambda fields: fields, {})
 
     def load(self, parse: Callable[[dict[str, Any]], T], missing: T) -> T:
         """Read a file whose data must not be lost.
@@ -70,9 +70,9 @@ class JsonFile(NamedTuple):
 
     def write(self, fields: Mapping[str, object]) -> None:
         """Replace the file, creating its folder if needed; raises OSError."""
-        self.refuse_if_newer()
+        self.raise_if_newer_format()
         paths.make_folder(self.disk, os.path.dirname(self.path))
-        data = jsonline.encode(stored_format.with_format_number(fields)).encode()
+        data = jsonline.encode(stored_format.add_format_version(fields)).encode()
         self.disk.replace(f"{self.path}.tmp.{os.getpid()}.{get_ident()}", self.path, data)
 
     def save(self, fields: Mapping[str, object]) -> None:
@@ -82,7 +82,7 @@ class JsonFile(NamedTuple):
         except OSError as error:
             raise UnreadableError(f"{self.path} could not be written: {error.strerror}") from error
 
-    def refuse_if_newer(self) -> None:
+    def raise_if_newer_format(self) -> None:
         """Raise NewerFormatError if a newer version wrote the file, which then must not be replaced or removed."""
         try:
             self.read(dict)
@@ -92,7 +92,7 @@ class JsonFile(NamedTuple):
             return  # the caller decides how to handle a damaged file
 
     @contextmanager
-    def locked(self, *, wait: bool = True) -> Iterator[None]:
+    def hold_lock(self, *, wait: bool = True) -> Iterator[None]:
         """Hold an exclusive cross-process lock during a read-modify-write. Raises OSError."""
         paths.make_folder(self.disk, os.path.dirname(self.path))
         lock = self.disk.open(f"{self.path}.lock", os.O_RDWR | os.O_CREAT)

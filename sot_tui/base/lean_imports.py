@@ -24,18 +24,20 @@ def import_terminal_libraries() -> None:
 
     Those are replaced by stubs. The `shutil` stub needs no `which`, because ptyprocess has a fallback for it.
     """
-    _import_with_stubs(("pyte", "ptyprocess"), {"wcwidth": "wcwidth", "copy": "copy", "shutil": "copy"})
+    _import_with_lazy_module_stubs(("pyte", "ptyprocess"), {"wcwidth": "wcwidth", "copy": "copy", "shutil": "copy"})
 
 
 def import_dashboard_libraries() -> None:
     """Import asyncio without TLS, and Textual without its command palette and download support."""
-    _import_with_stubs(("asyncio",), {"ssl": ""})
+    _import_with_lazy_module_stubs(("asyncio",), {"ssl": ""})
     stubbed = {"uuid": "uuid4", "mimetypes": "guess_type", "platformdirs": "user_downloads_path", "rich.table": "Table"}
     palette = "CommandListItem CommandPalette DiscoveryHit Hit Hits Provider SimpleProvider"
-    _import_with_stubs(("textual.app",), {**stubbed, "difflib": "get_close_matches", "textual.command": palette})
+    _import_with_lazy_module_stubs(
+        ("textual.app",), {**stubbed, "difflib": "get_close_matches", "textual.command": palette}
+    )
 
 
-def _import_with_stubs(libraries: Iterable[str], used: Mapping[str, str]) -> None:
+def _import_with_lazy_module_stubs(libraries: Iterable[str], used: Mapping[str, str]) -> None:
     """Import `libraries` while the modules in `used` are replaced by lazy stubs.
 
     `used` maps a module to the space-separated names that its stub must provide. If there are none, importing that

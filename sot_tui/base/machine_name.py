@@ -34,7 +34,7 @@ def short_host_name(procs: ProcessInfo) -> str:
 def get_stable_machine_name(environ: Mapping[str, str], procs: ProcessInfo) -> str:
     """Return the stored name of this machine, or its current host name if none is stored."""
     current = short_host_name(procs)
-    stored = JsonFile(Disk(), machine_file_path(environ), 4096).fields_or_empty()
+    stored = JsonFile(Disk(), machine_file_path(environ), 4096).read_fields_or_empty()
     stored_name = jsonline.get_str(stored, "name")
     usable = stored_name not in {"", current} and stored_name.isprintable() and "/" not in stored_name
     return stored_name if usable and stored.get("id") == procs.machine_id() != UNREADABLE_FIELD else current

@@ -8,7 +8,7 @@ text.
 from __future__ import annotations
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -32,16 +32,16 @@ class ParsedArgs(NamedTuple):
         return dict(self.options)
 
     @property
-    def options_only_error(self) -> str:
+    def parse_or_positional_error(self) -> str:
         """The parse error, or else an error for the first positional argument. For commands that take only options."""
         return self.error or (f"unknown argument {self.positionals[0]}" if self.positionals else "")
 
-    def has(self, *names: str) -> bool:
+    def has_option(self, *names: str) -> bool:
         """Return whether any of these options was given."""
         return any(name in names for name, _ in self.options)
 
 
-def options_from_usage(usage: str) -> dict[str, bool]:
+def parse_options_from_usage(usage: str) -> dict[str, bool]:
     """Return the options in a help text, and whether each takes a value."""
     options = {}
     for line in usage.partition("Usage:")[2].partition("\n\n")[0].splitlines():
@@ -58,12 +58,15 @@ def parse_args(argv: Sequence[str], usage: str, text_after: int | None = None) -
     For a command that ends in free text, `text_after` is the number of positional arguments before that text. Option
     parsing stops at the text's first word.
     """
-    return parse_args_with_options(
-        argv, options_from_usage(usage), text_after, takes_text=any(text in usage for text in _FREE_TEXT_PLACEHOLDERS)
+    return parse_args_with_option_table(
+        argv,
+        parse_options_from_usage(usage),
+        text_after,
+        takes_text=any(text in usage for text in _FREE_TEXT_PLACEHOLDERS),
     )
 
 
-def parse_args_with_options(
+def parse_args_with_option_table(
     argv: Sequence[str], options: Mapping[str, bool], text_after: int | None = None, *, takes_text: bool = False
 ) -> ParsedArgs:
     """Like `parse_args`, but takes a mapping from each option to whether it has a value."""
@@ -97,7 +100,7 @@ def _looks_like_option(arg: str) -> bool:
 def _format_unknown_option(name: str, options: Mapping[str, bool], *, takes_text: bool) -> str:
     from difflib import get_close_matches  # noqa: PLC0415  (only a typo needs it)
 
-    name = sanitize(name, _MAX_NAME_CHARS)
+    name = sanitize_line(name, _MAX_NAME_CHARS)
     long = f"--{name.lstrip('-').lower()}"
     close = [option for option in options if option.startswith(long)] or get_close_matches(
         long, options, n=1, cutoff=0.75

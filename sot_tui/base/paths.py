@@ -40,22 +40,22 @@ def ntfy_url_file(environ: Mapping[str, str]) -> str:
     return f"{config_folder(environ)}/ntfy-url"
 
 
-def topology_file(environ: Mapping[str, str]) -> str:
+def hosts_file_path(environ: Mapping[str, str]) -> str:
     """Return the path of the list of machines: `$SOT_HOSTS`, or `hosts.toml` in the config folder."""
     return user_input.parse_path(environ.get("SOT_HOSTS", ""), environ) or f"{config_folder(environ)}/hosts.toml"
 
 
-def state_root(environ: Mapping[str, str]) -> str:
+def daemon_state_folder(environ: Mapping[str, str]) -> str:
     """Return the folder in which the daemon stores its state on this machine."""
     return _xdg_folder(environ, "XDG_STATE_HOME", ".local/state")
 
 
 def tui_state_folder(environ: Mapping[str, str]) -> str:
     """Return the folder for the dashboard's own state, such as drafts and unsent messages."""
-    return f"{state_root(environ)}/tui"
+    return f"{daemon_state_folder(environ)}/tui"
 
 
-def events_log(environ: Mapping[str, str]) -> str:
+def events_log_path(environ: Mapping[str, str]) -> str:
     """Return the path of the log in which the background engine records its actions and decisions."""
     return f"{tui_state_folder(environ)}/events.log"
 
@@ -64,40 +64,40 @@ def snooze_file(environ: Mapping[str, str]) -> str:
     return f"{tui_state_folder(environ)}/aside.json"
 
 
-def away_file(environ: Mapping[str, str]) -> str:
+def away_marker_path(environ: Mapping[str, str]) -> str:
     return f"{tui_state_folder(environ)}/away"
 
 
-def wakes_file(environ: Mapping[str, str]) -> str:
+def wake_status_file_path(environ: Mapping[str, str]) -> str:
     """Return the path of the file that records why an agent with unread mail has not been prompted to read it."""
     return f"{tui_state_folder(environ)}/wakes.json"
 
 
-def daemon_owner_lock(environ: Mapping[str, str]) -> str:
+def daemon_owner_lock_path(environ: Mapping[str, str]) -> str:
     """Return the path of the file that the engine locks so that other processes can verify its pid.
 
     Open it only through `posix_lock`, because closing any descriptor of the file drops a POSIX lock.
     """
-    return f"{state_root(environ)}/daemon-owner.lock"
+    return f"{daemon_state_folder(environ)}/daemon-owner.lock"
 
 
-def daemon_lock(environ: Mapping[str, str]) -> str:
+def daemon_lock_path(environ: Mapping[str, str]) -> str:
     """Return the path of the lock file that is held while an engine runs on this machine."""
-    return f"{state_root(environ)}/daemon.lock"
+    return f"{daemon_state_folder(environ)}/daemon.lock"
 
 
-def upgrade_marker(environ: Mapping[str, str]) -> str:
+def upgrade_marker_path(environ: Mapping[str, str]) -> str:
     """Return the path of the marker file that exists while the daemon is being upgraded."""
-    return f"{state_root(environ)}/upgrade.lock"
+    return f"{daemon_state_folder(environ)}/upgrade.lock"
 
 
-def daemon_log(environ: Mapping[str, str]) -> str:
+def daemon_log_path(environ: Mapping[str, str]) -> str:
     """Return the path of the background daemon's log."""
-    return f"{state_root(environ)}/sotd.log"
+    return f"{daemon_state_folder(environ)}/sotd.log"
 
 
-def make_state_root(disk: Disk, environ: Mapping[str, str]) -> None:
-    make_folder(disk, state_root(environ))
+def make_daemon_state_folder(disk: Disk, environ: Mapping[str, str]) -> None:
+    make_folder(disk, daemon_state_folder(environ))
 
 
 def make_tui_state_folder(disk: Disk, environ: Mapping[str, str]) -> None:
@@ -124,7 +124,7 @@ def row_config_folder(environ: Mapping[str, str], host: str) -> str:
 
 def row_folder(environ: Mapping[str, str], row_id: str) -> str:
     """Return the state folder of one agent terminal (row), which keeps data from every time that it was started."""
-    return f"{state_root(environ)}/workspaces/{row_id}"
+    return f"{daemon_state_folder(environ)}/workspaces/{row_id}"
 
 
 def capsule_socket_path(folder: str) -> str:
@@ -147,10 +147,10 @@ def _socket_path(folder: str, name: str, key: str) -> str:
         return path
     from hashlib import sha256  # noqa: PLC0415  (only a long path needs it)
 
-    return f"{short_socket_folder()}/{sha256(os.fsencode(key)).hexdigest()[:16]}.sock"
+    return f"{fallback_socket_folder()}/{sha256(os.fsencode(key)).hexdigest()[:16]}.sock"
 
 
-def short_socket_folder() -> str:
+def fallback_socket_folder() -> str:
     """Return the folder for sockets whose usual path is too long. Callers must check that it is private before use."""
     return f"/tmp/sot-{os.geteuid()}/lanes"  # noqa: S108  (short, and checked like the control socket's folder)
 

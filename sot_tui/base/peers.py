@@ -47,18 +47,18 @@ def get_peer_pid(connection: SocketLike) -> int:
     return int(struct.unpack("3i", data)[0])
 
 
-def is_same_user(connection: SocketLike) -> bool:
+def is_peer_same_user(connection: SocketLike) -> bool:
     """Return whether the peer runs as the same OS user as this process."""
     return get_peer_uid(connection) == os.geteuid()
 
 
-def require_same_user(connection: SocketLike) -> None:
+def require_peer_is_same_user(connection: SocketLike) -> None:
     """Raise OSError unless the peer runs as the same OS user. Call this before sending or reading anything."""
-    if not is_same_user(connection):
+    if not is_peer_same_user(connection):
         raise PermissionError(errno.EACCES, OTHER_USER_MESSAGE)
 
 
-def is_other_user_on_loopback(caller: tuple[str, int], listener: tuple[str, int]) -> bool:
+def is_loopback_peer_other_user(caller: tuple[str, int], listener: tuple[str, int]) -> bool:
     """Return whether a loopback TCP client belongs to another user, according to Linux's socket table.
 
     Root does not count as another user, because it may be forwarding the connection for anyone. On macOS, which has no

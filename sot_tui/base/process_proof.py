@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sot_tui.base.process_backends.interface import ProcessStatus
-    from sot_tui.base.processes import Unknown
+    from sot_tui.base.processes import UnknownResult
 
 UNREADABLE_FIELD = "-"
 """Marks a field that could not be read. It matches nothing, not even itself."""
@@ -56,13 +56,13 @@ class ProcessInfo(Protocol):
     def start_time(self, pid: int) -> str | None:
         """Return a process's start time (Linux: stat field 22), `-` if unreadable, or None if the process is gone."""
 
-    def next_serial(self) -> int:
+    def next_temp_file_number(self) -> int:
         """Return a number that is unique within this process, for temp file names."""
 
-    def status(self, pid: int) -> ProcessStatus | Unknown | None:
+    def status(self, pid: int) -> ProcessStatus | UnknownResult | None:
         """Return a process's parent, name and state; None if it has exited."""
 
-    def arguments(self, pid: int) -> list[str] | Unknown:
+    def arguments(self, pid: int) -> list[str] | UnknownResult:
         """Return a process's arguments, from argv[0]; empty if it has exited."""
 
 
@@ -92,13 +92,13 @@ class SystemProcessInfo:
             return self._get_cached("start", lambda: _read_start_time(pid) or UNREADABLE_FIELD)
         return _read_start_time(pid)
 
-    def next_serial(self) -> int:
+    def next_temp_file_number(self) -> int:
         return next(SystemProcessInfo._serial)
 
-    def status(self, pid: int) -> ProcessStatus | Unknown | None:
+    def status(self, pid: int) -> ProcessStatus | UnknownResult | None:
         return processes.read_status(pid)
 
-    def arguments(self, pid: int) -> list[str] | Unknown:
+    def arguments(self, pid: int) -> list[str] | UnknownResult:
         return processes.read_arguments(pid)
 
     def _get_cached(self, key: str, read: Callable[[], str]) -> str:
@@ -124,7 +124,7 @@ class ProcessRecord(NamedTuple):
     """The process's start time."""
 
     @property
-    def line(self) -> str:
+    def lock_file_line(self) -> str:
         """This process record as stored in a lock or reclaim marker file, with a trailing newline."""
         return ":".join(self) + "\n"
 
@@ -134,12 +134,12 @@ class ProcessRecord(NamedTuple):
         return ".".join(self)
 
     @property
-    def has_all_proof_fields(self) -> bool:
+    def has_all_identity_fields(self) -> bool:
         """Whether machine, boot, namespace and start time are all known, so that the record identifies one process."""
         return UNREADABLE_FIELD not in {self.machine, self.boot, self.namespace, self.start}
 
     @property
-    def has_no_proof_fields(self) -> bool:
+    def has_no_identity_fields(self) -> bool:
         """Whether machine, boot, namespace and start time are all unknown, so the process can never be proved dead."""
         return {self.machine, self.boot, self.namespace, self.start} == {UNREADABLE_FIELD}
 
@@ -175,7 +175,7 @@ class LivenessVerdict(NamedTuple):
     """The explanation shown on the locks screen."""
 
     @property
-    def dead(self) -> bool:
+    def is_dead(self) -> bool:
         """Whether the process is proved to be dead."""
         return self.liveness in {ProcessLiveness.GONE, ProcessLiveness.REUSED, ProcessLiveness.REBOOTED}
 
@@ -207,7 +207,7 @@ def _build_process_record(name: str, machine: str, boot: str, namespace: str, pi
     )
 
 
-def parse_record(data: bytes) -> ProcessRecord | None:
+def parse_process_record(data: bytes) -> ProcessRecord | None:
     """Parse the contents of a lock or marker file; None if they are not a valid record.
 
     The newline is required, because a truncated record would seem to have a different start time. Slashes are rejected,
@@ -220,7 +220,7 @@ def parse_record(data: bytes) -> ProcessRecord | None:
 
 def is_current_process(record: ProcessRecord, me: ProcessRecord) -> bool:
     """Return whether `record` identifies this process: all fields match, and none is marked unreadable."""
-    return record == me and me.has_all_proof_fields
+    return record == me and me.has_all_identity_fields
 
 
 def check_process_liveness(
@@ -231,15 +231,15 @@ def check_process_liveness(
     `get_start_time` is called only for a pid in the same boot and pid namespace as `me`.
     """
     machines_differ = UNREADABLE_FIELD not in {record.machine, me.machine} and record.machine != me.machine
-    if not machines_differ and _fields_known_and_equal(record.boot, me.boot):
-        if not _fields_known_and_equal(record.namespace, me.namespace):
+    if not machines_differ and _are_fields_known_and_equal(record.boot, me.boot):
+        if not _are_fields_known_and_equal(record.namespace, me.namespace):
             return LivenessVerdict(
                 ProcessLiveness.NAMESPACE,
                 "it is in another pid namespace",
                 "cannot be proved from here: another pid namespace of this machine",
             )
         return _check_pid_liveness(record, get_start_time(int(record.pid)))
-    if record.has_no_proof_fields:
+    if record.has_no_identity_fields:
         return LivenessVerdict(
             ProcessLiveness.NO_FIELDS,
             "it is on another machine",
@@ -252,8 +252,8 @@ def check_process_liveness(
             "cannot be proved from here: this box proves no deaths in this comm home",
         )
     if (
-        _fields_known_and_equal(record.machine, me.machine)
-        and _fields_known_and_equal(record.name, me.name)
+        _are_fields_known_and_equal(record.machine, me.machine)
+        and _are_fields_known_and_equal(record.name, me.name)
         and record.boot != UNREADABLE_FIELD
     ):
         return LivenessVerdict(
@@ -284,7 +284,7 @@ def _check_pid_liveness(record: ProcessRecord, current_start: str | None) -> Liv
     return LivenessVerdict(ProcessLiveness.RUNNING, "it is running", f"alive: pid {record.pid} runs on this machine")
 
 
-def _fields_known_and_equal(first: str, second: str) -> bool:
+def _are_fields_known_and_equal(first: str, second: str) -> bool:
     return first == second != UNREADABLE_FIELD
 
 
@@ -320,7 +320,7 @@ def _read_start_time(pid: int, proc: str = procfs.ROOT) -> str | None:
         from sot_tui.base import darwin  # noqa: PLC0415  (only macOS needs it and ctypes)
 
         try:
-            start = darwin.process_start_time(pid)
+            start = darwin.read_process_start_time(pid)
         except OSError:
             return UNREADABLE_FIELD
         return None if start is None and processes.is_pid_free(pid) else start or UNREADABLE_FIELD

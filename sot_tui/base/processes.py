@@ -33,7 +33,7 @@ _MAX_ANCESTORS = 64
 _INIT_PID = 1
 
 
-class Unknown(Enum):
+class UnknownResult(Enum):
     """The type of `UNKNOWN`, the answer to a question that the operating system refused or failed to answer."""
 
     UNKNOWN = "unknown"
@@ -42,7 +42,7 @@ class Unknown(Enum):
         return False
 
 
-UNKNOWN: Final = Unknown.UNKNOWN
+UNKNOWN: Final = UnknownResult.UNKNOWN
 
 
 def has_procfs() -> bool:
@@ -62,7 +62,9 @@ def _select_backend() -> ProcessBackend:
     return backend
 
 
-def _query(pid: int, read: Callable[[ProcessBackend], _Answer], if_exited: _Empty) -> _Answer | _Empty | Unknown:
+def _query_process_backend(
+    pid: int, read: Callable[[ProcessBackend], _Answer], if_exited: _Empty
+) -> _Answer | _Empty | UnknownResult:
     """Call `read` on this system's backend. Return `if_exited` if the process has exited, `UNKNOWN` on other errors."""
     if not 0 < pid < 1 << 31:
         return if_exited
@@ -98,9 +100,9 @@ def is_pid_free(pid: int) -> bool:
     return False
 
 
-def read_status(pid: int) -> ProcessStatus | Unknown | None:
+def read_status(pid: int) -> ProcessStatus | UnknownResult | None:
     """Return a process's parent, name and state; None if it has exited, even if it is still a zombie."""
-    return _query(pid, lambda backend: backend.read_status(pid), None)
+    return _query_process_backend(pid, lambda backend: backend.read_status(pid), None)
 
 
 def is_stopped(pid: int) -> bool:
@@ -111,17 +113,17 @@ def is_stopped(pid: int) -> bool:
 
 def belongs_to_other_account(pid: int) -> bool:
     """Return whether a process is known to run as another OS user."""
-    return _query(pid, lambda backend: backend.read_owner(pid) != os.geteuid(), False) is True
+    return _query_process_backend(pid, lambda backend: backend.read_owner(pid) != os.geteuid(), False) is True
 
 
-def read_age(pid: int) -> float | Unknown | None:
+def read_age(pid: int) -> float | UnknownResult | None:
     """Return the seconds since a process started; None if it has exited."""
-    return _query(pid, lambda backend: backend.read_age(pid), None)
+    return _query_process_backend(pid, lambda backend: backend.read_age(pid), None)
 
 
-def read_arguments(pid: int) -> list[str] | Unknown:
+def read_arguments(pid: int) -> list[str] | UnknownResult:
     """Return a process's exact arguments, from argv[0]. They are empty for a moment during an exec."""
-    return _query(pid, lambda backend: backend.read_arguments(pid), list[str]())
+    return _query_process_backend(pid, lambda backend: backend.read_arguments(pid), list[str]())
 
 
 def read_cmdline(pid: int) -> list[str]:
@@ -136,50 +138,50 @@ def read_cmdline(pid: int) -> list[str]:
     return [argument for argument in arguments if argument]
 
 
-def read_environment(pid: int) -> dict[str, str] | Unknown:
+def read_environment(pid: int) -> dict[str, str] | UnknownResult:
     """Return the whole environment that a process started with, secrets included."""
-    return _query(pid, lambda backend: backend.read_environment(pid), dict[str, str]())
+    return _query_process_backend(pid, lambda backend: backend.read_environment(pid), dict[str, str]())
 
 
-def read_env_vars(pid: int, names: Collection[str]) -> dict[str, str] | Unknown:
+def read_env_vars(pid: int, names: Collection[str]) -> dict[str, str] | UnknownResult:
     """Return only the named environment variables of a process, because the others may hold secrets."""
     environment = read_environment(pid)
     return UNKNOWN if environment is UNKNOWN else {name: environment[name] for name in names if name in environment}
 
 
-def read_executable(pid: int) -> str | Unknown:
-    return _query(pid, lambda backend: backend.read_executable(pid), "")
+def read_executable(pid: int) -> str | UnknownResult:
+    return _query_process_backend(pid, lambda backend: backend.read_executable(pid), "")
 
 
-def read_cwd(pid: int) -> str | Unknown:
-    return _query(pid, lambda backend: backend.read_cwd(pid), "")
+def read_cwd(pid: int) -> str | UnknownResult:
+    return _query_process_backend(pid, lambda backend: backend.read_cwd(pid), "")
 
 
 def read_stdin_terminal(pid: int) -> str:
     """Return the terminal that a process is known to read from, such as `pts/3` or `ttys003`."""
-    return _query(pid, lambda backend: backend.read_stdin_terminal(pid), "") or ""
+    return _query_process_backend(pid, lambda backend: backend.read_stdin_terminal(pid), "") or ""
 
 
-def controlling_terminal(pid: int) -> str:
+def read_controlling_terminal(pid: int) -> str:
     """Return the terminal of a process's session, if known. Redirecting its input does not change that."""
-    return _query(pid, lambda backend: backend.read_controlling_terminal(pid), "") or ""
+    return _query_process_backend(pid, lambda backend: backend.read_controlling_terminal(pid), "") or ""
 
 
 def list_children(pid: int) -> list[int]:
     """Return the known children of a process."""
-    return _query(pid, lambda backend: backend.list_children(pid), None) or []
+    return _query_process_backend(pid, lambda backend: backend.list_children(pid), None) or []
 
 
 def list_listening_ports(pid: int) -> list[int]:
     """Return the TCP ports on which a process is known to listen."""
-    return _query(pid, lambda backend: backend.list_listening_ports(pid), None) or []
+    return _query_process_backend(pid, lambda backend: backend.list_listening_ports(pid), None) or []
 
 
-def has_file_open(pid: int, path: str) -> bool | Unknown:
-    return _query(pid, lambda backend: backend.has_file_open(pid, path), False)
+def has_file_open(pid: int, path: str) -> bool | UnknownResult:
+    return _query_process_backend(pid, lambda backend: backend.has_file_open(pid, path), False)
 
 
-def read_session_id(pid: int) -> int | Unknown:
+def read_session_id(pid: int) -> int | UnknownResult:
     """Return the pid of the leader of a process's session. That leader may have exited."""
     try:
         return os.getsid(pid)
@@ -190,14 +192,14 @@ def read_session_id(pid: int) -> int | Unknown:
 # -- All processes -----------------------------------------------------------------------------------------------------
 
 
-def all_pids() -> list[int] | Unknown:
+def list_all_pids() -> list[int] | UnknownResult:
     try:
         return _select_backend().list_pids()
     except (OSError, ImportError):
         return UNKNOWN
 
 
-def find_lock_holders(files: Mapping[str, os.stat_result], candidates: Iterable[int]) -> dict[str, int] | Unknown:
+def find_lock_holders(files: Mapping[str, os.stat_result], candidates: Iterable[int]) -> dict[str, int] | UnknownResult:
     """Map each locked file's path to the pid that holds it. Without /proc, only `candidates` are considered."""
     try:
         return _select_backend().find_lock_holders(files, candidates)
@@ -205,14 +207,14 @@ def find_lock_holders(files: Mapping[str, os.stat_result], candidates: Iterable[
         return UNKNOWN
 
 
-def find_processes_in_folder(path: str) -> list[int] | Unknown:
+def find_processes_in_folder(path: str) -> list[int] | UnknownResult:
     """Return the processes whose working directory is `path` or a folder below it.
 
     Processes that always hide their working directory are skipped, since otherwise the result would always be
     `UNKNOWN`. These are other accounts' processes, system services, and on Linux those that protect their memory, such
     as ssh-agent.
     """
-    folder, pids, inside = os.path.realpath(path), all_pids(), []
+    folder, pids, inside = os.path.realpath(path), list_all_pids(), []
     if pids is UNKNOWN or read_cwd(os.getpid()) is UNKNOWN:
         return UNKNOWN
     for pid in pids:
@@ -299,27 +301,29 @@ def parse_capsule_folder(argv: Sequence[str]) -> str:
     return next((argument for argument in argv[1:] if argument.startswith("/")), "")
 
 
-def find_row_id(pid: int) -> str | Unknown:
+def find_row_id_of_process(pid: int) -> str | UnknownResult:
     """Return the id of the agent terminal (row) in which a process started, even if the process has detached.
 
     Returns "" only if the process is known to have started outside every agent terminal.
     """
     variables = read_env_vars(pid, [ROW_VARIABLE])
-    for member in _read_lineage(pid) or (pid, *iter_ancestors(pid)):
+    for member in _list_pid_and_ancestors(pid) or (pid, *iter_ancestors(pid)):
         if is_capsule_command(argv := read_cmdline(member)):
             return os.path.basename(parse_capsule_folder(argv)) or UNKNOWN
     if variables and variables[ROW_VARIABLE]:
         return variables[ROW_VARIABLE]
-    return UNKNOWN if variables is UNKNOWN or has_hidden_ancestor(pid) or may_have_detached_from_agent(pid) else ""
+    return (
+        UNKNOWN if variables is UNKNOWN or has_uninspectable_ancestor(pid) or may_have_detached_from_agent(pid) else ""
+    )
 
 
-def has_hidden_ancestor(pid: int) -> bool:
+def has_uninspectable_ancestor(pid: int) -> bool:
     """Return whether a process has an ancestor that cannot be inspected, and so could be an agent or its terminal.
 
     Ancestors that belong to other accounts, such as launchd and login, do not count. macOS always hides their
     arguments.
     """
-    lineage = _read_lineage(pid)
+    lineage = _list_pid_and_ancestors(pid)
     return lineage is UNKNOWN or any(
         read_arguments(member) is UNKNOWN and not belongs_to_other_account(member) for member in lineage
     )
@@ -334,7 +338,7 @@ def may_have_detached_from_agent(pid: int) -> bool:
     """
     if has_procfs():
         return False
-    lineage = _read_lineage(pid)
+    lineage = _list_pid_and_ancestors(pid)
     if lineage is UNKNOWN:
         return True
     if len(lineage) < 2:
@@ -344,24 +348,24 @@ def may_have_detached_from_agent(pid: int) -> bool:
         return False
     if any((read_env_vars(top, [ROW_VARIABLE]) or {}).values()):
         return True
-    if any(read_session_id(member) == member and controlling_terminal(member) for member in lineage):
+    if any(read_session_id(member) == member and read_controlling_terminal(member) for member in lineage):
         return False
-    return not (_is_engine(top) or _is_older_than_all_capsules(top))
+    return not (_is_engine_process(top) or _is_older_than_all_capsules(top))
 
 
-def _is_engine(pid: int) -> bool:
+def _is_engine_process(pid: int) -> bool:
     try:
         from sot_tui.base import paths  # noqa: PLC0415  (Linux never needs this)
         from sot_tui.base.process_backends import posix_lock  # noqa: PLC0415
 
-        return posix_lock.find_holder(paths.daemon_owner_lock(os.environ)) == pid
+        return posix_lock.find_lock_holder_pid(paths.daemon_owner_lock_path(os.environ)) == pid
     except (OSError, ImportError):
         return False
 
 
 def _is_older_than_all_capsules(pid: int) -> bool:
     """Return whether a process is known to be older than every running agent terminal that has this process's HOME."""
-    pids = all_pids()
+    pids = list_all_pids()
     if pids is UNKNOWN:
         return False
     for other in pids:
@@ -377,7 +381,7 @@ def _is_older_than_all_capsules(pid: int) -> bool:
     return True
 
 
-def _read_lineage(pid: int) -> list[int] | Unknown:
+def _list_pid_and_ancestors(pid: int) -> list[int] | UnknownResult:
     """Return a process and all its ancestors up to the root of the process tree."""
     lineage: list[int] = []
     while len(lineage) <= _MAX_ANCESTORS and (status := read_status(pid)):

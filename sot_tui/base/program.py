@@ -47,7 +47,7 @@ def executable_path() -> str:
     return os.path.abspath(sys.argv[0]) if os.path.basename(sys.argv[0]) == NAME else f"{install_folder()}/{NAME}"
 
 
-def executable_command(environ: Mapping[str, str]) -> str:
+def get_own_command_name_or_path(environ: Mapping[str, str]) -> str:
     """Return `sot-tui` if PATH resolves that name to this executable, otherwise the shell-quoted path."""
     executable = executable_path()
     path = find_on_path(NAME, environ)
@@ -67,7 +67,7 @@ def stable_executable_path(environ: Mapping[str, str]) -> str:
     return real
 
 
-def temporary_install_warning(environ: Mapping[str, str]) -> str:
+def format_temporary_install_warning(environ: Mapping[str, str]) -> str:
     """Return a warning if this executable runs from a cache, as with `uvx` and `pipx run`; otherwise empty."""
     cache = _find_enclosing_cache_dir(os.path.realpath(executable_path()), environ)
     return cache and f"this copy runs from the cache {cache}, which can be emptied at any time"
@@ -75,7 +75,7 @@ def temporary_install_warning(environ: Mapping[str, str]) -> str:
 
 def require_permanent_install(environ: Mapping[str, str]) -> None:
     """Raise RefusedError if this executable is in a cache, whose path must not be written to settings files."""
-    if reason := temporary_install_warning(environ):
+    if reason := format_temporary_install_warning(environ):
         raise RefusedError(f"{reason}, so nothing was written; first {INSTALL_ADVICE}")
 
 
@@ -99,12 +99,12 @@ def _find_enclosing_cache_dir(path: str, environ: Mapping[str, str]) -> str:
     return ""
 
 
-def make_command_runnable(command: str, environ: Mapping[str, str]) -> str:
+def qualify_command_if_not_on_path(command: str, environ: Mapping[str, str]) -> str:
     """Return a `sot-tui` or `sotd` command line, with the program's full path if its bare name would not work."""
     name, space, arguments = command.partition(" ")
     if name == "sotd" and not find_on_path(name, environ):
         return f"{shell_quote(f'{install_folder()}/{name}')}{space}{arguments}"
-    return f"{executable_command(environ)}{space}{arguments}" if name == NAME else command
+    return f"{get_own_command_name_or_path(environ)}{space}{arguments}" if name == NAME else command
 
 
 def find_on_path(name: str, environ: Mapping[str, str]) -> str:
@@ -122,7 +122,7 @@ def find_executable_for_scripts(environ: Mapping[str, str]) -> tuple[str, str]:
     return name, find_on_path(name, environ)
 
 
-def add_to_path_command(environ: Mapping[str, str]) -> str:
+def build_add_to_path_command(environ: Mapping[str, str]) -> str:
     """Return a shell command that puts this executable on PATH."""
     links = os.path.join(environ.get("HOME", ""), USER_BIN_FOLDER)
     export = f'export PATH="$HOME/{USER_BIN_FOLDER}:$PATH"'

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 _listener: Callable[[str], None] | None = None
 
 
-def reach_race_point(point: str) -> None:
+def notify_race_point_listener(point: str) -> None:
     """Call the test listener, if there is one, with the name of this point."""
     if _listener is not None:
         _listener(point)

@@ -7,7 +7,7 @@ import sys
 from contextlib import suppress
 
 
-def resolve_as_stored(path: str) -> str:
+def realpath_with_on_disk_case(path: str) -> str:
     """Like `os.path.realpath`, but also give each name the letter case and Unicode form that it has on disk.
 
     A Mac opens `~/src/API` when the folder is `api`, but reports `api` as a process's working folder and in file
@@ -15,15 +15,15 @@ def resolve_as_stored(path: str) -> str:
     """
     real = os.path.realpath(path)
     names_are_exact = sys.platform == "linux"
-    if names_are_exact or _is_working_folder(real):
+    if names_are_exact or _is_current_directory(real):
         return real
     stored = "/"
     for name in real.split("/")[1:]:
-        stored = os.path.join(stored, _find_stored_name(stored, name))
+        stored = os.path.join(stored, _find_on_disk_spelling(stored, name))
     return stored
 
 
-def _is_working_folder(path: str) -> bool:
+def _is_current_directory(path: str) -> bool:
     """Return whether `path` equals the working directory, and so is already spelled as it is on disk.
 
     This shortcut saves hooks from listing each folder in the path.
@@ -34,15 +34,18 @@ def _is_working_folder(path: str) -> bool:
         return False
 
 
-def _find_stored_name(folder: str, name: str) -> str:
+def _find_on_disk_spelling(folder: str, name: str) -> str:
     with suppress(OSError):
         entries = os.listdir(folder)
         if name not in entries and os.path.lexists(os.path.join(folder, name)):
-            return next((entry for entry in entries if _fold_name(entry) == _fold_name(name)), name)
+            return next(
+                (entry for entry in entries if _normalize_case_and_unicode(entry) == _normalize_case_and_unicode(name)),
+                name,
+            )
     return name
 
 
-def _fold_name(name: str) -> str:
+def _normalize_case_and_unicode(name: str) -> str:
     import unicodedata  # noqa: PLC0415  (only needed for a name that is spelled differently)
 
     return unicodedata.normalize("NFD", name.casefold())

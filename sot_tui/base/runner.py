@@ -20,7 +20,7 @@ class ProgramResult(NamedTuple):
     stderr: bytes
 
 
-def run(
+def run_program(
     command: Sequence[str],
     timeout: float,
     *,
@@ -45,14 +45,14 @@ def run(
         try:
             stdout, stderr = process.communicate(stdin, timeout=timeout)
         except BaseException as error:
-            signal_group(process.pid, signal.SIGKILL)
+            signal_process_group(process.pid, signal.SIGKILL)
             if isinstance(error, subprocess.TimeoutExpired):
                 raise TimeoutError(errno.ETIMEDOUT, f"no answer within {timeout:g} s") from None
             raise
     return ProgramResult(process.returncode, stdout, stderr)
 
 
-def signal_group(group: int, signal_number: int) -> None:
+def signal_process_group(group: int, signal_number: int) -> None:
     """Signal a process group, ignoring the error if it has exited.
 
     EPERM is ignored too, because macOS reports it instead of ESRCH while only zombies are left.
@@ -66,7 +66,7 @@ def capture_output(
 ) -> str:
     """Return what a program prints if it succeeds, without surrounding whitespace; else an empty string."""
     try:
-        result = run(command, timeout, env=env, cwd=cwd)
+        result = run_program(command, timeout, env=env, cwd=cwd)
     except OSError:
         return ""
     return "" if result.code else os.fsdecode(result.stdout).strip()

@@ -29,5 +29,5 @@ def check_format_version(fields: Mapping[str, object]) -> None:
         raise NewerFormatError(errno.ENOTSUP, f"a newer sot-tui wrote it (format {number!a:.20}); upgrade this one")
 
 
-def with_format_number(fields: Mapping[str, object]) -> dict[str, object]:
+def add_format_version(fields: Mapping[str, object]) -> dict[str, object]:
     return {**fields, KEY: FORMAT}

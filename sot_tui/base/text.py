@@ -36,7 +36,7 @@ MAX_LINE_CHARS = 2000
 """The most characters of an untrusted line that are displayed. No screen is wider, and no summary needs more."""
 
 
-def sanitize(text: str, limit: int = MAX_LINE_CHARS) -> str:
+def sanitize_line(text: str, limit: int = MAX_LINE_CHARS) -> str:
     """Replace control characters, surrogates and direction overrides with harmless visible symbols.
 
     Newlines and tabs are replaced too, so the result is one line. It is truncated to `limit` with an ellipsis.
@@ -48,7 +48,7 @@ def sanitize(text: str, limit: int = MAX_LINE_CHARS) -> str:
 def sanitize_lines(text: str, limit: int = MAX_LINE_CHARS) -> str:
     """Sanitize each line of `text`, keeping the line breaks and expanding tabs to spaces."""
     lines = text.replace("\r\n", "\n").split("\n")
-    return "\n".join(sanitize(line.replace("\t", "    "), limit) for line in lines)
+    return "\n".join(sanitize_line(line.replace("\t", "    "), limit) for line in lines)
 
 
 def short_hash(text: str) -> str:
@@ -79,7 +79,7 @@ def sanitize_line_for_stdout(text: str) -> str:
     return _replace_unsafe_chars(text) if _is_terminal(1) else text
 
 
-def format_stdout_entry(text: str) -> str:
+def format_message_for_stdout(text: str) -> str:
     """Format a multi-line message for stdout so that its text cannot imitate the header of another message.
 
     On a terminal, the text is sanitized and continuation lines are indented. In a pipe, only lines that look like a

@@ -31,7 +31,7 @@ class RemoteEnvironment(dict[str, str]):
     """
 
 
-def strip_pasted_value(text: str) -> str:
+def strip_whitespace_and_quotes(text: str) -> str:
     """Strip what copy and paste leaves around a value: whitespace, a byte-order mark and a pair of quotes."""
     text = text.strip().strip("\ufeff\u200b").strip()
     return text[1:-1].strip() if text[:1] + text[1:][-1:] in {'""', "''", "“”"} else text
@@ -41,12 +41,12 @@ def parse_bool(value: object) -> bool | None:
     """Parse true, yes, on, 1 and their opposites, ignoring case; None for anything else."""
     if isinstance(value, int):
         return {0: False, 1: True}.get(value)
-    return _BOOLEANS.get(strip_pasted_value(value).lower()) if isinstance(value, str) else None
+    return _BOOLEANS.get(strip_whitespace_and_quotes(value).lower()) if isinstance(value, str) else None
 
 
 def is_truthy(text: str) -> bool:
     """Return whether an environment variable's value is non-empty and does not mean false."""
-    return bool(strip_pasted_value(text)) and parse_bool(text) is not False
+    return bool(strip_whitespace_and_quotes(text)) and parse_bool(text) is not False
 
 
 def parse_handle(text: str, known: Iterable[str] = ()) -> str:
@@ -88,7 +88,7 @@ def parse_path(text: str, environ: Mapping[str, str], cwd: str = "") -> str:
     variants = (
         text,
         _expand_variables(stripped, environ),
-        _expand_variables(strip_pasted_value(stripped), environ),
+        _expand_variables(strip_whitespace_and_quotes(stripped), environ),
         _unquote_and_expand(stripped + quote, environ),
     )
     if isinstance(environ, RemoteEnvironment):

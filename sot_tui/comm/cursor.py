@@ -33,14 +33,14 @@ class ReadPosition(NamedTuple):
     """The last line shown has since been truncated away; the reader reports it."""
 
 
-def read_position(cursor: bytes, inbox: bytes) -> ReadPosition:
+def compute_read_position(cursor: bytes, inbox: bytes) -> ReadPosition:
     """Return how many lines of `inbox` have been shown according to `cursor`, ignoring an unterminated last line."""
     total = inbox.count(b"\n")
     if is_timestamp(cursor):
         before = _count_lines_until_time(_strip_nuls_and_newlines(cursor).partition(b" ")[0], inbox)
         return ReadPosition(before if before <= total else 0, total)
     count = parse_cursor_line_count(cursor)
-    return position_after_line_count(cursor, total, _read_line_at(inbox, count, total) if 0 < count <= total else b"")
+    return resolve_line_count_cursor(cursor, total, _read_line_at(inbox, count, total) if 0 < count <= total else b"")
 
 
 def parse_cursor_line_count(cursor: bytes) -> int:
@@ -52,7 +52,7 @@ def parse_cursor_line_count(cursor: bytes) -> int:
     return int(digits) if len(digits) <= _MAX_COUNT_DIGITS else 10**_MAX_COUNT_DIGITS
 
 
-def position_after_line_count(cursor: bytes, total: int, line: bytes) -> ReadPosition:
+def resolve_line_count_cursor(cursor: bytes, total: int, line: bytes) -> ReadPosition:
     """Return where to resume reading an inbox of `total` lines, given a cursor that holds a line count.
 
     `line` is the inbox line at that count, without its newline, and is checked against the cursor's checksum. It is
@@ -61,7 +61,7 @@ def position_after_line_count(cursor: bytes, total: int, line: bytes) -> ReadPos
     count = parse_cursor_line_count(cursor)
     stored_hash = _strip_nuls_and_newlines(cursor).partition(b" ")[2]
     if count <= total:
-        if not stored_hash or not count or line_hash(line) == stored_hash.decode("latin-1"):
+        if not stored_hash or not count or compute_line_checksum(line) == stored_hash.decode("latin-1"):
             return ReadPosition(count, total)
         return ReadPosition(count - 1, total, stepped_back=True)
     if count == total + 1 and stored_hash:
@@ -81,10 +81,10 @@ def _strip_nuls_and_newlines(cursor: bytes) -> bytes:
 
 def format_cursor(count: int, line: bytes) -> str:
     """Return the cursor text for `count` lines shown, the last of which is `line`."""
-    return f"{count} {line_hash(line)}"
+    return f"{count} {compute_line_checksum(line)}"
 
 
-def line_hash(line: bytes) -> str:
+def compute_line_checksum(line: bytes) -> str:
     """Return `<crc>-<len>` of a line, without its newline and NUL bytes."""
     content = line.removesuffix(b"\n").replace(b"\0", b"")
     return f"{posix_cksum(content)}-{len(content)}"

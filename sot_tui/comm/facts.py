@@ -34,7 +34,7 @@ class WorkState(NamedTuple):
     """A one-line description for the user. May be empty."""
 
 
-class StatusVerb(Enum):
+class StatusSubcommand(Enum):
     """The subcommands of `sot-tui status`. Each value is the word that a session types."""
 
     PROMPT = "prompt"
@@ -56,9 +56,17 @@ class StatusVerb(Enum):
     DONE = "done"
 
 
-EVENTS = frozenset({StatusVerb.PROMPT, StatusVerb.STOP, StatusVerb.DIALOG, StatusVerb.RESUMED, StatusVerb.JOIN})
+EVENTS = frozenset(
+    {
+        StatusSubcommand.PROMPT,
+        StatusSubcommand.STOP,
+        StatusSubcommand.DIALOG,
+        StatusSubcommand.RESUMED,
+        StatusSubcommand.JOIN,
+    }
+)
 """Verbs that report an event in a session. With the other verbs, the session declares its own state."""
-ROW_EVENTS = frozenset({StatusVerb.DIALOG, StatusVerb.RESUMED})
+ROW_EVENTS = frozenset({StatusSubcommand.DIALOG, StatusSubcommand.RESUMED})
 """The two verbs that a daemon sends for a row (`SOT_COMM_ROW_HANDLE`, WRK-12)."""
 
 USER = "user"
@@ -67,7 +75,7 @@ MACHINE = "machine"
 """The value of `floor` when anything but the user started the turn."""
 
 
-def derive_state(entry: dict[str, Any]) -> WorkState:
+def derive_work_state(entry: dict[str, Any]) -> WorkState:
     """Derive the work state from a registry entry. The first matching rule wins (WRK-04)."""
     if _is_status_field_set(entry, "dialog"):
         return WorkState("blocked", get_str(entry, "dialog"))
@@ -80,8 +88,8 @@ def derive_state(entry: dict[str, Any]) -> WorkState:
     return WorkState("done" if _is_status_field_set(entry, "done") else "idle", get_str(entry, "note"))
 
 
-def apply_status(
-    entry: dict[str, Any], verb: StatusVerb, text: str | None, origin: str, now: Timestamp
+def apply_status_to_registry_entry(
+    entry: dict[str, Any], verb: StatusSubcommand, text: str | None, origin: str, now: Timestamp
 ) -> dict[str, Any]:
     """Return a copy of an agent's registry entry, updated for one `sot-tui status` subcommand (verb).
 
@@ -90,31 +98,31 @@ def apply_status(
     """
     updated = dict(entry)
     match verb:
-        case StatusVerb.PROMPT:
+        case StatusSubcommand.PROMPT:
             updated["floor"] = USER if origin == USER else MACHINE
             _clear_status_fields(updated, "dialog", *(("question", "done") if origin == USER else ()))
-        case StatusVerb.STOP:
+        case StatusSubcommand.STOP:
             pending = _is_status_field_set(updated, "question") or _is_status_field_set(updated, "waiting")
             if updated.get("floor") == USER and not pending:
                 updated["done"] = True
             _clear_status_fields(updated, "floor", "dialog", "stop_at")
-        case StatusVerb.DIALOG:
+        case StatusSubcommand.DIALOG:
             updated["dialog"] = text if text is not None else get_str(updated, "dialog")
-        case StatusVerb.RESUMED:
+        case StatusSubcommand.RESUMED:
             _clear_status_fields(updated, "dialog")
-        case StatusVerb.JOIN:
+        case StatusSubcommand.JOIN:
             # The previous process's dialog and unfinished stop ended with that process.
             _clear_status_fields(updated, "dialog", "stop_at")
-        case StatusVerb.WORKING | StatusVerb.IDLE | StatusVerb.DONE:
+        case StatusSubcommand.WORKING | StatusSubcommand.IDLE | StatusSubcommand.DONE:
             _clear_status_fields(updated, "question", "waiting", "done")
-            if verb is StatusVerb.DONE:
+            if verb is StatusSubcommand.DONE:
                 updated["done"] = True
             if text is not None:
                 updated["note"] = text
-        case StatusVerb.BLOCKED:
-            _set_question_or_waiting(updated, "question", text)
-        case StatusVerb.WAITING:
-            _set_question_or_waiting(updated, "waiting", text)
+        case StatusSubcommand.BLOCKED:
+            _set_question_or_waiting_field(updated, "question", text)
+        case StatusSubcommand.WAITING:
+            _set_question_or_waiting_field(updated, "waiting", text)
     return refresh_timestamps(updated, now)
 
 
@@ -122,7 +130,7 @@ def refresh_timestamps(entry: dict[str, Any], now: Timestamp) -> dict[str, Any]:
     """Return a copy of an agent's registry entry with only its timestamps renewed, for a heartbeat."""
     updated = entry | {fact: truncate_text(text) for fact in FACTS if (text := get_str(entry, fact))}
     _clear_status_fields(updated, *_OBSOLETE_KEYS)
-    updated["state"], updated["summary"] = derive_state(updated)
+    updated["state"], updated["summary"] = derive_work_state(updated)
     updated["status_at"] = updated["last_seen"] = now
     return updated
 
@@ -132,7 +140,7 @@ def truncate_text(text: str) -> str:
     return text if len(text) <= TEXT_LIMIT else text[: TEXT_LIMIT - 1] + "…"
 
 
-def _set_question_or_waiting(entry: dict[str, Any], fact: str, text: str | None) -> None:
+def _set_question_or_waiting_field(entry: dict[str, Any], fact: str, text: str | None) -> None:
     """Set the field `fact` (`question` or `waiting`) of a registry entry to `text`, and clear the entry's `note`.
 
     If `text` is None, the note is kept. The field then keeps its value, or takes the note's text if it was unset.

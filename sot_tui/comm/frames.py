@@ -39,10 +39,10 @@ def encode_frame(sender: str, to: str, repo: str, msg: str, ts: str) -> bytes:
 
     An empty `to` makes a broadcast copy. Lone surrogates and invalid UTF-8 bytes become U+FFFD.
     """
-    return encode_utf8(_compact_json({"from": sender, "to": to, "repo": repo, "msg": msg, "ts": ts})) + b"\n"
+    return encode_utf8(_encode_compact_json({"from": sender, "to": to, "repo": repo, "msg": msg, "ts": ts})) + b"\n"
 
 
-def parse_line(line: bytes) -> MessageFrame | None:
+def parse_inbox_line(line: bytes) -> MessageFrame | None:
     """Parse an inbox line, with or without its newline. Return None if it is not a JSON object.
 
     Parsing is as lenient as jq's and drops NUL bytes, so every line that counts as unread can be shown. A missing, null
@@ -63,14 +63,14 @@ def parse_line(line: bytes) -> MessageFrame | None:
 
 def format_message_for_poll(line: bytes) -> bytes | None:
     """Format an inbox line as `poll` prints it, ending in one newline. Return None if the line is not a message."""
-    message = parse_line(line)
+    message = parse_inbox_line(line)
     if message is None:
         return None
     text = f"[{message.ts}] [{message.sender}:{message.repo}] {message.msg}"
     return encode_utf8(text.rstrip("\n")) + b"\n"
 
 
-def is_mail_for(line: bytes, handle: str) -> bool:
+def is_message_addressed_to(line: bytes, handle: str) -> bool:
     """Return whether an inbox line is valid strict JSON and was sent to the address `handle` by someone else."""
     if handle.encode() not in line and b"\\u" not in line:
         return False  # rules out most other lines without parsing them
@@ -81,7 +81,7 @@ def is_mail_for(line: bytes, handle: str) -> bool:
     return fields.get("to") == handle and fields.get("from") != handle
 
 
-def _compact_json(value: Any) -> str:
+def _encode_compact_json(value: Any) -> str:
     # jq escapes DEL like the other control characters, but the standard encoder does not.
     return encode_compact(value).replace("\x7f", "\\u007f")
 
@@ -91,7 +91,7 @@ def _field_to_string(value: Any) -> str:
         return value.replace("\0", "")
     if value is None or value is False:
         return ""
-    return _compact_json(value)
+    return _encode_compact_json(value)
 
 
 def encode_utf8(text: str) -> bytes:

@@ -50,28 +50,28 @@ class CommHome(NamedTuple):
     procs: ProcessInfo = SystemProcessInfo()
 
     @property
-    def registry(self) -> str:
+    def registry_path(self) -> str:
         return f"{self.path}/registry.json"
 
     @property
-    def lock(self) -> str:
+    def lock_path(self) -> str:
         return f"{self.path}/.registry.lock"
 
     @property
-    def lock_manager(self) -> str:
+    def lock_manager_file_path(self) -> str:
         """Path of the file in which the main machine (hub) records which file locking system protects the inboxes."""
         return f"{self.path}/inbox-lock-manager"
 
     @property
-    def inboxes(self) -> str:
+    def inbox_folder(self) -> str:
         return f"{self.path}/inbox"
 
     @property
-    def cursors(self) -> str:
+    def cursor_folder(self) -> str:
         return f"{self.path}/read"
 
     @property
-    def self_folder(self) -> str:
+    def identity_folder(self) -> str:
         """Folder of the identity files, which record the address (handle) of each agent session."""
         return f"{self.path}/self"
 
@@ -80,17 +80,17 @@ class CommHome(NamedTuple):
         """Folder in which a session's hooks store state between runs."""
         return f"{self.path}/state"
 
-    def inbox(self, handle: str) -> str:
+    def inbox_path(self, handle: str) -> str:
         return f"{self.path}/inbox/{handle}.jsonl"
 
-    def inbox_lock(self, handle: str) -> str:
+    def inbox_lock_path(self, handle: str) -> str:
         return f"{self.path}/inbox/{handle}.lock"
 
-    def cursor(self, handle: str) -> str:
+    def cursor_path(self, handle: str) -> str:
         return f"{self.path}/read/{handle}.cursor"
 
 
-def home_path(environ: dict[str, str] | os._Environ[str]) -> str:
+def resolve_comm_home_path(environ: dict[str, str] | os._Environ[str]) -> str:
     """Return the messaging folder: `$SOT_COMM_HOME`, resolved against the working directory, or `~/.sot-comm`."""
     configured = environ.get("SOT_COMM_HOME", "")
     configured = configured if os.path.isabs(configured) else user_input.parse_path(configured, environ)
@@ -101,9 +101,9 @@ def home_path(environ: dict[str, str] | os._Environ[str]) -> str:
     return os.path.normpath(os.path.join(os.getcwd(), configured)) if not os.path.isabs(configured) else configured
 
 
-def current_home() -> CommHome:
+def get_current_comm_home() -> CommHome:
     """Return the message folder that this process's environment selects, using the real disk, clock and processes."""
-    return CommHome(home_path(os.environ))
+    return CommHome(resolve_comm_home_path(os.environ))
 
 
 def ensure_comm_home(home: CommHome) -> None:
@@ -120,7 +120,7 @@ def ensure_comm_home(home: CommHome) -> None:
         _make_private_folder(home, home.path)
         mode = FOLDER_MODE
     if mode != FOLDER_MODE:
-        if is_unrelated_folder(home):
+        if is_folder_used_for_other_purpose(home):
             raise OSError(errno.ENOTEMPTY, NOT_A_COMM_HOME)
         # The top folder comes last, because its mode records that everything beneath it is private.
         _make_entries_private(home)
@@ -130,7 +130,7 @@ def ensure_comm_home(home: CommHome) -> None:
     _create_empty_registry(home)
 
 
-def is_unrelated_folder(home: CommHome) -> bool:
+def is_folder_used_for_other_purpose(home: CommHome) -> bool:
     """Return whether the path chosen for the message folder holds unrelated files, as `/tmp` would.
 
     Making such a folder private (mode 0700) would lock other users out.
@@ -159,9 +159,9 @@ def _make_entries_private(home: CommHome) -> None:
         path = f"{home.path}/{name}"
         if name in _PRIVATE_FOLDERS:
             for child in _list_folder_entries(home, path):
-                _make_private(home, f"{path}/{child}")
+                _set_owner_only_permissions(home, f"{path}/{child}")
         if name in _PRIVATE_FOLDERS or name in _PRIVATE_FILES or name.startswith(_PRIVATE_PREFIXES):
-            _make_private(home, path)
+            _set_owner_only_permissions(home, path)
 
 
 def find_non_private_paths(home: CommHome) -> list[str]:
@@ -193,7 +193,7 @@ def _list_folder_entries(home: CommHome, path: str) -> list[str]:
     return home.disk.listdir(path) if stat.S_ISDIR(home.disk.stat(path).st_mode) else []
 
 
-def _make_private(home: CommHome, path: str) -> None:
+def _set_owner_only_permissions(home: CommHome, path: str) -> None:
     try:
         mode = home.disk.stat(path).st_mode
         if stat.S_ISDIR(mode):
@@ -208,16 +208,16 @@ def _create_empty_registry(home: CommHome) -> None:
     """Create an empty registry if there is none. It is flushed and then hard-linked, so nothing is overwritten."""
     disk = home.disk
     try:
-        disk.stat(home.registry)
+        disk.stat(home.registry_path)
     except FileNotFoundError:
         pass
     else:
         return
-    skeleton = f"{home.registry}.new.{home.procs.pid()}.{home.procs.next_serial()}"
+    skeleton = f"{home.registry_path}.new.{home.procs.pid()}.{home.procs.next_temp_file_number()}"
     try:
         disk.write_new_file(skeleton, b'{"protocol_version":%d,"agents":{}}\n' % PROTOCOL_VERSION)
         try:
-            disk.link(skeleton, home.registry)
+            disk.link(skeleton, home.registry_path)
         except FileExistsError:
             return  # another process created it first
     finally:

@@ -70,9 +70,9 @@ def append_lines(
     if isinstance(held, inbox_lock.InboxLockFailed):
         return AppendFailed(f"the inbox lock for @{handle} failed ({held.why}) — nothing was appended")
     try:
-        return _append_while_locked(home, home.inbox(handle), lines)
+        return _append_while_locked(home, home.inbox_path(handle), lines)
     finally:
-        inbox_lock.release(home, held)
+        inbox_lock.release_inbox_lock(home, held)
 
 
 def format_partial_line_note(handle: str, outcome: MessagesAppended | AppendFailed) -> str:
@@ -85,9 +85,9 @@ def format_partial_line_note(handle: str, outcome: MessagesAppended | AppendFail
 def _acquire_write_lock(
     home: CommHome, handle: str, manager: str, wait_s: float
 ) -> HeldInboxLock | inbox_lock.InboxLockTimeout | inbox_lock.InboxLockFailed:
-    held = inbox_lock.acquire(home, handle, LockMode.WRITER, manager, wait_s)
-    if isinstance(held, inbox_lock.InboxLockFailed) and _make_missing_folder(home, home.inboxes):
-        held = inbox_lock.acquire(home, handle, LockMode.WRITER, manager, wait_s)
+    held = inbox_lock.acquire_inbox_lock(home, handle, LockMode.WRITER, manager, wait_s)
+    if isinstance(held, inbox_lock.InboxLockFailed) and _make_missing_folder(home, home.inbox_folder):
+        held = inbox_lock.acquire_inbox_lock(home, handle, LockMode.WRITER, manager, wait_s)
     return held
 
 
@@ -105,7 +105,7 @@ def _append_while_locked(home: CommHome, path: str, lines: bytes) -> MessagesApp
     try:
         length = disk.size(descriptor)
         if length and disk.read_at(descriptor, 1, length - 1) != b"\n":
-            complete_length = _end_of_complete_lines(home, descriptor, length)
+            complete_length = _find_end_of_last_complete_line(home, descriptor, length)
             disk.truncate(descriptor, complete_length)
             cut_bytes, length = length - complete_length, complete_length
         failure = _write_and_flush(home, descriptor, lines, length)
@@ -125,7 +125,7 @@ def _write_and_flush(home: CommHome, descriptor: int, lines: bytes, length: int)
         disk.flush(descriptor)
         if not length:
             # This is the first line, so the directory entry must be flushed too, whoever created the file.
-            disk.flush_folder(home.inboxes)
+            disk.flush_folder(home.inbox_folder)
     except OSError as error:
         rollback_error = _roll_back_append(home, descriptor, length)
         return _format_append_error(error) + (
@@ -148,7 +148,7 @@ def _roll_back_append(home: CommHome, descriptor: int, length: int) -> str:
     return ""
 
 
-def _end_of_complete_lines(home: CommHome, descriptor: int, length: int) -> int:
+def _find_end_of_last_complete_line(home: CommHome, descriptor: int, length: int) -> int:
     """Return the offset just after the last newline in the first `length` bytes, or 0 if there is none."""
     end = length
     while end:
@@ -277,7 +277,7 @@ def count_unread(
     try:
         lines = _read_lines(home, scan.descriptor, scan.unread_range.start, scan.unread_range.end)
         for line_number, line in enumerate(lines, scan.unread_range.position.lines + 1):
-            if frames.is_mail_for(line, handle):
+            if frames.is_message_addressed_to(line, handle):
                 counted, newest = counted + 1, line_number
                 oldest = oldest or line
                 if counted == limit:
@@ -286,7 +286,7 @@ def count_unread(
         return InboxReadFailed(f"{error.strerror}")
     finally:
         _close_quietly(home, scan.descriptor)
-    first = frames.parse_line(oldest) if counted and not scan.cached.unread else None
+    first = frames.parse_inbox_line(oldest) if counted and not scan.cached.unread else None
     since = first.ts if first else scan.cached.oldest
     unread_cache.store_cached_count(
         home,
@@ -303,7 +303,7 @@ def format_read_error(handle: str, failed: InboxReadFailed) -> str:
     return f"FAILED: the inbox for @{handle} could not be read ({failed.why}); nothing was shown"
 
 
-def format_count_error(handle: str, failed: InboxReadFailed) -> str:
+def format_unread_count_error(handle: str, failed: InboxReadFailed) -> str:
     """Return the warning that the end-of-turn hook shows when unread mail could not be counted (RDR-07)."""
     return f"WARNING: the unread count for @{handle} failed ({failed.why}) — run comm-poll.sh to read your mail"
 
@@ -314,14 +314,14 @@ def read_cursor(home: CommHome, handle: str) -> bytes:
     An empty cursor means line 0, so messages may be shown again but none is lost.
     """
     try:
-        return home.disk.read_up_to(home.cursor(handle), _MAX_CURSOR_BYTES)
+        return home.disk.read_up_to(home.cursor_path(handle), _MAX_CURSOR_BYTES)
     except OSError:
         return b""
 
 
-def mailbox_fingerprint(home: CommHome, handle: str) -> tuple[object, ...]:
+def read_inbox_and_cursor_fingerprint(home: CommHome, handle: str) -> tuple[object, ...]:
     """Return a value that changes whenever an inbox's unread count may have changed. Costs two stat calls."""
-    return (*_file_fingerprint(home, home.inbox(handle)), *_file_fingerprint(home, home.cursor(handle)))
+    return (*_file_fingerprint(home, home.inbox_path(handle)), *_file_fingerprint(home, home.cursor_path(handle)))
 
 
 class _UnreadRange(NamedTuple):
@@ -353,14 +353,14 @@ def _scan_inbox(
 ) -> _InboxScan | InboxBusy | InboxReadFailed | None:
     """Locate the unread lines of an inbox, under the shared lock if one applies. Return None if there is no inbox."""
     timeout = inbox_lock.timeout_from_env(inbox_lock.READ_TIMEOUT_VARIABLE) if wait_s is None else wait_s
-    path = home.inbox(handle)
+    path = home.inbox_path(handle)
     held: HeldInboxLock | None = None
     warning = ""
     try:
         home.disk.close(home.disk.open(path, os.O_RDONLY))  # avoids creating a lock file for a missing inbox
-        shared_manager = (mounts.lock_manager_for_append(home) or "") if manager is None else manager
+        shared_manager = (mounts.get_lock_manager_if_append_allowed(home) or "") if manager is None else manager
         if shared_manager:
-            lock = inbox_lock.acquire(home, handle, LockMode.READER, shared_manager, timeout)
+            lock = inbox_lock.acquire_inbox_lock(home, handle, LockMode.READER, shared_manager, timeout)
             if isinstance(lock, inbox_lock.InboxLockTimeout):
                 return InboxBusy(f"the inbox for @{handle} is being written; try again")
             if isinstance(lock, HeldInboxLock):
@@ -403,7 +403,7 @@ def _scan_inbox(
         return InboxReadFailed(f"{error.strerror}")
     finally:
         if held is not None:
-            inbox_lock.release(home, held)
+            inbox_lock.release_inbox_lock(home, held)
 
 
 def _find_unread_range(home: CommHome, descriptor: int, cursor_data: bytes, start: int = 0) -> _UnreadRange:
@@ -411,7 +411,7 @@ def _find_unread_range(home: CommHome, descriptor: int, cursor_data: bytes, star
     size = home.disk.size(descriptor)
     if cursor.is_timestamp(cursor_data):
         content = b"".join(_read_blocks(home, descriptor, 0, size))
-        read_position = cursor.read_position(cursor_data, content)
+        read_position = cursor.compute_read_position(cursor_data, content)
         return _UnreadRange(
             read_position,
             cursor.find_line_start(content, read_position.lines, read_position.total),
@@ -429,7 +429,7 @@ def _find_unread_range(home: CommHome, descriptor: int, cursor_data: bytes, star
         total += newlines
         position += len(block)
     line = next(_read_lines(home, descriptor, last_start, end), b"") if 0 < count <= total else b""
-    read_position = cursor.position_after_line_count(cursor_data, total, line)
+    read_position = cursor.resolve_line_count_cursor(cursor_data, total, line)
     if not read_position.lines:
         return _UnreadRange(read_position, 0, end)
     return _UnreadRange(read_position, last_start + len(line) + 1 if read_position.lines == count else last_start, end)
@@ -475,13 +475,13 @@ def _format_lock_warning(handle: str, failure: inbox_lock.InboxLockFailed) -> st
 
 
 def _replace_cursor_file(home: CommHome, handle: str, data: bytes) -> None:
-    temp_path = f"{home.cursors}/.{handle}.cursor.{home.procs.pid()}.{home.procs.next_serial()}"
+    temp_path = f"{home.cursor_folder}/.{handle}.cursor.{home.procs.pid()}.{home.procs.next_temp_file_number()}"
     try:
-        home.disk.replace(temp_path, home.cursor(handle), data)
+        home.disk.replace(temp_path, home.cursor_path(handle), data)
     except FileNotFoundError:
-        if not _make_missing_folder(home, home.cursors):
+        if not _make_missing_folder(home, home.cursor_folder):
             raise
-        home.disk.replace(temp_path, home.cursor(handle), data)
+        home.disk.replace(temp_path, home.cursor_path(handle), data)
 
 
 def _make_missing_folder(home: CommHome, path: str) -> bool:

@@ -75,7 +75,7 @@ def timeout_from_env(name: str, environ: Mapping[str, str] = os.environ) -> floa
     return read_env_seconds(environ, name, DEFAULT_TIMEOUTS[name])
 
 
-def acquire(
+def acquire_inbox_lock(
     home: CommHome, handle: str, mode: LockMode, manager: str, wait_s: float
 ) -> HeldInboxLock | InboxLockTimeout | InboxLockFailed:
     """Acquire the lock on the inbox of `handle` within `wait_s` seconds, trying at least once.
@@ -88,7 +88,7 @@ def acquire(
     try:
         held = _acquire_by_polling(home, handle, mode, deadline if must_poll else None)
         if held is None and wait_s > 0 and not must_poll:
-            held = _LockWaiterThread(home, handle, mode).acquire_before(deadline)
+            held = _LockWaiterThread(home, handle, mode).acquire_before_deadline(deadline)
     except _LockFileOpenError:
         return InboxLockFailed("cannot open its lock file")
     except OSError as error:
@@ -96,7 +96,7 @@ def acquire(
     return held or InboxLockTimeout(wait_s)
 
 
-def release(home: CommHome, held: HeldInboxLock) -> None:
+def release_inbox_lock(home: CommHome, held: HeldInboxLock) -> None:
     """Release an inbox lock.
 
     Closing the file is not enough: a child process that is being spawned briefly shares the descriptor, and would keep
@@ -114,7 +114,7 @@ class _LockFileOpenError(Exception):
 
 def _open_lock_file(home: CommHome, handle: str) -> int:
     try:
-        return home.disk.open(home.inbox_lock(handle), os.O_RDWR | os.O_CREAT)
+        return home.disk.open(home.inbox_lock_path(handle), os.O_RDWR | os.O_CREAT)
     except OSError as error:
         raise _LockFileOpenError from error
 
@@ -160,7 +160,7 @@ class _LockWaiterThread:
         self._error: Exception | None = None
         self._thread = threading.Thread(target=self._wait_for_lock, name=f"inbox-lock-{handle}", daemon=True)
 
-    def acquire_before(self, deadline: float) -> HeldInboxLock | None:
+    def acquire_before_deadline(self, deadline: float) -> HeldInboxLock | None:
         """Return the lock, or None if it is not granted by `deadline`. Re-raises the thread's exception, if any."""
         self._thread.start()
         try:
@@ -169,7 +169,7 @@ class _LockWaiterThread:
         except BaseException:  # raised by a signal handler: nobody will use the lock
             unused = self._cancel_wait()
             if unused is not None:
-                release(self._home, unused)
+                release_inbox_lock(self._home, unused)
             raise
         if held is None and self._error is not None:
             raise self._error
@@ -197,7 +197,7 @@ class _LockWaiterThread:
                 return
             _LockWaiterThread.abandoned.discard(self)
         if held is not None:
-            release(self._home, held)
+            release_inbox_lock(self._home, held)
 
 
 def _acquire_by_blocking(home: CommHome, handle: str, mode: LockMode) -> HeldInboxLock:

@@ -67,7 +67,7 @@ def peek_inbox(
     disk = home.disk
     cursor_data = inbox.read_cursor(home, handle)  # read first, so that it never points past the inbox
     try:
-        descriptor = disk.open(home.inbox(handle), os.O_RDONLY)
+        descriptor = disk.open(home.inbox_path(handle), os.O_RDONLY)
     except FileNotFoundError:
         return InboxPage([], 0)
     except OSError as error:
@@ -80,7 +80,7 @@ def peek_inbox(
             start, part = _read_tail(home, descriptor, newest, max_bytes)
             total = -1
         lines_before = _count_newlines(home, descriptor, start)
-        full_inbox = disk.read(home.inbox(handle)) if cursor.is_timestamp(cursor_data) else b""
+        full_inbox = disk.read(home.inbox_path(handle)) if cursor.is_timestamp(cursor_data) else b""
     except OSError as error:
         return InboxReadFailed(f"{error.strerror}")
     finally:
@@ -105,7 +105,7 @@ def search_inbox_backwards(
     disk = home.disk
     cursor_data = inbox.read_cursor(home, handle)
     try:
-        descriptor = disk.open(home.inbox(handle), os.O_RDONLY)
+        descriptor = disk.open(home.inbox_path(handle), os.O_RDONLY)
     except FileNotFoundError:
         return InboxMatches([], 0)
     except OSError as error:
@@ -119,7 +119,7 @@ def search_inbox_backwards(
             return InboxMatches([], start)
         lines_before = _count_newlines(home, descriptor, start)
         total = _count_newlines(home, descriptor, size)
-        full_inbox = disk.read(home.inbox(handle)) if cursor.is_timestamp(cursor_data) else b""
+        full_inbox = disk.read(home.inbox_path(handle)) if cursor.is_timestamp(cursor_data) else b""
     except OSError as error:
         return InboxReadFailed(f"{error.strerror}")
     finally:
@@ -140,7 +140,9 @@ def _count_lines_marked_read(
     A timestamp cursor is compared with every line, so it needs `full_inbox`. Any other cursor checks the content of at
     most one line, so blank lines stand in for those outside `part`.
     """
-    return cursor.read_position(cursor_data, full_inbox or b"\n" * lines_before + part + b"\n" * lines_after).lines
+    return cursor.compute_read_position(
+        cursor_data, full_inbox or b"\n" * lines_before + part + b"\n" * lines_after
+    ).lines
 
 
 def _read_tail(home: CommHome, descriptor: int, newest: int, max_bytes: int) -> tuple[int, bytes]:

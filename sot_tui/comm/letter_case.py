@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
 
 
-def find_inbox_sharers(home: CommHome, handle: str, others: Iterable[str]) -> list[str]:
+def find_handles_sharing_inbox(home: CommHome, handle: str, others: Iterable[str]) -> list[str]:
     """Return the addresses in `others` that differ from `handle` but have the same inbox file on this disk."""
     spellings = [other for other in others if other != handle and other.lower() == handle.lower()]
     return spellings if spellings and _disk_ignores_case(home) else []
@@ -30,7 +30,7 @@ def _disk_ignores_case(home: CommHome) -> bool:
 
     Returns True if the lookup fails, because a wrong False could let two addresses share one inbox.
     """
-    folder, name = os.path.split(home.inboxes)
+    folder, name = os.path.split(home.inbox_folder)
     try:
         return home.disk.exists(f"{folder}/{name.upper()}")
     except OSError:

@@ -12,10 +12,10 @@ from enum import Enum
 
 from sot_tui.base.disk import NotRegularFile, read_first_bytes
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.process_proof import ProcessRecord, current_process_record, parse_record
-from sot_tui.base.race_points import reach_race_point
-from sot_tui.base.text import sanitize
-from sot_tui.comm.mounts import home_reads_are_never_stale
+from sot_tui.base.process_proof import ProcessRecord, current_process_record, parse_process_record
+from sot_tui.base.race_points import notify_race_point_listener
+from sot_tui.base.text import sanitize_line
+from sot_tui.comm.mounts import comm_home_guarantees_fresh_reads
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
@@ -77,7 +77,7 @@ class HardLinkResult(NamedTuple):
     """Whether a retry would fail with the same error."""
 
 
-def create_lock_by_hard_link(home: CommHome, identity: LockIdentity, target: str) -> HardLinkResult:
+def create_lock_by_hard_link(home: CommHome, identity: LockHolderIdentity, target: str) -> HardLinkResult:
     """Try to create the lock or marker file `target`, containing this process's identity, by hard link.
 
     The link is made from a fresh temp file, which is then removed. A link that reports failure still succeeded if the
@@ -96,10 +96,10 @@ def create_lock_by_hard_link(home: CommHome, identity: LockIdentity, target: str
             unlink_quietly(home, temp)
         why = f"its record could not be written in {home.path}: {format_os_error(error)}"
         return HardLinkResult(error=why, permanent=error.errno not in TRANSIENT_ERRORS)
-    reach_race_point("lock.recorded")
+    notify_race_point_listener("lock.recorded")
     try:
         disk.link(temp, target)
-        return HardLinkResult(True, file_identity(home, temp), False, "", False)
+        return HardLinkResult(True, read_file_fingerprint(home, temp), False, "", False)
     except OSError as error:
         return _interpret_link_error(home, temp, target, error)
     finally:
@@ -108,7 +108,7 @@ def create_lock_by_hard_link(home: CommHome, identity: LockIdentity, target: str
 
 def _interpret_link_error(home: CommHome, temp: str, target: str, error: OSError) -> HardLinkResult:
     """Work out whether a `link` call that reported an error really failed, and whether a retry may help."""
-    ours, theirs = file_identity(home, temp), file_identity(home, target)
+    ours, theirs = read_file_fingerprint(home, temp), read_file_fingerprint(home, target)
     if ours is not None and theirs is not None and ours[:2] == theirs[:2]:
         return HardLinkResult(created=True, identity=ours)
     if isinstance(error, FileExistsError):
@@ -118,11 +118,11 @@ def _interpret_link_error(home: CommHome, temp: str, target: str, error: OSError
     return HardLinkResult(error=f"cannot hard-link in {home.path}: {format_os_error(error)}", permanent=not transient)
 
 
-def _create_temp_file(home: CommHome, identity: LockIdentity) -> tuple[str, int]:
+def _create_temp_file(home: CommHome, identity: LockHolderIdentity) -> tuple[str, int]:
     """Create a temp file exclusively. Two processes that shared one would both believe that they hold the lock."""
     last_error: FileExistsError | None = None
     for _ in range(MAX_TEMP_ATTEMPTS):
-        temp = f"{identity.temp_prefix}{home.procs.next_serial()}"
+        temp = f"{identity.temp_prefix}{home.procs.next_temp_file_number()}"
         try:
             return temp, home.disk.open(temp, os.O_WRONLY | os.O_CREAT | os.O_EXCL)
         except FileExistsError as error:
@@ -144,24 +144,24 @@ def read_lock_file(home: CommHome, path: str) -> LockFileContent:
         return LockFileContent(LockFileState.UNPARSABLE, text=f"{error.strerror}")
     except OSError as error:
         return LockFileContent(LockFileState.UNREADABLE, text=format_os_error(error))
-    record = parse_record(data)
+    record = parse_process_record(data)
     if record is not None:
         return LockFileContent(LockFileState.HELD, record)
     text = data.decode("utf-8", "replace").removesuffix("\n")
-    return LockFileContent(LockFileState.UNPARSABLE, text=sanitize(text, MAX_SHOWN_CHARS) or "it is empty")
+    return LockFileContent(LockFileState.UNPARSABLE, text=sanitize_line(text, MAX_SHOWN_CHARS) or "it is empty")
 
 
-def lock_age(home: CommHome) -> float | None:
+def read_registry_lock_age(home: CommHome) -> float | None:
     """Return the registry lock's age in seconds, from its file's mtime, or None if there is no lock."""
     try:
-        return max(0.0, home.clock.now() - home.disk.stat(home.lock).st_mtime)
+        return max(0.0, home.clock.now() - home.disk.stat(home.lock_path).st_mtime)
     except FileNotFoundError:
         return None
     except OSError:
         return 0.0
 
 
-def file_identity(home: CommHome, path: str) -> tuple[int, int, int] | None:
+def read_file_fingerprint(home: CommHome, path: str) -> tuple[int, int, int] | None:
     """Return a file's device, inode and mtime, which distinguish it from a replacement. None if stat fails."""
     try:
         status = home.disk.stat(path)
@@ -183,7 +183,7 @@ def unlink_quietly(home: CommHome, path: str) -> None:
         return  # nothing waits for this file, and the next user of the name recreates it
 
 
-class LockIdentity(NamedTuple):
+class LockHolderIdentity(NamedTuple):
     """This process's identity as a holder of the registry lock."""
 
     expires_at: float
@@ -195,10 +195,10 @@ class LockIdentity(NamedTuple):
     """The path prefix of this process's temp files."""
 
 
-_identity_cache: dict[CommHome, LockIdentity] = {}
+_identity_cache: dict[CommHome, LockHolderIdentity] = {}
 
 
-def own_lock_identity(home: CommHome) -> LockIdentity:
+def get_own_lock_holder_identity(home: CommHome) -> LockHolderIdentity:
     """Return this process's identity as a holder of the registry lock in `home`.
 
     The identity depends on how `home` is mounted, which can change, so it is cached for only a second.
@@ -207,10 +207,12 @@ def own_lock_identity(home: CommHome) -> LockIdentity:
     cached = _identity_cache.get(home)
     if cached is not None and now < cached.expires_at and cached.record.pid == str(home.procs.pid()):
         return cached
-    record = current_process_record(home.procs, fresh_reads=home_reads_are_never_stale(home))
+    record = current_process_record(home.procs, fresh_reads=comm_home_guarantees_fresh_reads(home))
     if len(_identity_cache) >= IDENTITY_CACHE_SIZE:
         _identity_cache.clear()
-    identity = LockIdentity(now + IDENTITY_CACHE_S, record, record.line.encode(), f"{home.lock}.tmp.{record.id}.")
+    identity = LockHolderIdentity(
+        now + IDENTITY_CACHE_S, record, record.lock_file_line.encode(), f"{home.lock_path}.tmp.{record.id}."
+    )
     _identity_cache[home] = identity
     return identity
 

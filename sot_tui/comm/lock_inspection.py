@@ -9,18 +9,18 @@ from sot_tui.base.process_proof import ProcessRecord, check_process_liveness, is
 from sot_tui.comm.lock_files import (
     MARKER_PREFIX,
     LockFileState,
-    lock_age,
-    own_lock_identity,
+    get_own_lock_holder_identity,
     read_lock_file,
+    read_registry_lock_age,
     reclaim_marker_path,
 )
 from sot_tui.comm.lock_messages import (
     LockFailure,
     LockFailureKind,
+    build_invalid_lock_failure,
     describe_invalid_marker,
-    failure_for_invalid_lock,
     format_lock_failure,
-    recovery_advice,
+    format_lock_recovery_advice,
 )
 from sot_tui.comm.registry_lock import is_in_use_by_this_process
 
@@ -70,12 +70,12 @@ class ReclaimMarkers(NamedTuple):
 
 def inspect_lock(home: CommHome) -> LockSnapshot:
     """Return the registry lock's holder and age, and whether this machine can prove the holder dead."""
-    content = read_lock_file(home, home.lock)
-    age = None if content.state is LockFileState.FREE else lock_age(home)
+    content = read_lock_file(home, home.lock_path)
+    age = None if content.state is LockFileState.FREE else read_registry_lock_age(home)
     if age is None:
         return LockSnapshot(LockFileState.FREE)
     if content.record is None:
-        blocked = failure_for_invalid_lock(content)
+        blocked = build_invalid_lock_failure(content)
         verdict = {
             LockFileState.OLDER_VERSION: "cannot be proved anywhere: an older version's lock names no holder",
             LockFileState.UNPARSABLE: "cannot be proved anywhere: the record names no holder",
@@ -86,12 +86,12 @@ def inspect_lock(home: CommHome) -> LockSnapshot:
             age,
             verdict,
             False,
-            recovery_advice(home, blocked),
+            format_lock_recovery_advice(home, blocked),
             format_lock_failure(home, blocked, age),
         )
-    own_record = own_lock_identity(home).record
+    own_record = get_own_lock_holder_identity(home).record
     judgement = check_process_liveness(content.record, own_record, home.procs.start_time)
-    if judgement.dead and read_lock_file(home, home.lock).record != content.record:
+    if judgement.is_dead and read_lock_file(home, home.lock_path).record != content.record:
         return inspect_lock(home)  # the holder released the lock and exited after it was read
     blocked = LockFailure(LockFailureKind.HELD, judgement.reason, content.record, content.record, judgement.liveness)
     leaked = is_current_process(content.record, own_record) and not is_in_use_by_this_process()
@@ -100,8 +100,8 @@ def inspect_lock(home: CommHome) -> LockSnapshot:
         content.record,
         age,
         "left by a thread of this process" if leaked else judgement.explanation,
-        judgement.dead or leaked,
-        recovery_advice(home, blocked),
+        judgement.is_dead or leaked,
+        format_lock_recovery_advice(home, blocked),
         format_lock_failure(home, blocked, age),
     )
 
@@ -111,7 +111,7 @@ def inspect_reclaim_markers(home: CommHome, holder: ProcessRecord | None) -> Rec
 
     A process creates a marker file before it removes a dead holder's lock. If it dies too, the next one adds another.
     """
-    own_record = own_lock_identity(home).record
+    own_record = get_own_lock_holder_identity(home).record
     visited, chain = [], []
     while holder is not None and holder not in visited:
         visited.append(holder)

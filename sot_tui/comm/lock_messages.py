@@ -35,39 +35,45 @@ class LockFailure(NamedTuple):
     """Whether this machine can prove the blocker dead. None if that was not checked."""
 
 
-def lock_clear_failure_advice(home: CommHome, blocked: LockFailure) -> str:
+def format_advice_for_failed_lock_clear(home: CommHome, blocked: LockFailure) -> str:
     """Return advice for the user after `lock-clear` has failed."""
     if blocked.kind is LockFailureKind.UNPASSABLE:
         return "No reclaim can clear it: if its holder is dead, remove the lock by hand."
-    return recovery_advice(home, blocked)
+    return format_lock_recovery_advice(home, blocked)
 
 
 def format_lock_failure(home: CommHome, blocked: LockFailure, age: float | None) -> str:
     """Return the FAILED line for a failed lock attempt, without a prefix. `age` is None if the lock is now gone."""
-    holder, lock = blocked.holder, f"registry lock {home.lock}"
+    holder, lock = blocked.holder, f"registry lock {home.lock_path}"
     if blocked.kind is LockFailureKind.HELD and holder is not None:
         who = f"{holder.name} pid {holder.pid} start {holder.start}"
         if age is None:
             return f"{lock} was held by {who} when last read ({blocked.why}); it may have been released since. Retry."
-        return f"{lock} is held by {who} ({format_seconds(age)} old): {blocked.why}. {recovery_advice(home, blocked)}"
+        return (
+            f"{lock} is held by {who} ({format_seconds(age)} old): {blocked.why}. "
+            f"{format_lock_recovery_advice(home, blocked)}"
+        )
     if blocked.kind is LockFailureKind.UNPASSABLE and age is not None:
-        return f"{lock} still held ({format_seconds(age)} old): {blocked.why}. {recovery_advice(home, blocked)}"
+        return (
+            f"{lock} still held ({format_seconds(age)} old): {blocked.why}. "
+            f"{format_lock_recovery_advice(home, blocked)}"
+        )
     why = RELEASED if blocked.kind is LockFailureKind.UNPASSABLE else blocked.why
     return f"{lock} was not taken by the deadline: {why}. Retry."
 
 
-def recovery_advice(home: CommHome, blocked: LockFailure) -> str:
+def format_lock_recovery_advice(home: CommHome, blocked: LockFailure) -> str:
     """Return the recovery advice that ends the error message for a registry lock failure (FLD-02 to FLD-06)."""
     blocker = blocked.blocker or blocked.holder
     if blocked.kind is LockFailureKind.UNPASSABLE:
-        return f"If its holder is dead, remove {home.lock} by hand and retry."
+        return f"If its holder is dead, remove {home.lock_path} by hand and retry."
     if blocked.kind is not LockFailureKind.HELD or blocker is None:
         return "Retry."
     host = blocker.name
-    if blocker.has_no_proof_fields:
+    if blocker.has_no_identity_fields:
         return (
             f"No box can prove {host} pid {blocker.pid} dead (its record has no proof fields): "
-            f"if it is, remove {home.lock} by hand."
+            f"if it is, remove {home.lock_path} by hand."
         )
     if blocked.proof is ProcessLiveness.NAMESPACE:
         where, ended = f"{host} in its pid namespace", "nothing will run there again"
@@ -77,7 +83,7 @@ def recovery_advice(home: CommHome, blocked: LockFailure) -> str:
         return f"If it is dead, run any comm command on {host}."
     return (
         f"If it is dead: run any comm command on {where}, or, if {ended} or a comm command there says it cannot "
-        f"prove a death, remove {home.lock} by hand."
+        f"prove a death, remove {home.lock_path} by hand."
     )
 
 
@@ -88,7 +94,7 @@ def describe_invalid_marker(content: LockFileContent) -> str:
     return "cannot be proved anywhere: the marker names nobody, so no reclaim can pass it"
 
 
-def failure_for_invalid_marker(
+def build_invalid_marker_failure(
     content: LockFileContent, marker: str, holder: ProcessRecord, stale_reason: str
 ) -> LockFailure:
     """Return the failure for a stale lock that cannot be removed because a reclaim marker file is unreadable."""
@@ -108,7 +114,7 @@ def failure_for_invalid_marker(
     )
 
 
-def failure_for_invalid_lock(content: LockFileContent) -> LockFailure:
+def build_invalid_lock_failure(content: LockFileContent) -> LockFailure:
     """Return the failure for a lock file that does not say which process holds it."""
     if content.state is LockFileState.FREE:
         return LockFailure(LockFailureKind.NOT_TAKEN, RELEASED)

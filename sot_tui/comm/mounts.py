@@ -65,16 +65,16 @@ def parse_mountinfo(text: bytes) -> tuple[Mount, ...]:
         fields, rest = head.split(b" "), tail.split(b" ")
         if not separator or len(fields) < 6 or len(rest) < 3:
             continue
-        options = _decode_field(fields[5]).split(",") + _decode_field(rest[2]).split(",")
+        options = _unescape_mountinfo_field(fields[5]).split(",") + _unescape_mountinfo_field(rest[2]).split(",")
         mounts.append(
             Mount(
-                _decode_field(fields[0]),
-                _decode_field(fields[1]),
-                _decode_field(fields[4]),
-                _decode_field(rest[0]),
-                _decode_field(rest[1]),
+                _unescape_mountinfo_field(fields[0]),
+                _unescape_mountinfo_field(fields[1]),
+                _unescape_mountinfo_field(fields[4]),
+                _unescape_mountinfo_field(rest[0]),
+                _unescape_mountinfo_field(rest[1]),
                 frozenset(options),
-                _decode_field(fields[2]),
+                _unescape_mountinfo_field(fields[2]),
             )
         )
     return tuple(mounts)
@@ -105,12 +105,12 @@ def find_mount(path: str, mounts: tuple[Mount, ...]) -> Mount | None:
     return current
 
 
-def home_mount(home: CommHome) -> Mount | None:
+def find_comm_home_mount(home: CommHome) -> Mount | None:
     """Return the mount that holds the comm home (Linux only), or None if it cannot be determined."""
-    return mount_for_path(home, home.path)
+    return find_mount_for_path_cached(home, home.path)
 
 
-def mount_for_path(home: CommHome, path: str) -> Mount | None:
+def find_mount_for_path_cached(home: CommHome, path: str) -> Mount | None:
     """Return the mount that holds `path` (Linux only), or None if it cannot be determined.
 
     This is called for every message sent, so the result is cached while the mount table and the folder's device and
@@ -139,18 +139,18 @@ _MOUNT_CACHE_SIZE = 8
 _mount_cache: dict[str, tuple[bytes, int, int, Mount | None]] = {}
 
 
-def home_reads_are_never_stale(home: CommHome) -> bool:
+def comm_home_guarantees_fresh_reads(home: CommHome) -> bool:
     """Return whether reads from the message folder are never stale, which is required to prove a lock holder dead."""
     if sys.platform != "linux":
         try:
             return home.disk.is_on_local_mount(home.path)
         except OSError:
             return False
-    mount = home_mount(home)
-    return mount is not None and mount_reads_are_never_stale(mount)
+    mount = find_comm_home_mount(home)
+    return mount is not None and mount_guarantees_fresh_reads(mount)
 
 
-def mount_reads_are_never_stale(mount: Mount) -> bool:
+def mount_guarantees_fresh_reads(mount: Mount) -> bool:
     """Return whether a mount's type guarantees fresh reads. nfs and nfs4 qualify only without `nocto`."""
     return mount.fs_type in FRESH_READ_TYPES or (mount.fs_type in NFS_TYPES and "nocto" not in mount.options)
 
@@ -172,7 +172,7 @@ def identify_lock_manager(home: CommHome) -> str:
     """
     machine = home.procs.machine_id()
     if sys.platform == "linux":
-        mount = mount_for_path(home, home.inboxes)
+        mount = find_mount_for_path_cached(home, home.inbox_folder)
         if mount is not None and mount.fs_type == "nfs4" and has_server_side_locks(mount):
             return NFS_MANAGER + mount.source
         if mount is not None and mount.fs_type in _LOCAL_DISK_TYPES and machine != UNREADABLE_FIELD:
@@ -183,13 +183,13 @@ def identify_lock_manager(home: CommHome) -> str:
 def read_lock_manager_record(home: CommHome) -> LockManagerRecord | None:
     """Read the hub's `inbox-lock-manager` file. Returns None if it is missing, and raises OSError if unreadable."""
     try:
-        lines = os.fsdecode(home.disk.read_up_to(home.lock_manager, _MAX_RECORD_BYTES)).split("\n")
+        lines = os.fsdecode(home.disk.read_up_to(home.lock_manager_file_path, _MAX_RECORD_BYTES)).split("\n")
     except FileNotFoundError:
         return None
     return LockManagerRecord(lines[0], lines[1] if len(lines) > 1 else "")
 
 
-def lock_manager_for_append(home: CommHome, *, daemon: bool = False) -> str | None:
+def get_lock_manager_if_append_allowed(home: CommHome, *, daemon: bool = False) -> str | None:
     """Return this machine's file locking system (lock manager) if it may write to inboxes directly, else None.
 
     It may write only if line 1 of the `inbox-lock-manager` file names the same lock manager. The bare name `none` never
@@ -205,7 +205,7 @@ def lock_manager_for_append(home: CommHome, *, daemon: bool = False) -> str | No
     return own_manager if record is not None and record.manager == own_manager != NO_MANAGER else None
 
 
-class LockManagerCheck(NamedTuple):
+class LockManagerCheckResult(NamedTuple):
     """The result of a daemon's startup check of the `inbox-lock-manager` file."""
 
     manager: str
@@ -214,7 +214,7 @@ class LockManagerCheck(NamedTuple):
     """A message for the log and the screen if mail cannot be filed on this machine, otherwise ""."""
 
 
-def record_lock_manager(home: CommHome, *, named_hub: bool) -> LockManagerCheck:
+def record_lock_manager(home: CommHome, *, named_hub: bool) -> LockManagerCheckResult:
     """Record this machine's file locking system in `inbox-lock-manager`, if this is the main machine (hub).
 
     Called when the engine starts; the inbox folder must exist. `named_hub` is true if there is no list of machines
@@ -223,14 +223,15 @@ def record_lock_manager(home: CommHome, *, named_hub: bool) -> LockManagerCheck:
     """
     own_manager = identify_lock_manager(home)
     if not (named_hub or is_on_local_disk(home)):
-        return LockManagerCheck(own_manager, "")
+        return LockManagerCheckResult(own_manager, "")
     if own_manager == NO_MANAGER:
-        return LockManagerCheck(own_manager, format_no_machine_id_error(home))
+        return LockManagerCheckResult(own_manager, format_no_machine_id_error(home))
     try:
-        return LockManagerCheck(own_manager, _ensure_lock_manager_file(home, own_manager))
+        return LockManagerCheckResult(own_manager, _ensure_lock_manager_file(home, own_manager))
     except OSError as error:
-        return LockManagerCheck(
-            own_manager, f"the inbox lock record at {home.lock_manager} could not be written: {error.strerror}"
+        return LockManagerCheckResult(
+            own_manager,
+            f"the inbox lock record at {home.lock_manager_file_path} could not be written: {error.strerror}",
         )
 
 
@@ -247,7 +248,7 @@ def is_on_local_disk(home: CommHome) -> bool:
 def format_no_machine_id_error(home: CommHome) -> str:
     """Return the error message for a main machine (hub) that cannot deliver messages because it has no machine id."""
     return (
-        f"this hub has no machine id, so it cannot own the inbox lock record at {home.lock_manager}: "
+        f"this hub has no machine id, so it cannot own the inbox lock record at {home.lock_manager_file_path}: "
         "give this machine a machine id (/etc/machine-id on Linux), then restart the daemon"
     )
 
@@ -257,7 +258,8 @@ def format_lock_manager_conflict(home: CommHome, record: LockManagerRecord, own_
     writer = f"machine {record.writer}" if record.writer else "an unknown machine"
     return (
         f"the inbox lock record names {record.manager}, written by {writer}, a different lock manager from this "
-        f"hub's {own_manager}: stop every daemon on this comm folder, delete {home.lock_manager}, then start the hub"
+        f"hub's {own_manager}: stop every daemon on this comm folder, delete "
+        f"{home.lock_manager_file_path}, then start the hub"
     )
 
 
@@ -266,7 +268,7 @@ def format_lock_manager_mismatch(home: CommHome, record: LockManagerRecord | Non
     if own_manager == NO_MANAGER:
         return format_no_machine_id_error(home)
     if record is None:
-        return f"no inbox lock record at {home.lock_manager}: restart this daemon to write it"
+        return f"no inbox lock record at {home.lock_manager_file_path}: restart this daemon to write it"
     if record.writer and record.writer == _own_machine_id(home):
         return (
             f"this hub's inbox lock is now {own_manager} but its record says {record.manager}: restart this daemon to "
@@ -292,23 +294,22 @@ def _ensure_lock_manager_file(home: CommHome, own_manager: str) -> str:
             return ""
         else:
             return format_lock_manager_conflict(home, record, own_manager)
-    return f"the inbox lock record at {home.lock_manager} comes and goes; restart this daemon"
+    return f"the inbox lock record at {home.lock_manager_file_path} comes and goes; restart this daemon"
 
 
 def _write_lock_manager_file(home: CommHome, own_manager: str, *, replace: bool) -> bool:
     """Write and flush `inbox-lock-manager`. Return False if `replace` is off and another daemon created it first."""
     disk = home.disk
-    temp_path = (
-        f"{home.path}/.inbox-lock-manager.{home.procs.machine_id()}.{home.procs.pid()}.{home.procs.next_serial()}"
-    )
+    suffix = f"{home.procs.machine_id()}.{home.procs.pid()}.{home.procs.next_temp_file_number()}"
+    temp_path = f"{home.path}/.inbox-lock-manager.{suffix}"
     try:
         disk.write_new_file(
             temp_path, os.fsencode("".join(f"{line}\n" for line in (own_manager, _own_machine_id(home)) if line))
         )
         if replace:
-            disk.rename(temp_path, home.lock_manager)
+            disk.rename(temp_path, home.lock_manager_file_path)
             return True
-        disk.link(temp_path, home.lock_manager)
+        disk.link(temp_path, home.lock_manager_file_path)
     except FileExistsError:
         return False
     finally:
@@ -332,6 +333,6 @@ def _mount_point_contains(point: str, path: str) -> bool:
     return point in {"/", path} or path.startswith(point + "/")
 
 
-def _decode_field(field: bytes) -> str:
+def _unescape_mountinfo_field(field: bytes) -> str:
     """Decode the octal escapes (space, tab, newline, backslash) in a mountinfo field."""
     return os.fsdecode(_ESCAPE.sub(lambda match: bytes([int(match[1], 8) & 0xFF]), field))

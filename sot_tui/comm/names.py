@@ -51,7 +51,7 @@ def format_invalid_handle_error(text: str) -> str:
     return f"not a handle: {json.dumps(text, ensure_ascii=False)}"
 
 
-def declared_host(environ: Mapping[str, str], procs: ProcessInfo) -> str:
+def get_configured_host_name(environ: Mapping[str, str], procs: ProcessInfo) -> str:
     """Return this machine's declared host name: `$SOT_SELF_HOST` as written, or the stored machine name in lower case.
 
     Raises UsageError if the variable cannot be part of a file name, and RefusedError if the machine has no name.
@@ -67,7 +67,7 @@ def declared_host(environ: Mapping[str, str], procs: ProcessInfo) -> str:
     return name
 
 
-def raw_host_name(environ: Mapping[str, str], procs: ProcessInfo) -> str:
+def get_case_preserved_host_name(environ: Mapping[str, str], procs: ProcessInfo) -> str:
     """Return the machine's short name, case preserved, for addresses (handles) and legacy identity file names."""
     return environ.get("SOT_COMM_TEST_HOST", "") or machine_name.get_stable_machine_name(environ, procs)
 
@@ -92,7 +92,7 @@ def short_name_hash(text: str) -> str:
     return hashlib.sha256(os.fsencode(text)).hexdigest()[:HASH_DIGITS]
 
 
-def host_suffix(host: str) -> str:
+def build_handle_host_suffix(host: str) -> str:
     """Return the host part of an agent's address: the sanitized host name, plus a hash if sanitizing changed it."""
     sanitized = sanitize_name(host, HOST_LIMIT)
     return sanitized if sanitized == host else f"{sanitized}-{short_name_hash(host)}"
@@ -107,19 +107,19 @@ def derive_handle(root: str, host: str, tier: int) -> str:
     """
     base = sanitize_name(os.path.basename(root), BASE_LIMIT)
     if tier == 1:
-        return f"{base}-{host_suffix(host)}"
+        return f"{base}-{build_handle_host_suffix(host)}"
     qualifier = (
         sanitize_name(os.path.basename(os.path.dirname(root)), BASE_LIMIT) if tier == 2 else short_name_hash(root)
     )
-    return f"{base}-{qualifier}-{host_suffix(host)}"
+    return f"{base}-{qualifier}-{build_handle_host_suffix(host)}"
 
 
-def operator_handle(host: str, configured: str) -> str:
+def resolve_operator_handle(host: str, configured: str) -> str:
     """Return the user's own address (handle): the `configured` one, or `operator-<host>` by default.
 
     Raises RefusedError if the configured value is not a valid handle.
     """
-    handle = user_input.parse_handle(configured) or f"operator-{host_suffix(host)}"
+    handle = user_input.parse_handle(configured) or f"operator-{build_handle_host_suffix(host)}"
     if not is_file_safe_handle(handle):
         raise RefusedError(f"the configured operator is no handle: {configured!r}")
     return handle

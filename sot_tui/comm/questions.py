@@ -81,7 +81,7 @@ class QuestionReply(NamedTuple):
 
 def parse_question(line: bytes, handle: str) -> MailQuestion | None:
     """Parse an inbox line as a question for `handle`. Return None if it is not one."""
-    frame = frames.parse_line(line) if frames.is_mail_for(line, handle) else None
+    frame = frames.parse_inbox_line(line) if frames.is_message_addressed_to(line, handle) else None
     head = frame and re.match(rf"\[question ({ID_PATTERN})((?:{_CHOICE}){{0,{MAX_CHOICES}}})\] ", frame.msg)
     if not (frame and head and names.is_file_safe_handle(frame.sender)):
         return None
@@ -107,7 +107,7 @@ def find_reply(home: CommHome, question: MailQuestion) -> QuestionReply | None:
     """
     by_kind = {}
     for entry in _search_inbox_newest_first(home, question.asker, question.id.encode()):
-        frame = frames.parse_line(entry.line)
+        frame = frames.parse_inbox_line(entry.line)
         head = frame and re.match(rf"\[({ANSWER}|{UNANSWERED}) {question.id}( [1-9])?\] ", frame.msg)
         if frame and head and (frame.sender, frame.to) == (question.to, question.asker):
             by_kind[head[1]] = QuestionReply(

@@ -11,24 +11,24 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
-from sot_tui.base.clock import format_timestamp, is_live_timestamp, read_env_seconds
+from sot_tui.base.clock import format_timestamp, is_last_seen_recent, read_env_seconds
 from sot_tui.base.disk import create_temp_file
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.race_points import reach_race_point
+from sot_tui.base.race_points import notify_race_point_listener
 from sot_tui.comm.lock_files import unlink_quietly
 from sot_tui.comm.registry_json import (
     Registry as Registry,
     RegistryEntries as RegistryEntries,
-    parse as parse,
-    serialize,
+    parse_registry as parse_registry,
+    serialize_registry,
 )
 from sot_tui.comm.registry_lock import (
     HeldRegistryLock,
     LockNotAcquired,
-    RegistryTimeout as RegistryTimeout,
-    acquire,
-    is_still_held,
-    release,
+    RegistryLockTimeout as RegistryLockTimeout,
+    acquire_registry_lock,
+    is_lock_still_held,
+    release_registry_lock,
 )
 
 if TYPE_CHECKING:
@@ -78,7 +78,7 @@ class RegistryWriteFailed(NamedTuple):
         return self.message.startswith("ERROR: ")
 
 
-def read_bytes(home: CommHome) -> bytes | RegistryReadFailed:
+def read_registry_bytes(home: CommHome) -> bytes | RegistryReadFailed:
     """Return the registry's bytes, retrying after a failed or empty read.
 
     Another host's rename can make a read fail after its open succeeded (ESTALE). The partial data is then discarded,
@@ -96,43 +96,45 @@ def read_bytes(home: CommHome) -> bytes | RegistryReadFailed:
     return result
 
 
-def read(home: CommHome) -> Registry | RegistryReadFailed:
+def read_registry(home: CommHome) -> Registry | RegistryReadFailed:
     """Read and parse the registry. A parse error is not retried (WRI-15)."""
-    data = read_bytes(home)
+    data = read_registry_bytes(home)
     if isinstance(data, RegistryReadFailed):
         return data
-    return parse(data) or RegistryReadFailed(missing=False, why="it is not one JSON document with an object .agents")
+    return parse_registry(data) or RegistryReadFailed(
+        missing=False, why="it is not one JSON document with an object .agents"
+    )
 
 
-def update(
-    home: CommHome, change: Callable[[Registry], bool], wait: RegistryTimeout
+def update_registry(
+    home: CommHome, change: Callable[[Registry], bool], wait: RegistryLockTimeout
 ) -> RegistryWritten | RegistryWriteFailed:
     """Update the registry under its lock.
 
     `change` modifies the current registry in place, and returns False if there is nothing to write. Raises UsageError
     if `SOT_LOCK_WAIT_SECS` is invalid.
     """
-    lock = acquire(home, wait)
+    lock = acquire_registry_lock(home, wait)
     if isinstance(lock, LockNotAcquired):
         return RegistryWriteFailed(f"ERROR: {lock.message}")
     try:
-        return update_while_locked(home, lock, change)
+        return update_registry_while_locked(home, lock, change)
     finally:
-        release(home, lock)
+        release_registry_lock(home, lock)
 
 
-def update_while_locked(
+def update_registry_while_locked(
     home: CommHome, lock: HeldRegistryLock, change: Callable[[Registry], bool]
 ) -> RegistryWritten | RegistryWriteFailed:
     """Like `update`, for a caller that already holds the registry lock."""
-    registry = read(home)
+    registry = read_registry(home)
     if isinstance(registry, RegistryReadFailed):
         return RegistryWriteFailed(NOT_WRITTEN)
-    reach_race_point("registry.read")
+    notify_race_point_listener("registry.read")
     if not change(registry):
         return RegistryWritten(registry)
     try:
-        data = serialize(registry)
+        data = serialize_registry(registry)
     except (ValueError, RecursionError):  # it contains a value that JSON cannot represent
         return RegistryWriteFailed(NOT_WRITTEN)
     failure = _write_atomically(home, lock, data)
@@ -147,14 +149,14 @@ def liveness_timeout() -> float:
     return read_env_seconds(os.environ, "COMM_LIVE_SECS", LIVE_SECS)
 
 
-def is_live(entry: object, now: float, secs: float | None = None) -> bool:
+def is_entry_recently_seen(entry: object, now: float, secs: float | None = None) -> bool:
     """Return whether a registry entry's `last_seen` is recent enough for it to count as live."""
     last_seen = entry.get("last_seen") if isinstance(entry, dict) else None
-    return is_live_timestamp(last_seen, now, liveness_timeout() if secs is None else secs)
+    return is_last_seen_recent(last_seen, now, liveness_timeout() if secs is None else secs)
 
 
 def update_last_seen(
-    home: CommHome, handle: str, wait: RegistryTimeout = RegistryTimeout.TOUCH
+    home: CommHome, handle: str, wait: RegistryLockTimeout = RegistryLockTimeout.TOUCH
 ) -> RegistryWritten | RegistryWriteFailed:
     """Set a registered agent's `last_seen` to now. A failure is harmless, so commands do not report it."""
 
@@ -165,10 +167,10 @@ def update_last_seen(
         entry["last_seen"] = format_timestamp(home.clock.now())
         return True
 
-    return update(home, set_last_seen, wait)
+    return update_registry(home, set_last_seen, wait)
 
 
-def clear_done(home: CommHome, handle: str, own_host: str) -> RegistryWritten | RegistryWriteFailed | None:
+def clear_done_flag(home: CommHome, handle: str, own_host: str) -> RegistryWritten | RegistryWriteFailed | None:
     """Clear an agent's `done` flag after the user has viewed it. Return None if there was nothing to clear.
 
     Only entries of this host are changed. A `done` state becomes `idle`, and other keys are untouched. The lock is
@@ -177,7 +179,7 @@ def clear_done(home: CommHome, handle: str, own_host: str) -> RegistryWritten | 
     was_done: list[bool] = []
 
     def remove_done(registry: Registry) -> bool:
-        entry = _find_local_done_entry(registry, handle, own_host)
+        entry = _find_local_entry_with_done_flag(registry, handle, own_host)
         was_done.append(entry is not None)
         if entry is None:
             return False
@@ -186,14 +188,14 @@ def clear_done(home: CommHome, handle: str, own_host: str) -> RegistryWritten | 
             entry["state"] = "idle"
         return True
 
-    snapshot = read(home)
-    if isinstance(snapshot, RegistryReadFailed) or _find_local_done_entry(snapshot, handle, own_host) is None:
+    snapshot = read_registry(home)
+    if isinstance(snapshot, RegistryReadFailed) or _find_local_entry_with_done_flag(snapshot, handle, own_host) is None:
         return None
-    result = update(home, remove_done, RegistryTimeout.TOUCH)
+    result = update_registry(home, remove_done, RegistryLockTimeout.TOUCH)
     return None if was_done == [False] else result
 
 
-def belongs_to_host(entry: Mapping[str, Any], host: str) -> bool:
+def entry_belongs_to_host(entry: Mapping[str, Any], host: str) -> bool:
     """Return whether a registry entry belongs to `host`, ignoring case. An entry without a host matches none."""
     entry_host = entry.get("host")
     return isinstance(entry_host, str) and entry_host.lower() == host.lower()
@@ -209,30 +211,30 @@ def remove_row_entries(registry: Registry, row: str, handle: str, own_host: str 
         name
         for name, entry in registry.agents.items()
         if isinstance(entry, dict)
-        and _belongs_to_row(entry, name, row, handle)
-        and (own_host is None or belongs_to_host(entry, own_host))
+        and _entry_belongs_to_row(entry, name, row, handle)
+        and (own_host is None or entry_belongs_to_host(entry, own_host))
     ]
     for name in removed:
         del registry.agents[name]
     return bool(removed)
 
 
-def _belongs_to_row(entry: dict[str, Any], name: str, row: str, handle: str) -> bool:
+def _entry_belongs_to_row(entry: dict[str, Any], name: str, row: str, handle: str) -> bool:
     return entry.get("workspace_id") == row or (name == handle and not entry.get("workspace_id"))
 
 
-def _find_local_done_entry(registry: Registry, handle: str, own_host: str) -> dict[str, Any] | None:
+def _find_local_entry_with_done_flag(registry: Registry, handle: str, own_host: str) -> dict[str, Any] | None:
     """Return the address's entry if it belongs to this host and has the `done` flag."""
     entry = registry.entry(handle)
     if entry is None or "done" not in entry:
         return None
-    return entry if belongs_to_host(entry, own_host) else None
+    return entry if entry_belongs_to_host(entry, own_host) else None
 
 
 def _read_registry_once(home: CommHome) -> bytes | RegistryReadFailed:
     disk = home.disk
     try:
-        descriptor = disk.open(home.registry, os.O_RDONLY)
+        descriptor = disk.open(home.registry_path, os.O_RDONLY)
     except FileNotFoundError:
         return RegistryReadFailed(missing=True, why="there is no registry.json")
     except OSError as error:
@@ -257,7 +259,7 @@ def _write_atomically(home: CommHome, lock: HeldRegistryLock, data: bytes) -> st
     The lock is checked again before the rename. If this process was frozen and the user removed its lock meanwhile, its
     stale data must not overwrite the next holder's.
     """
-    disk, temp = home.disk, f"{home.registry}.tmp"
+    disk, temp = home.disk, f"{home.registry_path}.tmp"
     try:
         descriptor = create_temp_file(disk, temp)
     except OSError:
@@ -270,18 +272,18 @@ def _write_atomically(home: CommHome, lock: HeldRegistryLock, data: bytes) -> st
             disk.flush(descriptor)
         finally:
             disk.close(descriptor)
-        reach_race_point("registry.flushed")
+        notify_race_point_listener("registry.flushed")
         failure = "FAILED: the registry update could not be renamed into place ({}), so nothing was written"
-        if not is_still_held(home, lock):
+        if not is_lock_still_held(home, lock):
             unlink_quietly(home, temp)
             return NOT_WRITTEN
-        disk.rename(temp, home.registry)
+        disk.rename(temp, home.registry_path)
     except OSError as error:
         if _registry_file_equals(home, data):
             return ""
         unlink_quietly(home, temp)
         return failure.format(_describe_error(error))
-    reach_race_point("registry.renamed")
+    notify_race_point_listener("registry.renamed")
     return ""
 
 

@@ -107,7 +107,7 @@ class RegistryEntries(_Entries):
 
 
 class Registry(NamedTuple):
-    """A parsed registry. `registry.update` writes back any changes made to `document`."""
+    """A parsed registry. `registry.update_registry` writes back any changes made to `document`."""
 
     document: dict[str, Any]
     """The top-level JSON object. `agents` maps each handle to its entry."""
@@ -148,7 +148,7 @@ _cached_parts = _SplitRegistryJson(b"", {}, {}, {})
 """The registry last read or written, cached because the next read usually finds the same bytes."""
 
 
-def parse(data: bytes) -> Registry | None:
+def parse_registry(data: bytes) -> Registry | None:
     """Return the registry in `data`, or None unless it is a single JSON document whose `agents` is an object."""
     global _cached_parts  # noqa: PLW0603  (replaced in one assignment, so it is thread-safe)
     cached, values = _cached_parts, None
@@ -167,7 +167,7 @@ def parse(data: bytes) -> Registry | None:
     return Registry(document)
 
 
-def serialize(registry: Registry) -> bytes:
+def serialize_registry(registry: Registry) -> bytes:
     """Serialize a registry with one line per top-level key and per entry, and a final newline.
 
     Raises TypeError or ValueError if the document is not a valid registry, which is a bug in the caller.
@@ -194,7 +194,7 @@ def serialize(registry: Registry) -> bytes:
     if "agents" not in top:
         raise TypeError("a registry has agents")
     data = ("{\n  " + ",\n  ".join(lines) + "\n}\n").encode()
-    _cached_parts = _SplitRegistryJson(data, top, _immutable_top_level_values(registry.document), members)
+    _cached_parts = _SplitRegistryJson(data, top, _select_top_level_scalars(registry.document), members)
     return data
 
 
@@ -227,10 +227,10 @@ def _split_registry_json(data: bytes, known: Mapping[str, str]) -> tuple[_SplitR
             raise ValueError("a comma before the end")
     if not text.startswith("}", offset) or not _END.match(text, offset + 1) or top.get("agents") != "":
         raise ValueError("not one document with an object .agents")
-    return _SplitRegistryJson(data, top, _immutable_top_level_values(others), members), values
+    return _SplitRegistryJson(data, top, _select_top_level_scalars(others), members), values
 
 
-def _immutable_top_level_values(document: Mapping[str, Any]) -> dict[str, Any]:
+def _select_top_level_scalars(document: Mapping[str, Any]) -> dict[str, Any]:
     """Return the top-level values that are immutable and can therefore be shared between callers."""
     return {key: value for key, value in document.items() if isinstance(value, str | int | float | None)}
 

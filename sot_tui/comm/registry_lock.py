@@ -16,16 +16,16 @@ from enum import Enum
 from sot_tui.base.clock import read_env_seconds
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.process_proof import ProcessLiveness, ProcessRecord, check_process_liveness, is_current_process
-from sot_tui.base.race_points import reach_race_point
+from sot_tui.base.race_points import notify_race_point_listener
 from sot_tui.comm.lock_files import (
     LockFileContent,
     LockFileState,
     create_lock_by_hard_link,
-    file_identity,
     format_os_error,
-    lock_age,
-    own_lock_identity,
+    get_own_lock_holder_identity,
+    read_file_fingerprint,
     read_lock_file,
+    read_registry_lock_age,
     reclaim_marker_path,
     unlink_quietly,
 )
@@ -33,17 +33,17 @@ from sot_tui.comm.lock_messages import (
     RELEASED,
     LockFailure,
     LockFailureKind,
-    failure_for_invalid_lock,
-    failure_for_invalid_marker,
+    build_invalid_lock_failure,
+    build_invalid_marker_failure,
+    format_advice_for_failed_lock_clear,
     format_lock_failure,
-    lock_clear_failure_advice,
 )
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
 
 
-class RegistryTimeout(Enum):
+class RegistryLockTimeout(Enum):
     """The timeouts for acquiring the registry lock, in seconds, by kind of caller (BND-02 to BND-05)."""
 
     RULED = 10.0
@@ -56,7 +56,7 @@ class RegistryTimeout(Enum):
     @property
     def seconds(self) -> float:
         """The timeout in seconds. Raises UsageError if `SOT_LOCK_WAIT_SECS` is invalid."""
-        if self is RegistryTimeout.RULED:
+        if self is RegistryLockTimeout.RULED:
             return read_env_seconds(os.environ, "SOT_LOCK_WAIT_SECS", self.value)
         return float(self.value)
 
@@ -144,7 +144,7 @@ if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=_reset_mutex_after_fork)
 
 
-def acquire(home: CommHome, wait: RegistryTimeout) -> HeldRegistryLock | LockNotAcquired:
+def acquire_registry_lock(home: CommHome, wait: RegistryLockTimeout) -> HeldRegistryLock | LockNotAcquired:
     """Acquire the registry lock, reclaiming it from a dead holder if necessary, or return why that failed.
 
     At least one attempt, including its reclaim, is always made. Raises UsageError if `SOT_LOCK_WAIT_SECS` is invalid.
@@ -152,7 +152,7 @@ def acquire(home: CommHome, wait: RegistryTimeout) -> HeldRegistryLock | LockNot
     deadline = home.clock.monotonic() + wait.seconds
     if not _acquire_thread_mutex(home, deadline):
         return LockNotAcquired(
-            f"registry lock {home.lock} was not tried: another thread of this daemon held its turn past the bound"
+            f"registry lock {home.lock_path} was not tried: another thread of this daemon held its turn past the bound"
         )
     outcome: HeldRegistryLock | LockNotAcquired | None = None
     try:
@@ -175,7 +175,7 @@ def pop_evicted_lock_holders(thread: int = 0) -> list[ProcessRecord]:
     return [holder for _, holder in entries]
 
 
-def release(home: CommHome, held: HeldRegistryLock) -> None:
+def release_registry_lock(home: CommHome, held: HeldRegistryLock) -> None:
     """Remove the registry lock and release the thread mutex.
 
     If the user removed the lock and another process has taken it since, that process's lock is left alone. A failed
@@ -183,11 +183,11 @@ def release(home: CommHome, held: HeldRegistryLock) -> None:
     acquires the lock, or after it exits.
     """
     try:
-        if is_still_held(home, held):
-            unlink_quietly(home, home.lock)
+        if is_lock_still_held(home, held):
+            unlink_quietly(home, home.lock_path)
     finally:
         _thread_mutex.release()
-    reach_race_point("lock.released")
+    notify_race_point_listener("lock.released")
 
 
 def is_in_use_by_this_process() -> bool:
@@ -195,21 +195,21 @@ def is_in_use_by_this_process() -> bool:
     return _thread_mutex.locked()
 
 
-def is_still_held(home: CommHome, held: HeldRegistryLock) -> bool:
+def is_lock_still_held(home: CommHome, held: HeldRegistryLock) -> bool:
     """Return whether the lock file is still the one that this process acquired. True if the file is unreadable.
 
     The inode is compared, and also the mtime because inodes are reused quickly. If either differs, the result is
     whether the file still names this process as its holder.
     """
     try:
-        status = home.disk.stat(home.lock)
+        status = home.disk.stat(home.lock_path)
     except FileNotFoundError:
         return False
     except OSError:
         return True
     if held.identity == (status.st_dev, status.st_ino, status.st_mtime_ns):
         return True
-    content = read_lock_file(home, home.lock)
+    content = read_lock_file(home, home.lock_path)
     return content.state is LockFileState.UNREADABLE or content.record == held.record
 
 
@@ -217,11 +217,11 @@ def clear_stale_lock(home: CommHome) -> StaleLockCleared | LockAlreadyFree | Loc
     """Reclaim and remove the registry lock if this machine can prove its holder dead. No timeout applies."""
     if not _acquire_thread_mutex(home, home.clock.monotonic() + MUTEX_TIMEOUT_S):
         return LockNotCleared(
-            f"NOT cleared: registry lock {home.lock} was not tried: another thread of this daemon held its turn "
+            f"NOT cleared: registry lock {home.lock_path} was not tried: another thread of this daemon held its turn "
             "past the bound"
         )
     try:
-        return _clear_lock_holding_mutex(home)
+        return _clear_stale_lock_under_mutex(home)
     finally:
         _thread_mutex.release()
 
@@ -232,18 +232,18 @@ class _LockAcquirer:
     def __init__(self, home: CommHome, deadline: float) -> None:
         self.home = home
         self.deadline = deadline
-        self.identity = own_lock_identity(home)
+        self.identity = get_own_lock_holder_identity(home)
         self.own_record = self.identity.record
 
     def acquire(self) -> HeldRegistryLock | LockNotAcquired:
         """Retry until the lock is acquired or the deadline passes."""
         blocked: LockFailure | None = None
         while True:
-            link = create_lock_by_hard_link(self.home, self.identity, self.home.lock)
+            link = create_lock_by_hard_link(self.home, self.identity, self.home.lock_path)
             if link.created:
-                reach_race_point("lock.taken")
+                notify_race_point_listener("lock.taken")
                 return HeldRegistryLock(self.own_record, link.identity)
-            reach_race_point("lock.failed")
+            notify_race_point_listener("lock.failed")
             if blocked is None or not self._is_past_deadline():
                 if link.exists:
                     result = self._reclaim_and_acquire()
@@ -263,53 +263,53 @@ class _LockAcquirer:
 
     def _reclaim_and_acquire(self) -> HeldRegistryLock | LockFailure:
         """Reclaim a dead holder's lock and, as part of the same attempt, acquire it immediately."""
-        result = self.reclaim()
+        result = self.remove_lock_if_stale()
         if isinstance(result, LockFailure):
             return result
-        reach_race_point("lock.removed")
+        notify_race_point_listener("lock.removed")
         _unreported_reclaims.append((get_ident(), result.holder))
         del _unreported_reclaims[:-_MAX_UNREPORTED_RECLAIMS]
-        link = create_lock_by_hard_link(self.home, self.identity, self.home.lock)
+        link = create_lock_by_hard_link(self.home, self.identity, self.home.lock_path)
         if link.created:
-            reach_race_point("lock.taken")
+            notify_race_point_listener("lock.taken")
             return HeldRegistryLock(self.own_record, link.identity)
         if link.exists:
-            return self._failure_for_new_holder(read_lock_file(self.home, self.home.lock))
+            return self._build_new_holder_failure(read_lock_file(self.home, self.home.lock_path))
         return LockFailure(LockFailureKind.FAULT, link.error)
 
-    def reclaim(self) -> _LockRemoved | LockFailure:
+    def remove_lock_if_stale(self) -> _LockRemoved | LockFailure:
         """Remove the lock if its holder is proved dead or is this process.
 
         A reclaim marker file is created first, to claim the right to remove it.
         """
-        content = read_lock_file(self.home, self.home.lock)
+        content = read_lock_file(self.home, self.home.lock_path)
         holder = content.record
         if holder is None:
-            return failure_for_invalid_lock(content)
+            return build_invalid_lock_failure(content)
         is_ours = is_current_process(holder, self.own_record)
         if not is_ours:
             judgement = check_process_liveness(holder, self.own_record, self.home.procs.start_time)
-            if not judgement.dead:
+            if not judgement.is_dead:
                 return LockFailure(LockFailureKind.HELD, judgement.reason, holder, holder, judgement.liveness)
-        reach_race_point("lock.judged")
+        notify_race_point_listener("lock.judged")
         chain = self._create_reclaim_marker(holder, "a thread of this process left it" if is_ours else "it is dead")
         if isinstance(chain, LockFailure):
             return chain
-        reach_race_point("lock.marked")
+        notify_race_point_listener("lock.marked")
         self.home.clock.sleep(SETTLE_S)
-        reach_race_point("lock.settled")
-        content = read_lock_file(self.home, self.home.lock)
+        notify_race_point_listener("lock.settled")
+        content = read_lock_file(self.home, self.home.lock_path)
         if content.record == holder:
-            reach_race_point("lock.reread")
+            notify_race_point_listener("lock.reread")
             try:
-                self.home.disk.unlink(self.home.lock)
+                self.home.disk.unlink(self.home.lock_path)
             except FileNotFoundError:
                 pass  # NFS can report this for a retried unlink; continuing is safe, as a link replaces nothing
             except OSError as error:
                 why = f"{chain.stale_reason}, but the lock could not be removed ({format_os_error(error)})"
                 return LockFailure(LockFailureKind.HELD, why, holder, holder, None)
         elif content.state is not LockFileState.FREE:
-            return self._failure_for_new_holder(content)
+            return self._build_new_holder_failure(content)
         if chain.records == [self.own_record]:
             # This is the only marker that is ever removed (RCL-06). Remove it before acquiring the lock again, since a
             # holder that dies with a marker naming itself wedges the lock.
@@ -341,15 +341,15 @@ class _LockAcquirer:
                 vanished += 1  # its creator is alive and has removed it, so the name is free again
                 continue
             if content.record is None:
-                return failure_for_invalid_marker(content, marker, holder, stale_reason)
+                return build_invalid_marker_failure(content, marker, holder, stale_reason)
             if is_current_process(content.record, self.own_record):
                 return _ReclaimMarkerChain(visited, stale_reason)
             if content.record in visited:
-                named = content.record.line.rstrip("\n")
+                named = content.record.lock_file_line.rstrip("\n")
                 why = f"its reclaim marker {marker} names {named}, which its reclaim chain already holds, so no reclaim"
                 return LockFailure(LockFailureKind.UNPASSABLE, f"{why} can pass it", holder)
             judgement = check_process_liveness(content.record, self.own_record, self.home.procs.start_time)
-            if not judgement.dead:
+            if not judgement.is_dead:
                 who = f"{content.record.name} pid {content.record.pid}"
                 why = f"{stale_reason}, but its reclaim by {who} did not finish: {judgement.reason}"
                 return LockFailure(LockFailureKind.HELD, why, holder, content.record, judgement.liveness)
@@ -358,9 +358,9 @@ class _LockAcquirer:
                 why = f"{stale_reason}, but its reclaim chain was still being walked at the deadline"
                 return LockFailure(LockFailureKind.HELD, why, holder, content.record, judgement.liveness)
 
-    def _failure_for_new_holder(self, content: LockFileContent) -> LockFailure:
+    def _build_new_holder_failure(self, content: LockFileContent) -> LockFailure:
         if content.record is None:
-            return failure_for_invalid_lock(content)
+            return build_invalid_lock_failure(content)
         return LockFailure(
             LockFailureKind.HELD, "it took the lock during the reclaim", content.record, content.record, None
         )
@@ -372,9 +372,9 @@ class _LockAcquirer:
         """Build the failure result from the last attempt, rereading the lock in case its holder has changed."""
         home = self.home
         if blocked.kind is LockFailureKind.FAULT:
-            return LockNotAcquired(f"registry lock {home.lock} was not taken: {blocked.why}")
-        content = read_lock_file(home, home.lock)
-        age = lock_age(home)
+            return LockNotAcquired(f"registry lock {home.lock_path} was not taken: {blocked.why}")
+        content = read_lock_file(home, home.lock_path)
+        age = read_registry_lock_age(home)
         if content.state is LockFileState.FREE or age is None:
             return LockNotAcquired(format_lock_failure(home, blocked, None), blocked.holder)
         if content.record is not None and content.record != blocked.holder:
@@ -382,7 +382,7 @@ class _LockAcquirer:
                 LockFailureKind.HELD, "it took the lock just then", content.record, content.record, None
             )
         elif content.record is None and blocked.holder is not None:
-            blocked = failure_for_invalid_lock(content)
+            blocked = build_invalid_lock_failure(content)
         return LockNotAcquired(format_lock_failure(home, blocked, age), blocked.holder)
 
 
@@ -403,17 +403,17 @@ def _acquire_thread_mutex(home: CommHome, deadline: float) -> bool:
     return True
 
 
-def _clear_lock_holding_mutex(home: CommHome) -> StaleLockCleared | LockAlreadyFree | LockNotCleared:
+def _clear_stale_lock_under_mutex(home: CommHome) -> StaleLockCleared | LockAlreadyFree | LockNotCleared:
     acquirer = _LockAcquirer(home, float("inf"))
     deadline = home.clock.monotonic() + OTHER_RECLAIM_WAIT_S
-    first = read_lock_file(home, home.lock)
+    first = read_lock_file(home, home.lock_path)
     if first.state is LockFileState.FREE:
-        return LockAlreadyFree(f"registry lock {home.lock} is free")
+        return LockAlreadyFree(f"registry lock {home.lock_path} is free")
     while True:
-        result = acquirer.reclaim()
+        result = acquirer.remove_lock_if_stale()
         if isinstance(result, _LockRemoved):
             return StaleLockCleared(
-                f"cleared registry lock {home.lock}, held by {result.holder.name} pid {result.holder.pid}"
+                f"cleared registry lock {home.lock_path}, held by {result.holder.name} pid {result.holder.pid}"
             )
         other_is_reclaiming = result.proof is ProcessLiveness.RUNNING and result.blocker != result.holder
         if not other_is_reclaiming or home.clock.monotonic() >= deadline:
@@ -429,15 +429,16 @@ def _clear_lock_holding_mutex(home: CommHome) -> StaleLockCleared | LockAlreadyF
             "" if released or not result.holder else f"; {result.holder.name} pid {result.holder.pid} holds it now"
         )
         return StaleLockCleared(
-            f"registry lock {home.lock} was cleared by another writer{holder_note}", by_another=True
+            f"registry lock {home.lock_path} was cleared by another writer{holder_note}", by_another=True
         )
     if released:
-        return LockAlreadyFree(f"registry lock {home.lock} is free")
+        return LockAlreadyFree(f"registry lock {home.lock_path} is free")
     return LockNotCleared(
-        f"NOT cleared: registry lock {home.lock}: {result.why}. {lock_clear_failure_advice(home, result)}"
+        f"NOT cleared: registry lock {home.lock_path}: {result.why}. "
+        f"{format_advice_for_failed_lock_clear(home, result)}"
     )
 
 
 def _has_reclaim_marker(home: CommHome, record: ProcessRecord) -> bool:
     """Return whether a reclaim marker file exists for this lock holder, meaning that some process proved it dead."""
-    return file_identity(home, reclaim_marker_path(home, record)) is not None
+    return read_file_fingerprint(home, reclaim_marker_path(home, record)) is not None

@@ -43,7 +43,7 @@ def compute_fingerprint(home: CommHome, descriptor: int, cursor: bytes, end: int
 
 def load_cached_count(home: CommHome, handle: str, descriptor: int, cursor: bytes) -> CachedUnreadCount:
     """Return the cached count of an open inbox if it is still valid, otherwise an empty one."""
-    count = _cache.get(home.inbox(handle), CachedUnreadCount())
+    count = _cache.get(home.inbox_path(handle), CachedUnreadCount())
     return (
         count if count.fingerprint == compute_fingerprint(home, descriptor, cursor, count.end) else CachedUnreadCount()
     )
@@ -54,4 +54,4 @@ def store_cached_count(home: CommHome, handle: str, count: CachedUnreadCount) ->
     if len(_cache) >= _MAX_ENTRIES:
         _cache.clear()
     if count.fingerprint:
-        _cache[home.inbox(handle)] = count
+        _cache[home.inbox_path(handle)] = count

@@ -63,7 +63,7 @@ class TerminalViewer(Protocol):
 
     async def snapshot(self) -> TerminalSnapshot: ...
 
-    async def history(self, start: int, count: int) -> ScrollbackPage:
+    async def read_scrollback(self, start: int, count: int) -> ScrollbackPage:
         """Return `count` lines of the scrollback, beginning at `start`."""
         ...
 
@@ -79,11 +79,11 @@ class TerminalViewer(Protocol):
         """Call `closed` when the connection ends."""
         ...
 
-    async def keys(self, pressed: Iterable[KeyPress]) -> str:
+    async def send_keys(self, pressed: Iterable[KeyPress]) -> str:
         """Send keys; return the error, if any."""
         ...
 
-    async def mouse(self, mouse: MouseInput) -> str:
+    async def send_mouse_event(self, mouse: MouseInput) -> str:
         """Send a mouse event; return the error, if any."""
         ...
 
@@ -122,7 +122,7 @@ class EngineClient(Protocol):
         """Return the engine's current time, for computing ages."""
         ...
 
-    def listen(self, changed: Callable[[], None]) -> Callable[[], None]:
+    def subscribe_to_changes(self, changed: Callable[[], None]) -> Callable[[], None]:
         """Call `changed` after each visible change to the agents' state; return a function that unsubscribes."""
         ...
 

@@ -55,7 +55,7 @@ class CommandHandler(NamedTuple):
 HANDLERS: dict[type, CommandHandler] = {}
 
 
-def handles(
+def command_handler(
     command_type: type[C], *, log: EventTopic | None = None, rescan: bool = True
 ) -> Callable[[Callable[[CommandContext, C], Awaitable[T]]], Callable[[CommandContext, C], Awaitable[T]]]:
     """Return a decorator that registers a command's handler.
@@ -145,13 +145,13 @@ class CommandContext:
         handler = HANDLERS[type(command)]
         try:
             if command.needs_write_access() and self.core.fleet.stance is not EngineRole.HOST:
-                result = command.refused(self.core.fleet.stance_why)
+                result = command.build_refusal(self.core.fleet.stance_why)
             else:
                 result = await handler.run(self, command)
         except EngineUnavailable as error:
-            result = command.refused(error.message)
+            result = command.build_refusal(error.message)
         except RefusedError as error:
-            result = command.failed(error.message)
+            result = command.build_failure(error.message)
         finally:
             if handler.rescan:
                 self.core.rescan_requested.set()

@@ -56,12 +56,12 @@ class EngineCore:
 
     # -- fleet changes -------------------------------------------------------------------------------------------------
 
-    def listen(self, changed: Callable[[], None]) -> Callable[[], None]:
+    def subscribe_to_changes(self, changed: Callable[[], None]) -> Callable[[], None]:
         """Call `changed` after each visible change to the agents' state; return a function that unsubscribes."""
         self._listeners.append(changed)
         return lambda: self._listeners.remove(changed)
 
-    def update(self, **fields: object) -> None:
+    def update_fleet(self, **fields: object) -> None:
         """Replace fields of the state snapshot (fleet), and call the listeners if it changed. Mappings are copied."""
         self.apply_event(FleetFieldsUpdated(fields))
 
@@ -125,7 +125,7 @@ class EngineCore:
             message = f"the registry lock of {holder.name} pid {holder.pid} was cleared by {description}"
             self.apply_event(LogEvent(EventTopic.LOCK, message))
 
-    async def wait_for_operator_join(self) -> None:
+    async def wait_for_user_registration(self) -> None:
         """Wait until the user's own address has been registered, if that is in progress."""
         async with self.joining:
             pass

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base import paths, preload
 from sot_tui.base.errors import SotError
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.engine import event_log
 from sot_tui.engine.client import ReadEvents
 from sot_tui.engine.control import listener
@@ -62,7 +62,7 @@ def main(home: CommHome, socket: str = "", *, while_rows: bool = False, replace:
         finally:
             hosting.release()
     if error:
-        print(f"sotd: {sanitize(error)}", file=sys.stderr)  # noqa: T201  (the error message for the user)
+        print(f"sotd: {sanitize_line(error)}", file=sys.stderr)  # noqa: T201  (the error message for the user)
     return 1 if error else 0
 
 
@@ -75,7 +75,7 @@ def _replace_older_daemon(home: CommHome, hosting: HostLock) -> None:
     for signum in (signal.SIGTERM, signal.SIGKILL):
         if (
             old.process_kind != "daemon"
-            or not versions.is_older(old)
+            or not versions.is_engine_older_than_client(old)
             or daemon_lock.find_current_lock_holder(home, os.environ) != old
         ):
             return
@@ -98,7 +98,7 @@ def _acquire_daemon_lock(home: CommHome, hosting: HostLock) -> str:
         if role.role is EngineRole.READ_ONLY:
             return role.reason
         if home.clock.monotonic() >= deadline:
-            return f"{paths.state_root(os.environ)}: {role.reason}"
+            return f"{paths.daemon_state_folder(os.environ)}: {role.reason}"
         home.clock.sleep(PREDECESSOR_POLL_SECS)
 
 
@@ -119,7 +119,7 @@ async def _run_engine_until_signal(
         error = await _wait_until_listening(engine, stop)
         if not error and not stop.is_set():
             message = f"sotd: serving {hosting.path} for the message folder {home.path}"
-            print(sanitize(message), file=sys.stderr, flush=True)  # noqa: T201  (the startup message for the user)
+            print(sanitize_line(message), file=sys.stderr, flush=True)  # noqa: T201  (the startup message for the user)
             manager.notify("READY=1")
             watchers = [asyncio.create_task(_stop_when_lock_lost(hosting, stop), name="sotd-lock")]
             if while_rows:
@@ -128,7 +128,9 @@ async def _run_engine_until_signal(
             for task in watchers:
                 task.cancel()
             if not hosting.is_still_held():
-                error = f"{paths.daemon_lock(os.environ)} is gone or belongs to another daemon, so this daemon exits"
+                error = (
+                    f"{paths.daemon_lock_path(os.environ)} is gone or belongs to another daemon, so this daemon exits"
+                )
         manager.notify("STOPPING=1")
     await log.close(writing)
     return error
@@ -159,7 +161,7 @@ async def stop_when_idle(engine: Engine, stop: asyncio.Event, idle_secs: float =
 async def _wait_until_listening(engine: Engine, stop: asyncio.Event) -> str:
     """Wait until the control socket is listening. Return the error, or "" on success or after a signal."""
     changed = asyncio.Event()
-    unsubscribe = engine.listen(changed.set)
+    unsubscribe = engine.subscribe_to_changes(changed.set)
     try:
         while not stop.is_set():
             changed.clear()
@@ -210,7 +212,7 @@ class _DaemonLogWriter:
         self._disk = SingleThreadExecutor("sotd-log")
         self._changed = asyncio.Event()
         self._written = 0
-        engine.listen(self._changed.set)
+        engine.subscribe_to_changes(self._changed.set)
 
     async def write_event_log_forever(self) -> None:
         while True:
@@ -230,7 +232,7 @@ class _DaemonLogWriter:
         lines = (await self._engine.run_command(ReadEvents(self._written))).lines
         if not lines:
             return
-        path = paths.daemon_log(os.environ)
+        path = paths.daemon_log_path(os.environ)
         with suppress(SotError):  # a full disk: these lines are retried with the next ones
             await self._disk.run(lambda: event_log.append_to_log_file(self._home, path, lines))
             self._written = lines[-1].number

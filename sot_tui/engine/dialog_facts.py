@@ -17,8 +17,8 @@ from sot_tui.agents import catalog
 from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.text import MAX_LINE_CHARS
 from sot_tui.comm import facts, registry
-from sot_tui.comm.facts import StatusVerb
-from sot_tui.comm.registry_lock import RegistryTimeout
+from sot_tui.comm.facts import StatusSubcommand
+from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.fleet_events import LogEvent
 from sot_tui.fleet import registry_entry, state as rules
@@ -53,23 +53,28 @@ def find_unrecorded_dialog_changes(fleet: Fleet, waited: set[str]) -> dict[Agent
         if agent.fact not in {"floor", "dialog"}:
             continue
         evidence, row = rules.collect_state_evidence(fleet, agent), rules.find_terminal(fleet, agent)
-        report, is_screen_read = evidence.best_report, row is not None and catalog.get_agent_definition(row.agent).woken
+        report, is_screen_read = (
+            evidence.best_status_report,
+            row is not None and catalog.get_agent_definition(row.agent).woken,
+        )
         if report.is_blocked or evidence.screen.is_blocked:
             waited.add(agent.handle)
             if is_screen_read and agent.fact == "floor" and not evidence.ended:
-                missing[agent] = StatusUpdate(StatusVerb.DIALOG, (evidence.screen.says or report.says)[:MAX_LINE_CHARS])
+                missing[agent] = StatusUpdate(
+                    StatusSubcommand.DIALOG, (evidence.screen.says or report.says)[:MAX_LINE_CHARS]
+                )
         elif agent.fact == "dialog":
             newer = agent.handle in waited or report.since >= (parse_timestamp(agent.status_at) or 0.0)
             has_stopped = bool(report.state) and not report.unsure and newer
             if has_stopped or evidence.ended or evidence.link.gone or (is_screen_read and evidence.screen.source):
-                missing[agent] = StatusUpdate(StatusVerb.RESUMED)
+                missing[agent] = StatusUpdate(StatusSubcommand.RESUMED)
     return missing
 
 
-async def record_dialog_facts(core: EngineCore, mark_healthy: Callable[[], None]) -> None:
+async def record_dialog_changes_forever(core: EngineCore, mark_healthy: Callable[[], None]) -> None:
     """Record opened and closed dialogs in the registry whenever an agent's state changes, until cancelled."""
     changed, waited = asyncio.Event(), set[str]()
-    unsubscribe = core.listen(changed.set)
+    unsubscribe = core.subscribe_to_changes(changed.set)
     try:
         while True:
             changed.clear()
@@ -90,10 +95,10 @@ async def _write_status_to_registry(core: EngineCore, agent: Agent, fact: Status
         is_unchanged = (
             registry_entry.parse_agent(agent.handle, entry) == agent
         )  # otherwise a hook has updated the entry since
-        return facts.apply_status(entry, fact.verb, fact.text, "", now) if is_unchanged else None
+        return facts.apply_status_to_registry_entry(entry, fact.verb, fact.text, "", now) if is_unchanged else None
 
     await core.may_write.wait()
-    write = partial(entry_updates.edit_entry, core.home, agent.handle, None, edit, RegistryTimeout.TOUCH)
+    write = partial(entry_updates.edit_registry_entry, core.home, agent.handle, None, edit, RegistryLockTimeout.TOUCH)
     result = await core.write_registry("our own write (a dialog)", write)
     core.rescan_requested.set()
     if isinstance(result, registry.RegistryWriteFailed):

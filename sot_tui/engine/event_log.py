@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from sot_tui.base import log_file, paths
 from sot_tui.base.clock import format_age, format_timestamp
 from sot_tui.base.errors import UnreadableError
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.engine.client import (
     BroadcastResult,
     Command,
@@ -102,13 +102,13 @@ def _describe_lock_change(before: Fleet, after: Fleet) -> EventDescription | Non
         age = format_age(current.held_seconds(current.looked_at))
         verdict = current.verdict or current.phase.value
         return EventDescription(
-            EventTopic.LOCK, f"the registry lock is {current.status_word} for {age}{who}: {verdict}", good=False
+            EventTopic.LOCK, f"the registry lock is {current.status_label} for {age}{who}: {verdict}", good=False
         )
     if previous.is_stuck and not current.is_stuck:
         free = current.phase is LockPhase.FREE
         then = "is free again" if free else f"is held by {current.holder or 'someone else'} now"
-        by = f" by {previous.holder or 'an unknown holder'}" if previous.status_word == "held" else ""
-        return EventDescription(EventTopic.LOCK, f"the registry lock that was {previous.status_word}{by} {then}")
+        by = f" by {previous.holder or 'an unknown holder'}" if previous.status_label == "held" else ""
+        return EventDescription(EventTopic.LOCK, f"the registry lock that was {previous.status_label}{by} {then}")
     return None
 
 
@@ -170,12 +170,14 @@ class EventLogBuffer:
 
 def append_to_event_log(home: CommHome, environ: Mapping[str, str], lines: Iterable[EventLogEntry]) -> None:
     """Append lines to the event log file. Raises UnreadableError if they could not all be written."""
-    append_to_log_file(home, paths.events_log(environ), lines)
+    append_to_log_file(home, paths.events_log_path(environ), lines)
 
 
 def append_to_log_file(home: CommHome, path: str, lines: Iterable[EventLogEntry]) -> None:
     """Append lines to the log file at `path`. Raises UnreadableError if they could not all be written."""
-    data = "".join(f"{format_timestamp(line.at)} {line.what.value} {sanitize(line.text)}\n" for line in lines).encode()
+    data = "".join(
+        f"{format_timestamp(line.at)} {line.what.value} {sanitize_line(line.text)}\n" for line in lines
+    ).encode()
     try:
         log_file.append_with_rotation(home.disk, path, data)
     except OSError as error:

@@ -105,7 +105,7 @@ async def watch_folders(
 
     spellings: dict[str, list[str]] = {}
     for folder in folders:
-        spellings.setdefault(real_paths.resolve_as_stored(folder), []).append(folder)
+        spellings.setdefault(real_paths.realpath_with_on_disk_case(folder), []).append(folder)
 
     def to_watched_paths(path: str) -> list[str]:
         parent, name = os.path.split(path)

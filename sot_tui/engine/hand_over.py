@@ -128,7 +128,7 @@ class DaemonHandover:
             )
             return
         try:
-            self._daemon = restart.start(self._home, self._environ, command, arguments)
+            self._daemon = restart.start_daemon(self._home, self._environ, command, arguments)
         except OSError as error:
             self.exit_message = (
                 f"{self._status_text}, but without the daemon: sotd run could not be started: {error.strerror or error}"
@@ -136,7 +136,7 @@ class DaemonHandover:
 
     async def wait_for_daemon(self) -> None:
         """Wait for the new daemon to take over, and set the exit message. Call this after releasing the lock."""
-        daemon, log = self._daemon, paths.daemon_log(self._environ)
+        daemon, log = self._daemon, paths.daemon_log_path(self._environ)
         if daemon is None:
             return
         deadline = self._home.clock.monotonic() + DAEMON_START_SECS

@@ -94,7 +94,11 @@ async def watch_comm_home(
 
     Returns if a watched folder is replaced or the watcher ends. The caller should then start watching again.
     """
-    folders, mailboxes, started = (home.path, home.inboxes, home.cursors), mailboxes or MailboxChangeTracker(), False
+    folders, mailboxes, started = (
+        (home.path, home.inbox_folder, home.cursor_folder),
+        mailboxes or MailboxChangeTracker(),
+        False,
+    )
     folder_ids, local = await disk.run(
         lambda: (_get_folder_ids(folders), all(_is_on_local_disk(home, folder) for folder in folders))
     )
@@ -114,7 +118,7 @@ async def watch_comm_home(
                 if paths:
                     mailboxes.mark_changed(paths)
                     changed()
-                    if paths != {home.lock}:
+                    if paths != {home.lock_path}:
                         await asyncio.sleep(PAUSE_SECS)
                 if paths.intersection(folders) or await disk.run(lambda: _get_folder_ids(folders)) != folder_ids:
                     break
@@ -128,7 +132,7 @@ async def watch_comm_home(
 
 
 def _is_on_local_disk(home: CommHome, folder: str) -> bool:
-    mount = mounts.mount_for_path(home, folder)
+    mount = mounts.find_mount_for_path_cached(home, folder)
     return mount is not None and mount.fs_type in _LOCAL_KINDS
 
 

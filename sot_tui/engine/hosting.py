@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base import machine_name, paths, stored_format
 from sot_tui.base.errors import RefusedError, SotError
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.comm import names
 from sot_tui.engine.control import listener
 from sot_tui.engine.fleet_events import EngineRoleDecided
@@ -46,7 +46,7 @@ def get_read_only_reason(home: CommHome, *, requested: bool) -> str:
         return f"this dashboard was started by {verdict.agents[0]}, an agent, so it is read-only"
     if verdict.verdict is ancestry.CapsuleCheckResult.UNREAD:
         return "it is not clear who started this dashboard, so it is read-only"
-    reason = ancestry.non_user_reason(home, home.procs.pid())
+    reason = ancestry.explain_why_process_is_not_user(home, home.procs.pid())
     return f"this dashboard is read-only: {reason}" if reason else ""
 
 
@@ -100,7 +100,7 @@ class HostLock:
             except stored_format.NewerFormatError as error:
                 daemon_lock.release(self._home, lock)
                 return EngineRoleDecided(
-                    EngineRole.READ_ONLY, f"{paths.state_root(self._environ)} is left alone: {error.strerror}"
+                    EngineRole.READ_ONLY, f"{paths.daemon_state_folder(self._environ)} is left alone: {error.strerror}"
                 )
             except (OSError, UnicodeError):
                 pass  # a full disk must not keep the engine from starting; the next start tries again
@@ -125,7 +125,7 @@ class HostLock:
 
     def is_still_held(self) -> bool:
         """Return whether this process still holds the daemon lock. A lock whose file was deleted does not count."""
-        return self._held is not None and daemon_lock.is_still_valid(self._home, self._environ, self._held)
+        return self._held is not None and daemon_lock.is_lock_still_valid(self._home, self._environ, self._held)
 
     def release(self) -> None:
         """Release the daemon lock, so that another dashboard can take it."""
@@ -154,7 +154,7 @@ def _describe_other_daemon(home: CommHome, environ: Mapping[str, str], path: str
     Advice is added if that daemon uses a different mail folder (comm home).
     """
     try:
-        caller = wire.ClientIdentity(names.declared_host(environ, home.procs), "", "cli")
+        caller = wire.ClientIdentity(names.get_configured_host_name(environ, home.procs), "", "cli")
     except SotError:
         return f"another daemon serves {path}"
     answer = wire.send_request(home.clock, f"unix:{path}", caller, "version.query", {}, QUERY_SECS)
@@ -167,4 +167,4 @@ def _describe_other_daemon(home: CommHome, environ: Mapping[str, str], path: str
         message += (
             f" for the message folder {other_home} (give this one an XDG_STATE_HOME and an XDG_RUNTIME_DIR of its own)"
         )
-    return sanitize(message)
+    return sanitize_line(message)

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import registry
-from sot_tui.comm.registry_lock import RegistryTimeout
+from sot_tui.comm.registry_lock import RegistryLockTimeout
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -70,14 +70,14 @@ def update_last_seen(home: CommHome, handles: Sequence[str], host: str) -> str:
         changed = False
         for handle in handles:
             entry = contents.entry(handle)
-            if entry is not None and registry.belongs_to_host(entry, host):
+            if entry is not None and registry.entry_belongs_to_host(entry, host):
                 contents.agents[handle] = {**entry, "last_seen": now}
                 changed = True
         return changed
 
     if not handles:
         return ""
-    result = registry.update(home, change, RegistryTimeout.TOUCH)
+    result = registry.update_registry(home, change, RegistryLockTimeout.TOUCH)
     if not isinstance(result, registry.RegistryWriteFailed):
         return ""
     return f"{UPDATE_FAILED_WARNING} (handles: {', '.join(handles)}). {result.message}"

@@ -35,13 +35,13 @@ def get_user_identity(home: CommHome, environ: Mapping[str, str], configured_han
 
     Raises RefusedError if the configured name is not a valid address (handle).
     """
-    host = names.declared_host(environ, home.procs)
-    host_part = names.host_suffix(host)
+    host = names.get_configured_host_name(environ, home.procs)
+    host_part = names.build_handle_host_suffix(host)
     return UserMailIdentity(
-        names.operator_handle(host, configured_handle),
+        names.resolve_operator_handle(host, configured_handle),
         # Use the real path, so that the same folder reached through a symlink is the same project.
         PinnedIdentity(
-            f"{home.self_folder}/{operators.PREFIX}{host_part}.txt",
+            f"{home.identity_folder}/{operators.PREFIX}{host_part}.txt",
             identity.make_project(home.disk.real_path(home.path)),
         ),
     )
@@ -67,8 +67,8 @@ def remove_offline_address(
         return CommandOutcome(good=False, sentence=caller.refusal)
     if handle == operator.handle:
         return CommandOutcome(good=False, sentence="this is you; nothing was removed")
-    contents = registry.read(home)
-    if not isinstance(contents, registry.RegistryReadFailed) and registry.is_live(
+    contents = registry.read_registry(home)
+    if not isinstance(contents, registry.RegistryReadFailed) and registry.is_entry_recently_seen(
         contents.entry(handle), home.clock.now()
     ):
         return CommandOutcome(good=False, sentence=f"@{handle} is live again; nothing was removed")

@@ -100,11 +100,11 @@ class PushService:
         self._fleet, self._log_push, self._log_status = fleet, log_push, log_status
         self._tick_s, self._wedged_s = tick_s, wedged_s
         self.host, self._base = settings.short_host_name(home), settings.notify_state_dir(environ)
-        self._path = settings.socket_path(environ)
+        self._path = settings.get_notify_socket_path(environ)
         self._gate = quiet_queue.open_held_push_queue(home, environ, self._base)
         self.sender = sender.PushSender.with_shared_rate_limit(home, self._base, target, self.host)
         self.budget = PushRateLimiter(home, self._base, self.sender)
-        self._send = partial(self._gate.send, self._send_notification)
+        self._send = partial(self._gate.send_or_hold_push, self._send_notification)
         self.switch: switch.PhoneAnswerSettings | None = None
         self.switched = asyncio.Event()
         """Set when answering from the phone was switched on or off."""
@@ -156,7 +156,7 @@ class PushService:
         finally:
             serving.stop()
             await asyncio.wait({work}, timeout=DRAIN_SECS + 1)
-            await self._disk.run(partial(server.close, self._home, listening))
+            await self._disk.run(partial(server.close_notify_socket, self._home, listening))
         raise UnreadableError(error or f"the socket {self._path} was taken away")
 
     async def _wait_for_hook_server_exit(
@@ -174,13 +174,13 @@ class PushService:
         """Bind the socket for hooks' push requests. If another daemon has it, log that once and wait."""
         while True:
             # Pass no environment: a socket inherited from the service manager is for the control socket.
-            bind = partial(server.listen, self._home, {}, self._path, self._what)
+            bind = partial(server.open_notify_socket, self._home, {}, self._path, self._what)
             binding = asyncio.ensure_future(self._disk.run(bind))
             try:
                 return await asyncio.shield(binding)
             except asyncio.CancelledError:
                 with suppress(server.CannotListen):  # the engine stopped during the bind, so close the socket here
-                    await self._disk.run(partial(server.close, self._home, await binding))
+                    await self._disk.run(partial(server.close_notify_socket, self._home, await binding))
                 raise
             except server.NotifySocketInUse as taken:
                 self._log_status_once(f"{taken.message}: this engine serves no hooks until it ends ({self._path})")
@@ -199,7 +199,9 @@ class PushService:
         return bool(self.switch) and not self.buttons_fail
 
     def _push_has_buttons(self, event: events.NotifyEvent) -> bool:
-        return self._buttons_enabled and event.session_id in unhooked_needs.sessions_with_phone_buttons(self._fleet())
+        return self._buttons_enabled and event.session_id in unhooked_needs.list_sessions_answerable_by_phone(
+            self._fleet()
+        )
 
     def _send_notification(self, notice: PushNotification) -> decision_log.SendResult:
         return self.budget.send_or_queue(notice) if self._buttons_enabled else self.sender.send(notice)
@@ -225,7 +227,9 @@ class PushService:
 
     async def remove_notification(self, sequence: str) -> bool:
         """Remove a notification from the phone, if the rate limit allows. Return False if this should be retried."""
-        return await self._push_thread.run(lambda: self.budget.try_acquire(need=False) and self.sender.remove(sequence))
+        return await self._push_thread.run(
+            lambda: self.budget.try_acquire(need=False) and self.sender.remove_push_from_phones(sequence)
+        )
 
     # -- engine events, and the end of quiet hours ---------------------------------------------------------------------
 
@@ -281,7 +285,7 @@ class PushService:
         stored = self._read_push_record_file().get(self._get_comm_home_key())
         try:
             self._record, lost = engine_pushes.drop_interrupted_pushes(
-                engine_pushes.decode_push_ledger(stored) if stored is not None else engine_pushes.PushQueueState()
+                engine_pushes.decode_push_queue_state(stored) if stored is not None else engine_pushes.PushQueueState()
             )
         except jsonline.StrictJsonError as error:
             raise UnreadableError(
@@ -300,7 +304,7 @@ class PushService:
             record = engine_pushes.queue_mail_pushes(record, handle, new, marks, self.host, now)
         record = engine_pushes.queue_stuck_lock_push(record, fleet.lock, self.host, now, self._wedged_s)
         read_marks = cache(MarksFile(self._home, self._environ).read)
-        needs = unhooked_needs.build_attention_pushes(
+        needs = unhooked_needs.build_pushes_for_waiting_agents(
             fleet,
             self.host,
             now,
@@ -309,9 +313,11 @@ class PushService:
             read_marks=read_marks,
             started=self._started,
         )
-        dialogs = list(unhooked_needs.codex_dialog_push_keys(fleet, now))
+        dialogs = list(unhooked_needs.iter_codex_dialog_dedup_keys(fleet, now))
         record = engine_pushes.record_pushed_dialogs(record, dialogs, has_buttons=self._buttons_enabled)
-        record = engine_pushes.queue_attention_pushes(record, needs, unhooked_needs.closed_dialog_push_keys(fleet))
+        record = engine_pushes.queue_attention_pushes(
+            record, needs, unhooked_needs.find_dedup_keys_of_closed_dialogs(fleet)
+        )
         record = engine_pushes.record_pushed_dialogs(
             record, dialogs, has_buttons=self._buttons_enabled
         )  # again, for the needs just added
@@ -358,7 +364,9 @@ class PushService:
             raise UnreadableError(f"the inbox of @{handle} could not be read: {peeked.why}")
         return [
             engine_pushes.ScannedInboxLine(
-                engine_pushes.InboxLineFingerprint(line.number, cursor.line_hash(line.line)), line.line, line.read
+                engine_pushes.InboxLineFingerprint(line.number, cursor.compute_line_checksum(line.line)),
+                line.line,
+                line.read,
             )
             for line in peeked.lines
         ]
@@ -366,30 +374,32 @@ class PushService:
     def _send_next_push(self) -> str | None:
         """Send the next due push notification. Return None if none is due, "" on success, or else a warning to log."""
         record = self._require_push_record()
-        push = engine_pushes.next_due_push(record, self._home.clock.now())
+        push = engine_pushes.find_next_due_push(record, self._home.clock.now())
         if push is None or self._stopped:
             return None
         self._save_push_record(engine_pushes.mark_push_as_sending(record, push))
-        if (sent := self._send(push.notice)).delivered or sent.postponed:
+        if (sent := self._send(push.push_notification)).delivered or sent.postponed:
             after = engine_pushes.remove_push(self._require_push_record(), push)
         else:
             after = engine_pushes.schedule_retry(self._require_push_record(), push, self._home.clock.now())
-        logged = decision_log.log_engine_push_result(self._home, self._base, push.about, push.notice, sent, push.key)
+        logged = decision_log.log_engine_push_result(
+            self._home, self._base, push.about, push.push_notification, sent, push.key
+        )
         self._record = after  # even if saving fails, so that a sent push is not sent again
         if not self._stopped:
             self._save_push_record(after)
-        reason = engine_pushes.REASONS[push.about] + sent.log_suffix
+        reason = engine_pushes.REASONS[push.about] + sent.decision_log_suffix
         return "" if logged else f"{reason}: the decision log could not be written"
 
     def _send_quiet_hours_digest(self) -> None:
         try:
             released = self._gate.send_digest(self.host, self.sender.send)
-            if self.switch and not self._gate.is_quiet():
+            if self.switch and not self._gate.is_in_quiet_hours():
                 self.budget.send_digest(self.host)
         except OSError as error:
             raise UnreadableError(f"{self._gate.path} could not be read: {error.strerror}") from error
         if released is not None and not released.delivered:
-            self._release_at = self._home.clock.monotonic() + engine_pushes.retry_delay(self._digest_failures)
+            self._release_at = self._home.clock.monotonic() + engine_pushes.compute_retry_delay(self._digest_failures)
         self._digest_failures = self._digest_failures + 1 if released is not None and not released.delivered else 0
 
     # -- the push record -----------------------------------------------------------------------------------------------
@@ -417,6 +427,6 @@ class PushService:
     def _save_push_record(self, record: PushQueueState) -> None:
         """Save the queued and sent pushes for this message folder, and use the new record once it is written."""
         path, by_home = self._get_push_record_path(), self._read_push_record_file()
-        by_home[self._get_comm_home_key()] = engine_pushes.encode_push_ledger(record)
+        by_home[self._get_comm_home_key()] = engine_pushes.encode_push_queue_state(record)
         JsonFile(self._home.disk, path).save(by_home)
         self._record = record

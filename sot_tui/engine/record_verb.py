@@ -21,7 +21,7 @@ from sot_tui.base import options, paths, user_input
 from sot_tui.base.disk import FILE_MODE
 from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.comm import names, registry
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.comm.registry_json import Registry
 from sot_tui.engine import screen_verb
 from sot_tui.engine.rows import run_folder
@@ -79,7 +79,7 @@ def main(argv: list[str]) -> int:
         error = error or "give an agent and a file, or a file and a program"
         sys.stderr.write(f"sot-tui record: {error}\n{USAGE}")
         return ExitCode.USAGE
-    home = current_home()
+    home = get_current_comm_home()
     file = user_input.parse_path(arguments[-1], os.environ)
     if os.path.lexists(file):
         raise RecordingFailed(f"{file} is there already; nothing was recorded")
@@ -130,13 +130,16 @@ def _list_identifying_names(home: CommHome, environ: Mapping[str, str]) -> list[
     """Return the names that could identify the user or the machine."""
     candidates = [environ.get("USER", ""), environ.get("LOGNAME", ""), *paths.home_folder(environ).split("/")]
     with suppress(SotError):
-        candidates += [names.declared_host(environ, home.procs), names.raw_host_name(environ, home.procs)]
+        candidates += [
+            names.get_configured_host_name(environ, home.procs),
+            names.get_case_preserved_host_name(environ, home.procs),
+        ]
     return [word for word in candidates if word and word not in {"home", "Users", "root", "tmp"}]
 
 
 def _read_row_recording(home: CommHome, handle: str) -> _TerminalRecording:
     """Return the output that an agent terminal (row) has recorded since its process last started."""
-    contents = registry.read(home)
+    contents = registry.read_registry(home)
     handle = handle_spelling.resolve_handle_spelling(home, contents, handle)
     entry = contents.entry(handle) if isinstance(contents, Registry) else None
     row = entry.get("workspace_id") if entry else None

@@ -35,13 +35,13 @@ class RegistryObserver:
     def read_registry(self) -> RegistryLoaded | RegistryLoadFailed:
         """Read the registry. Parsing is skipped if the bytes have not changed."""
         now = self._home.clock.now()
-        data = registry_file.read_bytes(self._home)
+        data = registry_file.read_registry_bytes(self._home)
         if isinstance(data, registry_file.RegistryReadFailed):
             no_home = self._check_home_exists()
             return RegistryLoadFailed(data.missing, no_home or data.why, bool(no_home))
         if self._last_read is not None and self._last_read[0] == data:
             return RegistryLoaded(self._last_read[1].agents, self._last_read[1].version, now)
-        contents = registry_file.parse(data)
+        contents = registry_file.parse_registry(data)
         if contents is None:
             return RegistryLoadFailed(missing=False, reason="it is not one JSON document with an object .agents")
         self._named = from_registry.parse_registry_agents(contents, self._named)
@@ -62,9 +62,9 @@ class RegistryObserver:
     def inspect_all_locks(self) -> AllLockStates:
         """Inspect the registry lock, the marker files left by clearing it, and the inbox locks."""
         inspection = lock_inspection.inspect_lock(self._home)
-        self._inboxes = proc_locks.keep_first_seen_times(self._inboxes, proc_locks.scan_inbox_locks(self._home))
+        self._inboxes = proc_locks.carry_over_first_seen_times(self._inboxes, proc_locks.scan_inbox_locks(self._home))
         markers = lock_inspection.inspect_reclaim_markers(self._home, inspection.record)
-        return AllLockStates(fleet_scan.to_lock_state(self._home, inspection), markers, self._inboxes)
+        return AllLockStates(fleet_scan.inspection_to_lock_state(self._home, inspection), markers, self._inboxes)
 
     def inspect_registry_lock(self) -> LockInspected:
         inspection, cleared = lock_inspection.inspect_lock(self._home), None
@@ -76,11 +76,16 @@ class RegistryObserver:
             cleared, self._dead_holder = self._find_who_cleared_lock(self._dead_holder), None
         if inspection.provable:
             self._dead_holder = inspection.record
-        return LockInspected(fleet_scan.to_lock_state(self._home, inspection), self._home.clock.monotonic(), cleared)
+        return LockInspected(
+            fleet_scan.inspection_to_lock_state(self._home, inspection), self._home.clock.monotonic(), cleared
+        )
 
     def _find_who_cleared_lock(self, dead: ProcessRecord) -> LockCleared:
         """Work out who cleared a dead process's lock, from the last marker file left by clearing it (RCL-06)."""
-        chain, record = lock_inspection.inspect_reclaim_markers(self._home, dead).chain, dead.line.rstrip("\n")
+        chain, record = (
+            lock_inspection.inspect_reclaim_markers(self._home, dead).chain,
+            dead.lock_file_line.rstrip("\n"),
+        )
         if not chain:
             by = "hand"
         elif (who := chain[-1].by) is None:
@@ -96,7 +101,7 @@ class RegistryObserver:
         inspection = lock_inspection.inspect_lock(self._home)
         if inspection.state is LockFileState.FREE:
             return LockRecoveryResult(LockRecoveryStatus.ANOTHER, f"{ANOTHER_WRITER}: the registry lock is free")
-        state = fleet_scan.to_lock_state(self._home, inspection)
+        state = fleet_scan.inspection_to_lock_state(self._home, inspection)
         if state.record != record:
             holder = state.holder or "someone else"
             return LockRecoveryResult(LockRecoveryStatus.ANOTHER, f"{ANOTHER_WRITER}: it is held by {holder} now")

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.engine.client import CommandOutcome, RemoteScreen
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.fleet.state import DONE_ON_OTHER_MACHINE
@@ -55,7 +55,7 @@ class RemoteScreenClient:
             return RemoteScreen(
                 fault=(
                     f"{_format_host(agent)} sent something other than a screen: "
-                    f"{sanitize(wire.format_payload(answer.payload))}"
+                    f"{sanitize_line(wire.format_payload(answer.payload))}"
                 )
             )
         if viewed and agent.done and fleet.stance is EngineRole.HOST:
@@ -86,16 +86,16 @@ def _send_request(
         return f"it was not started from a dashboard, so {_format_host(agent)} has nothing to show of it"
     endpoint = endpoints.read_route_to_machine(home, environ, host, agent.host)
     if isinstance(endpoint, NoRoute):
-        return f"{_format_host(agent)} cannot be reached: {sanitize(endpoint.reason)}"
+        return f"{_format_host(agent)} cannot be reached: {sanitize_line(endpoint.reason)}"
     caller = wire.ClientIdentity(host, f"sotd-{host}", "cli", home.path)
     request = {"workspace_id": agent.workspace_id, **payload}
     answer = wire.send_request(
         home.clock, endpoint, caller, op, request, REQUEST_SECS, daemon_name=f"the daemon on {_format_host(agent)}"
     )
     if isinstance(answer, wire.NoResponse):
-        return sanitize(answer.reason)
-    return sanitize(f"{_format_host(agent)}: {answer.error}") if answer.error else answer
+        return sanitize_line(answer.reason)
+    return sanitize_line(f"{_format_host(agent)}: {answer.error}") if answer.error else answer
 
 
 def _format_host(agent: Agent) -> str:
-    return sanitize(agent.host) or "an unnamed machine"
+    return sanitize_line(agent.host) or "an unnamed machine"

@@ -13,12 +13,12 @@ from sot_tui.base.errors import SotError
 from sot_tui.comm import names
 from sot_tui.engine.client import CommandOutcome, CreateRow, EventTopic, PauseQueue, SendPrompt, StartRowResult
 from sot_tui.engine.command_types import rows as command_types
-from sot_tui.engine.commands import CommandContext, handles
+from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.fleet_events import LogEvent
 from sot_tui.engine.rows import new_row, past_conversation
 from sot_tui.engine.rows.row import FINAL_PHASES, NewTerminalSpec, TerminalPhase, TerminalRequestRefused
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.state import find_agent, terminal_list_key, work_folder
+from sot_tui.fleet.state import find_agent, get_agent_work_folder, terminal_list_key
 from sot_tui.session import spawning, start_defaults
 
 if TYPE_CHECKING:
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.rows.row_manager import RowManager
 
 
-@handles(CreateRow, log=EventTopic.ROW)
+@command_handler(CreateRow, log=EventTopic.ROW)
 async def _create_terminal(context: CommandContext, command: CreateRow) -> StartRowResult:
     result = await _prepare_and_start_terminal(context, context.require_row_supervisor(), command)
     if result.good:
@@ -47,7 +47,12 @@ async def _prepare_and_start_terminal(context: CommandContext, rows: RowManager,
     home, environ = context.home, context.environ
     if command.past:
         complete = partial(
-            past_conversation.complete_resume_request, home, environ, rows.engine_info, command, rows.list_rows()
+            past_conversation.validate_and_fill_resume_request,
+            home,
+            environ,
+            rows.engine_info,
+            command,
+            rows.list_rows(),
         )
         completed = await context.in_thread(complete)
         if isinstance(completed, TerminalRequestRefused):
@@ -102,13 +107,13 @@ def _log_warnings(context: CommandContext, warnings: Iterable[str]) -> None:
         context.core.apply_event(LogEvent(EventTopic.ROW, warning, good=False))
 
 
-@handles(command_types.OpenShell, log=EventTopic.ROW)
+@command_handler(command_types.OpenShell, log=EventTopic.ROW)
 async def _open_shell(context: CommandContext, command: command_types.OpenShell) -> StartRowResult:
     rows = context.require_row_supervisor()
     async with context.opening_shell:
         if row := rows.find(command.beside):
             agent = find_agent(context.core.fleet, terminal_list_key(row.id))
-            entered = work_folder(context.core.fleet, agent) if agent else ""
+            entered = get_agent_work_folder(context.core.fleet, agent) if agent else ""
             folder = entered if entered.startswith(f"{row.root}/") else row.folder
             wanted = NewTerminalSpec(row.label, row.root, folder=folder, beside=row.beside or row.id)
         elif command.beside.startswith("/"):
@@ -127,13 +132,13 @@ async def _open_shell(context: CommandContext, command: command_types.OpenShell)
     return StartRowResult(good=True, sentence=f"opened a shell in {shell.cwd}", row=shell.id)
 
 
-@handles(command_types.EndRow, log=EventTopic.ROW)
+@command_handler(command_types.EndRow, log=EventTopic.ROW)
 async def _end_terminal(context: CommandContext, command: command_types.EndRow) -> CommandOutcome:
     rows = context.require_row_supervisor()
     row = rows.find(command.row)
     if row is None:
         return CommandOutcome.failure(f"there is no agent {command.row}; nothing was ended")
-    ended = await (rows.destroy(row.id) if command.remove else rows.end(row.id, "ended at the dashboard"))
+    ended = await (rows.destroy(row.id) if command.remove else rows.stop_agent(row.id, "ended at the dashboard"))
     if isinstance(ended, TerminalRequestRefused):
         return CommandOutcome.failure(ended.sentence)
     context.running.forget_turn(command.row)
@@ -141,7 +146,7 @@ async def _end_terminal(context: CommandContext, command: command_types.EndRow) 
     return CommandOutcome(good=True, sentence=f"agent '{row.label}' {status}")
 
 
-@handles(command_types.ResumeRow, log=EventTopic.ROW)
+@command_handler(command_types.ResumeRow, log=EventTopic.ROW)
 async def _resume_terminal(context: CommandContext, command: command_types.ResumeRow) -> CommandOutcome:
     row = await context.require_row_supervisor().resume(command.row, command.asker, command.size)
     if isinstance(row, TerminalRequestRefused):
@@ -149,28 +154,30 @@ async def _resume_terminal(context: CommandContext, command: command_types.Resum
     return CommandOutcome(good=True, sentence=f"agent '{row.label}' is running again")
 
 
-@handles(command_types.GetResumeCommand, rescan=False)
-async def _show_resume_command(
+@command_handler(command_types.GetResumeCommand, rescan=False)
+async def _get_resume_command(
     context: CommandContext, command: command_types.GetResumeCommand
 ) -> command_types.ResumeCommandLine:
-    return await context.in_thread(partial(context.require_row_supervisor().resume_command, command.row, command.asker))
+    return await context.in_thread(
+        partial(context.require_row_supervisor().build_resume_command, command.row, command.asker)
+    )
 
 
-@handles(command_types.ReadRemoteScreen)
+@command_handler(command_types.ReadRemoteScreen)
 async def _read_remote_screen(
     context: CommandContext, command: command_types.ReadRemoteScreen
 ) -> command_types.RemoteScreen:
     return await context.remote.fetch_screen(context.core.fleet, command.handle, viewed=command.viewed)
 
 
-@handles(command_types.ListBranches, rescan=False)
+@command_handler(command_types.ListBranches, rescan=False)
 async def _list_branches(
     context: CommandContext, command: command_types.ListBranches
 ) -> command_types.BranchSuggestions:
     return await context.in_thread(partial(new_row.list_branches, context.environ, command.folder))
 
 
-@handles(command_types.ListFolders, rescan=False)
+@command_handler(command_types.ListFolders, rescan=False)
 async def _list_folders(context: CommandContext, command: command_types.ListFolders) -> command_types.FolderSuggestions:
     home, environ, fleet = context.home, context.environ, context.core.fleet
     login = await context.callers.get_environment(context.origin, command.asker) if context.origin.machine else None
@@ -180,10 +187,10 @@ async def _list_folders(context: CommandContext, command: command_types.ListFold
         callers_path = (login or processes.read_env_vars(command.asker, ["PATH"]) or {}).get("PATH", "")
         path = f"{callers_path}:{environ.get('PATH', os.defpath)}"
         folders = new_row.list_folder_completions({**environ, "PATH": path}, fleet, command.prefix)
-        return new_row.add_project_info(home, environ, fleet, folders, command.prefix)
+        return new_row.add_project_to_suggestions(home, environ, fleet, folders, command.prefix)
 
     try:
         async with asyncio.timeout(new_row.LIST_SECS):
             return await context.in_thread(scan)
     except TimeoutError:
-        return command.failed(f"{command.prefix}: it could not be listed within {new_row.LIST_SECS:g} s")
+        return command.build_failure(f"{command.prefix}: it could not be listed within {new_row.LIST_SECS:g} s")

@@ -154,7 +154,7 @@ class TerminalStateTracker:
         """Update an agent's tracked state from the signals that its terminal reported."""
         is_agent = row.agent != catalog.SHELL.key
         table = self._tables.get(row.agent) if is_agent else catalog.find_agent_by_program(signs.program, self._tables)
-        report = terminal_status.interpret_terminal_status(signs, table or ANY_AGENT)
+        report = terminal_status.derive_report_from_terminal_status(signs, table or ANY_AGENT)
         if report.source != REPORT and report.state == run.report.state:  # a spinner in the title is not a change
             report = report._replace(since=run.report.since)
         running = "" if signs.at_prompt else None if is_agent or table else signs.program or "a program"
@@ -178,15 +178,15 @@ class TerminalStateTracker:
             run.dialog_reads = (
                 DialogDebouncer(open_dialog, open_dialog)
                 if run.report.is_blocked
-                else run.dialog_reads.with_detected_dialog(open_dialog)
+                else run.dialog_reads.record_detected_dialog(open_dialog)
             )
             if run.dialog_reads.last == run.dialog_reads.settled:
                 hints = (
-                    terminal_status.read_state_from_screen(prompt.screen_lines(snapshot.screen), run.table, now)
+                    terminal_status.read_state_from_screen(prompt.read_screen_lines(snapshot.screen), run.table, now)
                     if run.table.screen
                     else NO_REPORT
                 )
-                shown = open_dialog.as_report(now) if open_dialog else hints if hints.state else _NO_DIALOG
+                shown = open_dialog.to_status_report(now) if open_dialog else hints if hints.state else _NO_DIALOG
                 if shown._replace(since=0.0) != run.screen._replace(since=0.0):
                     run.screen = shown
                     self._changed()

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base import options, user_input
 from sot_tui.base.errors import ExitCode, SotError
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.wake import asciicast, prompt, replay
 
 if TYPE_CHECKING:
@@ -45,9 +45,9 @@ def main(argv: list[str]) -> int:
     parsed = options.parse_args(argv, USAGE)
     if parsed.error or len(parsed.positionals) != 1:
         return _report_usage_error(parsed.error or "one recording is needed")
-    as_json, every = parsed.has("--json"), parsed.has("--every")
+    as_json, every = parsed.has_option("--json"), parsed.has_option("--every")
     try:
-        at = float(parsed.values["--at"].removesuffix("s")) if parsed.has("--at") else None
+        at = float(parsed.values["--at"].removesuffix("s")) if parsed.has_option("--at") else None
     except ValueError:
         at = math.nan
     if not math.isfinite(at or 0):
@@ -57,7 +57,7 @@ def main(argv: list[str]) -> int:
     columns, lines, events = read_recording(user_input.parse_path(parsed.positionals[0], os.environ))
     if every:
         last = None
-        for last in replay.replay_snapshots(columns, lines, events):
+        for last in replay.iter_recording_snapshots(columns, lines, events):
             _print_json(last)
         if last is not None:
             _print_json(last)
@@ -117,6 +117,6 @@ def _format_as_text(state: ReplaySnapshot) -> str:
         "wake": fields["wake"],
         "cursor": f"row {state.screen.cursor_y}, column {state.screen.cursor_x}",
     }
-    lines = [f"{name:<7} {sanitize(str(value))}" for name, value in rows.items()]
-    shown = [f"{row:>4} │{sanitize(line)}" for row, line in enumerate(prompt.screen_lines(state.screen))]
+    lines = [f"{name:<7} {sanitize_line(str(value))}" for name, value in rows.items()]
+    shown = [f"{row:>4} │{sanitize_line(line)}" for row, line in enumerate(prompt.read_screen_lines(state.screen))]
     return "\n".join([*lines, "", *shown]) + "\n"

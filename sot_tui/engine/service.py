@@ -128,7 +128,7 @@ class Engine:
         reads_git: bool = False,
         tick_s: float = TICK_SECS,
         stamp_s: float = LAST_SEEN_SECS,
-        why_not_user: Callable[[CommHome, int], str] = ancestry.non_user_reason,
+        why_not_user: Callable[[CommHome, int], str] = ancestry.explain_why_process_is_not_user,
     ) -> None:
         """Set up the engine without starting its services.
 
@@ -146,7 +146,7 @@ class Engine:
             host=_get_host_name(home, environ),
             doubt_secs=doubt_secs,
             user_home=paths.home_folder(environ),
-            address_host=names.raw_host_name(environ, home.procs),
+            address_host=names.get_case_preserved_host_name(environ, home.procs),
         )
         initial = initial._replace(stance=EngineRole.VIEWER, stance_why="the engine has not begun yet")
         if last is not None:
@@ -186,7 +186,7 @@ class Engine:
         self._prompts: PromptDispatcher | None = None
         self._evidence: TerminalStateTracker | None = None
         self._reads_git, self.git = reads_git, GitStatusService(self.core)
-        self.git.set_watched(watched=window)
+        self.git.set_dashboard_open(watched=window)
         self._reviews = ReviewService(self.core, self.git, self._store)
         self._pull_requests = PullRequestPoller(self.core, self.git)
         running = RunningServices(
@@ -220,7 +220,7 @@ class Engine:
         registry_lock.pop_evicted_lock_holders()  # discard locks that this process reclaimed before this engine started
         self._report_settings_warnings()
         marks = await self.core.run_in_thread("desk", lambda: snoozes.read_snoozes(self._home, self._environ))
-        self.core.update(aside=marks.by_handle)
+        self.core.update_fleet(aside=marks.by_handle)
         if marks.error:
             self.core.apply_event(ServiceFailed("aside", marks.error, self._home.clock.now()))
         await self._try_to_become_host()
@@ -234,7 +234,7 @@ class Engine:
         self._services.start("memory", free_memory.trim_heaps_periodically)
         if self._reads_git:
             self._services.start("git", self._track_git_status)
-            self._services.start("pull requests", self._follow_pull_requests)
+            self._services.start("pull requests", self._track_pull_requests)
         return self
 
     async def __aexit__(
@@ -273,9 +273,9 @@ class Engine:
         """Return the current time, against which callers compute how long ago something happened."""
         return self._home.clock.now()
 
-    def listen(self, changed: Callable[[], None]) -> Callable[[], None]:
+    def subscribe_to_changes(self, changed: Callable[[], None]) -> Callable[[], None]:
         """Call `changed` after each visible change to the agents' state; return a function that unsubscribes."""
-        return self.core.listen(changed)
+        return self.core.subscribe_to_changes(changed)
 
     async def run_command(self, command: Command[T], origin: CommandOrigin = IN_PROCESS) -> T:
         """Run a command. The caller's permission to send it must already have been checked."""
@@ -315,7 +315,7 @@ class Engine:
             self._services.start("prompts", self._deliver_prompts)
             self._services.start("merges", self._run_merge_queue)
             self._services.start("notices", self._announce_mail)
-            self._start_user_commands_if_set()
+            self._start_on_change_service_if_set()
             if sys.platform == "darwin":
                 self._services.start("stay awake", partial(stay_awake.prevent_sleep_while_away, self.core))
             self._services.start("socket", self._serve_control_socket)
@@ -339,7 +339,7 @@ class Engine:
         """Record how many dashboards other processes have open. The user is present while any dashboard is open."""
         self.windows = count
         self._stamps.set_window_open(bool(self._window or count))
-        self.git.set_watched(watched=bool(self._window or count))
+        self.git.set_dashboard_open(watched=bool(self._window or count))
 
     async def _poll_daemon_terminals(self, mark_healthy: Callable[[], None]) -> None:
         """While this engine is read-only, poll this machine's daemon for its agent terminals (rows)."""
@@ -354,7 +354,7 @@ class Engine:
         await asyncio.Event().wait()
 
     def _publish_terminal_states(self, rows: tuple[RowSnapshot, ...]) -> None:
-        self.core.update(rows={row.id: row for row in rows})
+        self.core.update_fleet(rows={row.id: row for row in rows})
 
     def _is_host(self) -> bool:
         return self.fleet.stance is EngineRole.HOST
@@ -392,10 +392,10 @@ class Engine:
         return self._settings.config
 
     def _apply_changed_settings(self) -> None:
-        self.core.update(doubt_secs=self.config.get_seconds("doubt_secs"))
+        self.core.update_fleet(doubt_secs=self.config.get_seconds("doubt_secs"))
         self._report_settings_warnings()
         if self.fleet.stance is EngineRole.HOST:
-            self._start_user_commands_if_set()
+            self._start_on_change_service_if_set()
 
     def _report_settings_warnings(self) -> None:
         """Replace the earlier warnings about the settings with the current ones."""
@@ -407,14 +407,14 @@ class Engine:
             name = "settings" if len(warnings) == 1 else f"settings, {number} of {len(warnings)}"
             self.core.apply_event(ServiceFailed(name, warning, self._home.clock.now()))
 
-    def _start_user_commands_if_set(self) -> None:
+    def _start_on_change_service_if_set(self) -> None:
         if not self._services.is_started("your commands") and any(map(self.config.get_str, config.ON_CHANGE)):
             self._services.start("your commands", self._run_on_change_commands)
 
     async def _poll_registry(self, mark_healthy: Callable[[], None]) -> None:
         """Read the registry and inspect its lock, on every tick and after every file event."""
         await self._home_ready.wait()
-        self.core.update(live_secs=registry.liveness_timeout())
+        self.core.update_fleet(live_secs=registry.liveness_timeout())
         while True:
             self.core.rescan_requested.clear()
             self.core.apply_event(await self.core.run_in_thread("look", self._observer.read_registry))
@@ -471,7 +471,7 @@ class Engine:
 
         A read-only engine never creates it.
         """
-        while not await self.core.run_in_thread("watch", lambda: os.path.isdir(self._home.inboxes)):
+        while not await self.core.run_in_thread("watch", lambda: os.path.isdir(self._home.inbox_folder)):
             mark_healthy()
             await asyncio.sleep(self._tick_s)
 
@@ -505,7 +505,7 @@ class Engine:
             if rows.has_started or not taken_over:
                 self._publish_terminal_states(evidence.get_terminal_states())
 
-        rows.listen(changed)
+        rows.subscribe_to_changes(changed)
         evidence = self._evidence = TerminalStateTracker(self._home, self._environ, rows, self._row_work.run, changed)
         try:
             await evidence.turns.load()
@@ -536,8 +536,8 @@ class Engine:
             self.rows,
             blocking=self._wake_work.run,
             log=lambda message, good: self.core.apply_event(LogEvent(EventTopic.WAKE, message, good)),
-            on_reasons=lambda unwoken: self.core.update(unwoken=unwoken),
-            get_notifiable=lambda: notice_policy.notifiable_sessions(self.fleet),
+            on_reasons=lambda unwoken: self.core.update_fleet(unwoken=unwoken),
+            get_notifiable=lambda: notice_policy.find_notifiable_sessions(self.fleet),
         )
         try:
             await self._wakes.run(self._wake_hint, mark_healthy)
@@ -549,7 +549,7 @@ class Engine:
         await self._rows_loaded.wait()
         from sot_tui.engine import dialog_facts  # noqa: PLC0415  (as above)
 
-        await dialog_facts.record_dialog_facts(self.core, mark_healthy)
+        await dialog_facts.record_dialog_changes_forever(self.core, mark_healthy)
 
     async def _track_container_conversations(self, mark_healthy: Callable[[], None]) -> None:
         await self._rows_loaded.wait()
@@ -575,7 +575,7 @@ class Engine:
         await self._first_scan_done.wait()
         await self.git.run(mark_healthy)
 
-    async def _follow_pull_requests(self, mark_healthy: Callable[[], None]) -> None:
+    async def _track_pull_requests(self, mark_healthy: Callable[[], None]) -> None:
         await self._first_scan_done.wait()
         await self._pull_requests.run(mark_healthy)
 
@@ -640,7 +640,7 @@ class Engine:
             why_not_user=self._why_not_user,
             on_window_count=self._set_window_count,
             link=lambda: LinkStatus() if self._link is None else self._link.status(),
-            own_window=about.dashboard_name(self._home.procs.pid()) if self._window else "",
+            own_window=about.format_dashboard_client_name(self._home.procs.pid()) if self._window else "",
             show_notice=lambda message: self.core.apply_event(LogEvent(EventTopic.NOTICE, message)),
         )
         self.server = server
@@ -679,6 +679,6 @@ class Engine:
 
 def _get_host_name(home: CommHome, environ: Mapping[str, str]) -> str:
     try:
-        return names.declared_host(environ, home.procs)
+        return names.get_configured_host_name(environ, home.procs)
     except SotError:
         return ""  # the operator service reports the error

@@ -118,7 +118,7 @@ class SessionWatcher:
         """Scan for sessions until cancelled."""
         core, watched = self._core, set[str]()
         watcher: asyncio.Task[bool] | None = None
-        unsubscribe = core.listen(self._rescan_if_fleet_changed)
+        unsubscribe = core.subscribe_to_changes(self._rescan_if_fleet_changed)
         try:
             while True:
                 self._hint.clear()
@@ -132,9 +132,9 @@ class SessionWatcher:
                 by_line = session_matching.match_sessions_to_agents(core.fleet, sessions, linked, core.home.clock.now())
                 has_changed = by_line != core.fleet.sessions
                 if has_changed or linked != core.fleet.links:
-                    core.update(sessions=by_line, links=linked)
-                self._server_channel.update(requests)
-                await self._update_codex_plan_requests(sessions)
+                    core.update_fleet(sessions=by_line, links=linked)
+                self._server_channel.sync_with_open_requests(requests)
+                await self._update_codex_plan_approvals(sessions)
                 if self._machine.error:
                     core.apply_event(ServiceFailed(SESSION_FILES_SERVICE, self._machine.error, core.home.clock.now()))
                 elif core.fleet.faults:
@@ -154,7 +154,7 @@ class SessionWatcher:
             await _cancel_folder_watcher(watcher)
             self._machine.close()
 
-    async def _update_codex_plan_requests(self, sessions: list[Session]) -> None:
+    async def _update_codex_plan_approvals(self, sessions: list[Session]) -> None:
         core = self._core
         may_have_one = core.fleet.stance is EngineRole.HOST and any(session.finished for session in sessions)
         plans = (
@@ -162,14 +162,14 @@ class SessionWatcher:
             if may_have_one
             else []
         )
-        await self._plan_channel.update(plans, core.fleet)
+        await self._plan_channel.sync_with_proposed_plans(plans, core.fleet)
 
     async def _mark_watched_turns_seen(self) -> None:
         """Clear the registry's `done` flag for turns that ended while the user was watching."""
         core, ids = self._core, {session.id for session in self._watched}
         for handle, session in core.fleet.sessions.items():
             if session.id in ids and handle in core.fleet.agents:
-                clear = partial(registry.clear_done, core.home, handle, core.fleet.host)
+                clear = partial(registry.clear_done_flag, core.home, handle, core.fleet.host)
                 await core.write_registry("our own write (clear done)", clear)
                 core.rescan_requested.set()
 
@@ -198,7 +198,7 @@ class SessionWatcher:
             for row, item in by_row.items():
                 if self._row_conversations.get(row) != (item.pid, item.id):
                     agent = fleet.rows[row].agent
-                    conversations.record_reported_conversation(
+                    conversations.store_reported_conversation_id(
                         home, paths.row_folder(environ, row), agent, item.id, _get_conversation_folder(item)
                     )
             self._row_conversations = {row: (item.pid, item.id) for row, item in by_row.items()}
@@ -259,7 +259,7 @@ class SessionWatcher:
                 return
 
     async def _wait_for_change(self, secs: float) -> None:
-        loop, servers = asyncio.get_running_loop(), self._machine.descriptors
+        loop, servers = asyncio.get_running_loop(), self._machine.codex_socket_descriptors
         began = loop.time()
         for descriptor in servers:
             loop.add_reader(descriptor, self._hint.set)

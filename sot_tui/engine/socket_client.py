@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast
 
 from sot_tui.base import about, peers
 from sot_tui.base.errors import SotError
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.comm import names
 from sot_tui.engine.ops import fleet_deltas, json_values
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
@@ -72,26 +72,26 @@ async def connect(
     """Connect to the engine that listens at `path` on this machine, and fetch its current state."""
     try:
         async with asyncio.timeout(HANDSHAKE_SECS):
-            host = await blocking(lambda: names.declared_host(environ, home.procs))
+            host = await blocking(lambda: names.get_configured_host_name(environ, home.procs))
             reader, writer = await asyncio.open_unix_connection(path, limit=wire.FRAME_LIMIT + 1)
             client = EngineSocketClient(home, environ, reader, writer, blocking)
             try:
-                peers.require_same_user(socket := writer.get_extra_info("socket"))
-                client.why_stopped = partial(wire.suspended_engine_advice, peers.get_peer_pid(socket))
+                peers.require_peer_is_same_user(socket := writer.get_extra_info("socket"))
+                client.why_stopped = partial(wire.advise_if_engine_is_suspended, peers.get_peer_pid(socket))
                 refusal = await client.handshake(host)
             except BaseException:
                 await client.close()
                 raise
             if refusal is not None:
                 await client.close()
-                return EngineConnectFailure(sanitize(refusal))
+                return EngineConnectFailure(sanitize_line(refusal))
             return client
     except (FileNotFoundError, ConnectionRefusedError, BlockingIOError):
         return EngineConnectFailure(f"nobody answers at {path}", may_start_soon=True)
     except TimeoutError:
         return EngineConnectFailure(f"it does not answer within {HANDSHAKE_SECS:g} s")
     except (_NoResponse, json_values.JsonDecodingError, ValueError) as error:
-        return EngineConnectFailure(sanitize(f"what it says is not understood: {error}"))
+        return EngineConnectFailure(sanitize_line(f"what it says is not understood: {error}"))
     except OSError as error:
         return EngineConnectFailure(f"{path}: {error.strerror or error}")
     except SotError as error:
@@ -125,7 +125,7 @@ class EngineSocketClient:
         self._own_warnings: tuple[ServiceFailure, ...] = ()
         self._tasks = [asyncio.create_task(self._read_frames(), name="sot-remote-in")]
 
-    def listen(self, changed: Callable[[], None]) -> Callable[[], None]:
+    def subscribe_to_changes(self, changed: Callable[[], None]) -> Callable[[], None]:
         """Call `changed` after each visible change to the agents' state. Return the function that unsubscribes."""
         self._listeners.append(changed)
         return lambda: self._listeners.remove(changed)
@@ -133,15 +133,15 @@ class EngineSocketClient:
     async def run_command(self, command: Command[T]) -> T:
         """Have the engine run a command, and return its result."""
         if stopped := self.why_stopped():
-            return command.refused(f"the engine cannot answer: {stopped}")
+            return command.build_refusal(f"the engine cannot answer: {stopped}")
         fields = json.dumps(json_values.encode_command(command), separators=(",", ":"))
         try:
             result = json.loads(await self._request_json_text("tui.do", {"command": command.spec.name, "json": fields}))
             return cast("T", json_values.decode_value(command.spec.result, result, lenient=True))
         except _NoResponse as error:
-            return command.refused(str(error)) if error.unsent else command.failed(str(error))
+            return command.build_refusal(str(error)) if error.unsent else command.build_failure(str(error))
         except (json_values.JsonDecodingError, ValueError) as error:
-            return command.failed(f"the answer is not understood: {self._version_warning or error}")
+            return command.build_failure(f"the answer is not understood: {self._version_warning or error}")
 
     async def close(self) -> None:
         self._disconnect("it was closed here")
@@ -165,7 +165,7 @@ class EngineSocketClient:
             "host": host,
             "os_user": f"uid:{os.geteuid()}",
             "role": "fe",
-            "name": about.dashboard_name(self._home.procs.pid()),
+            "name": about.format_dashboard_client_name(self._home.procs.pid()),
             "comm_home": self._home.path,
         }
         welcome = await self._send_request("hello", hello)
@@ -177,9 +177,9 @@ class EngineSocketClient:
             return f"it serves the comm home {comm_home}"
         if refusal := wire.DaemonResponse(await self._send_request("tui.window", {})).error:
             return refusal
-        advice = await self._blocking(lambda: versions.upgrade_advice(self._home, self._environ))
+        advice = await self._blocking(lambda: versions.format_upgrade_advice(self._home, self._environ))
         if (version := welcome.get("app_version")) != _get_startup_version():
-            self._version_warning = sanitize(
+            self._version_warning = sanitize_line(
                 f"versions {version} and {_get_startup_version()} are both running: {advice}"
             )
             self._own_warnings = (ServiceFailure("upgrade", self._version_warning, self._home.clock.now()),)
@@ -196,7 +196,7 @@ class EngineSocketClient:
         if self.lost.is_set():
             raise _NoResponse(self._why_lost, unsent=True)
         request_id = self._last_id = self._last_id + 1
-        data = wire.encode(request_id, "req", op, payload)
+        data = wire.encode_frame(request_id, "req", op, payload)
         if len(data) - 1 > wire.FRAME_LIMIT:
             raise _NoResponse(f"frame envelope is {len(data) - 1} bytes; cap is {wire.FRAME_LIMIT}", unsent=True)
         response: asyncio.Future[dict[str, Any]] = asyncio.get_running_loop().create_future()
@@ -230,7 +230,7 @@ class EngineSocketClient:
 
     async def _read_frames(self) -> None:
         try:
-            while (frame := wire.decode((await self._reader.readuntil(b"\n"))[:-1])) is not None:
+            while (frame := wire.decode_frame((await self._reader.readuntil(b"\n"))[:-1])) is not None:
                 response = self._pending.get(frame.number) if frame.kind == "res" else None
                 if response is not None and not response.done():
                     response.set_result(frame.payload if isinstance(frame.payload, dict) else {})
@@ -281,7 +281,7 @@ class EngineSocketClient:
             if not response.done():
                 response.set_exception(_NoResponse(reason))
         self._received = self._received._replace(revision=self._received.revision + 1)
-        self._publish_fleet(sanitize(f"{reason}; this dashboard takes over, or joins the one that does"))
+        self._publish_fleet(sanitize_line(f"{reason}; this dashboard takes over, or joins the one that does"))
 
     def _publish_fleet(self, why_read_only: str | None = None) -> None:
         """Store the state received from the engine, and notify the listeners if it visibly differs."""

@@ -34,7 +34,7 @@ class UnfinishedTurns:
 
     async def load(self) -> None:
         """Load the turns that the previous engine saved."""
-        self._turns = await self._blocking(lambda: self._file.read_or(_parse_turns, self._turns))
+        self._turns = await self._blocking(lambda: self._file.read_or_default(_parse_turns, self._turns))
 
     async def close(self) -> None:
         """Wait for a write in progress."""

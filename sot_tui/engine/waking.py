@@ -139,7 +139,7 @@ class WakeService:
         await cancel_and_wait(*self._tasks.values())
 
     def _read_mailbox_signatures(self, handles: tuple[str, ...]) -> dict[str, object]:
-        return {handle: inbox.mailbox_fingerprint(self._home, handle) for handle in handles}
+        return {handle: inbox.read_inbox_and_cursor_fingerprint(self._home, handle) for handle in handles}
 
     def check_all_terminals_for_mail(self, signatures: Mapping[str, object]) -> None:
         """Start a check for unread mail for each agent that is not already being checked.
@@ -159,11 +159,11 @@ class WakeService:
             if task is not None and not task.done():
                 continue
             still_empty = handle in self._empty and signatures.get(handle) == self._empty[handle]
-            if still_empty and handle not in self._last_wakes and not self._is_in_first_check_period(claimants[0]):
+            if still_empty and handle not in self._last_wakes and not self._is_newly_seen_run(claimants[0]):
                 self._set_reason_for_not_waking(handle, "")
             else:
                 self._tasks[handle] = asyncio.create_task(
-                    self._check_terminal_catching_errors(handle, claimants), name=f"sot-wake-{handle}"
+                    self._wake_agent_catching_errors(handle, claimants), name=f"sot-wake-{handle}"
                 )
         for stale_handle in self._tasks.keys() - claimed.keys():
             if self._tasks[stale_handle].done():
@@ -182,23 +182,23 @@ class WakeService:
 
     # -- one row -----------------------------------------------------------------------------------------------------
 
-    async def _check_terminal_catching_errors(self, handle: str, claimants: list[Row]) -> None:
+    async def _wake_agent_catching_errors(self, handle: str, claimants: list[Row]) -> None:
         try:
             await self._wake_agent_if_mail_unread(handle, claimants)
         except Exception as error:  # noqa: BLE001  (any error is reported, and costs this row only one tick)
             message = error.strerror if isinstance(error, OSError) else f"{type(error).__name__}: {error}"
             self._set_reason_for_not_waking(handle, f"its wake failed: {message}")
 
-    def _is_in_first_check_period(self, row: Row) -> bool:
+    def _is_newly_seen_run(self, row: Row) -> bool:
         return self._monotonic_now() < self._first_check_deadlines.setdefault(
             row.run, self._monotonic_now() + FIRST_CHECK_SECS
         )
 
     async def _wake_agent_if_mail_unread(self, handle: str, claimants: list[Row]) -> None:
         row = claimants[0]
-        is_first = self._is_in_first_check_period(row)
+        is_first = self._is_newly_seen_run(row)
         # Read the signature first, so that a line that arrives in between is counted at the next tick.
-        signature = await self._blocking(partial(inbox.mailbox_fingerprint, self._home, handle))
+        signature = await self._blocking(partial(inbox.read_inbox_and_cursor_fingerprint, self._home, handle))
         counted = await self._blocking(partial(inbox.count_unread, self._home, handle))
         if not isinstance(counted, inbox.UnreadCount):
             self._set_reason_for_not_waking(
@@ -268,7 +268,7 @@ class WakeService:
             return facts
         typist = WakeAttempt(goal, facts, self._monotonic_now(), self._idle_periods.get(handle, UNSEEN))
         while True:
-            snapshot = await self._rows.screen(row.id)
+            snapshot = await self._rows.read_screen(row.id)
             if isinstance(snapshot, TerminalRequestRefused):
                 return self._finish_wake_attempt(handle, typist, snapshot.sentence)
             if prompt.read_claude_prompt(snapshot.screen).vim:
@@ -348,7 +348,7 @@ class WakeService:
 
     def _read_wake_context(self, row: Row, handle: str) -> TerminalWakeContext | str:
         """Read what the wake policy needs from the registry and the agent's settings, or return an error message."""
-        contents = registry.read(self._home)
+        contents = registry.read_registry(self._home)
         if not isinstance(contents, Registry):
             return "the registry could not be read"
         entry = contents.entry(handle)
@@ -383,9 +383,9 @@ class WakeService:
         with suppress(OSError):
             row_dir = conversations.read_config_folder(self._home, paths.row_folder(self._environ, row.id), row.agent)
         row_files = (f"{row_dir}/.claude.json", f"{row_dir}/settings.json", f"{row_dir}.json") if row_dir else ()
-        return any(self._file_enables_vim_cached(name) for name in (*files, *row_files))
+        return any(self._is_vim_enabled_in_file_cached(name) for name in (*files, *row_files))
 
-    def _file_enables_vim_cached(self, path: str) -> bool:
+    def _is_vim_enabled_in_file_cached(self, path: str) -> bool:
         disk = self._home.disk
         try:
             file_stat = disk.target_stat(path)
@@ -394,10 +394,10 @@ class WakeService:
         signature = (file_stat.st_mtime_ns, file_stat.st_size, file_stat.st_ino)
         cached = self._settings.get(path)
         if cached is None or cached[0] != signature:
-            cached = self._settings[path] = (signature, self._file_enables_vim(path))
+            cached = self._settings[path] = (signature, self._is_vim_enabled_in_file(path))
         return cached[1]
 
-    def _file_enables_vim(self, path: str) -> bool:
+    def _is_vim_enabled_in_file(self, path: str) -> bool:
         """Return whether a settings file enables vim mode.
 
         An unreadable file gives False. That is safe, because the screen is checked after typing and before Enter.
@@ -451,5 +451,5 @@ def _snapshot_to_observation(snapshot: TerminalSnapshot) -> TerminalObservation:
         snapshot.synchronizing,
         snapshot.queued,
         snapshot.person_s,
-        terminal_status.interpret_terminal_status(snapshot.signs),
+        terminal_status.derive_report_from_terminal_status(snapshot.signs),
     )

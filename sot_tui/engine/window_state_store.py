@@ -65,7 +65,7 @@ class WindowStateStore:
         Raises OSError, in which case the remaining files stay where they are.
         """
         for folder, old in former_names.find_window_state_folders(self._home, self._base).items():
-            if folder == self.folder or not former_names.resolves_to_current_home(self._home, self._base, old):
+            if folder == self.folder or not former_names.is_path_to_current_comm_home(self._home, self._base, old):
                 continue
             self._make_folder(f"{self.folder}/drafts")
             for name in self._disk.listdir(f"{folder}/drafts") if self._disk.exists(f"{folder}/drafts") else ():
@@ -232,7 +232,7 @@ class WindowStateStore:
     def delete_draft(self, slot: str) -> str:
         """Delete the draft with this key (slot). Return the error, if any."""
         try:
-            JsonFile(self._disk, self._draft_path(slot)).refuse_if_newer()
+            JsonFile(self._disk, self._draft_path(slot)).raise_if_newer_format()
             self._disk.unlink(self._draft_path(slot))
         except FileNotFoundError:
             return ""
@@ -251,8 +251,8 @@ class WindowStateStore:
 
     def _write_draft(self, draft: SavedDraft) -> None:
         path = self._draft_path(draft.slot)
-        JsonFile(self._disk, path).refuse_if_newer()
-        self._replace_file(path, json.dumps(stored_format.with_format_number(asdict(draft))).encode("ascii"))
+        JsonFile(self._disk, path).raise_if_newer_format()
+        self._replace_file(path, json.dumps(stored_format.add_format_version(asdict(draft))).encode("ascii"))
 
     def _draft_path(self, slot: str) -> str:
         return f"{self.folder}/drafts/{_short_hash(slot)}.json"
@@ -268,14 +268,14 @@ class WindowStateStore:
         try:
             self._make_folder(editor_folder)
             self._remove_orphaned_editor_files(editor_folder)
-            folder = f"{editor_folder}/{self._home.procs.pid()}-{self._home.procs.next_serial()}"
+            folder = f"{editor_folder}/{self._home.procs.pid()}-{self._home.procs.next_temp_file_number()}"
             self._disk.mkdir(folder)
             self._disk.write_new_file(f"{folder}/{_EDITOR_FILE_NAME}", data)
         except OSError as error:
             return EditorFile(fault=f"there is no file to open an editor with: {error.strerror}")
         return EditorFile(f"{folder}/{_EDITOR_FILE_NAME}")
 
-    def collect_editor_file(self, editor_file: EditorFile) -> MessageBody:
+    def read_and_remove_editor_file(self, editor_file: EditorFile) -> MessageBody:
         """Return the text that an editor saved, and remove the file. A file that cannot be read back is kept."""
         path = os.path.normpath(editor_file.path)
         if path != editor_file.path or os.path.dirname(os.path.dirname(path)) != os.path.normpath(
@@ -350,7 +350,7 @@ class WindowStateStore:
             self._disk.close(descriptor)
 
     def _replace_file(self, path: str, data: bytes) -> None:
-        temp_path = f"{path}.{self._home.procs.pid()}.{self._home.procs.next_serial()}"
+        temp_path = f"{path}.{self._home.procs.pid()}.{self._home.procs.next_temp_file_number()}"
         self._disk.replace(temp_path, path, data)
 
 

@@ -9,14 +9,14 @@ from __future__ import annotations
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import explanation, labels, prompts, state as rules, usage
-from sot_tui.fleet.state import work_folder
+from sot_tui.fleet.state import get_agent_work_folder
 from sot_tui.fleet.values import LockPhase, MailCountStatus
 
 if TYPE_CHECKING:
     from typing import Any
 
     from sot_tui.agents.sessions.session import Session
-    from sot_tui.fleet.state import Need
+    from sot_tui.fleet.state import AttentionItem
     from sot_tui.fleet.user_marks import UserMarks
     from sot_tui.fleet.values import Agent, Fleet, LockState, Mail, RowSnapshot
 
@@ -45,7 +45,7 @@ def serialize_fleet(fleet: Fleet, now: float, marks: UserMarks | None = None) ->
             **{state.value: number for state, number in counts.by_state.items()},
             "working?": counts.doubted,
         },
-        "needs_you": [serialize_attention_need(fleet, need) for need in rules.collect_attention_needs(fleet, now)],
+        "needs_you": [serialize_attention_item(fleet, need) for need in rules.collect_attention_items(fleet, now)],
         "registry_lock": _serialize_lock(fleet.lock, now),
         "agents": [
             serialize_agent(fleet, agent, now, marks) for agent in agents if not rules.is_standalone_session(agent)
@@ -66,7 +66,7 @@ def serialize_agent(fleet: Fleet, agent: Agent, now: float, marks: UserMarks | N
         rules.get_state_with_source(fleet, agent, now),
         rules.find_session(fleet, agent),
     )
-    need, queue = rules.get_attention_need(fleet, agent, now), prompts.get_prompt_queue(fleet, agent)
+    need, queue = rules.get_attention_item(fleet, agent, now), prompts.get_prompt_queue(fleet, agent)
     label = labels.build_label(fleet, agent, marks)
     return {
         "handle": None if agent.label else agent.handle,
@@ -99,7 +99,7 @@ def serialize_agent(fleet: Fleet, agent: Agent, now: float, marks: UserMarks | N
         "limited_until": _format_timestamp(verdict.until or None),
         "repo": agent.repo or None,
         "root": agent.root or None,
-        "work_folder": work_folder(fleet, agent) or None,
+        "work_folder": get_agent_work_folder(fleet, agent) or None,
         "expertise": list(agent.expertise),
     }
 
@@ -133,7 +133,7 @@ def _serialize_session(session: Session) -> dict[str, Any]:
     }
 
 
-def serialize_attention_need(fleet: Fleet, need: Need) -> dict[str, Any]:
+def serialize_attention_item(fleet: Fleet, need: AttentionItem) -> dict[str, Any]:
     agent = rules.find_agent(fleet, need.handle)
     session = agent and rules.find_session(fleet, agent)
     return {

@@ -54,7 +54,7 @@ class StateEvidence(NamedTuple):
     """Provides the transcript's text, and whether the user has seen the last answer."""
 
     @property
-    def note(self) -> str:
+    def status_note(self) -> str:
         """The status note in the agent's registry entry, or "" if the agent has a transcript.
 
         The transcript is preferred because a note can be left over from an earlier turn.
@@ -62,7 +62,7 @@ class StateEvidence(NamedTuple):
         return "" if self.session.transcript else self.entry.note
 
     @property
-    def best_report(self) -> StatusReport:
+    def best_status_report(self) -> StatusReport:
         """The agent's status from the best available source: terminal report, session file, then screen."""
         if self.report.state or self.report.parts:
             return _copy_listening_ports(self.report, self.session_report)
@@ -94,7 +94,7 @@ def derive_agent_state(evidence: StateEvidence, now: float) -> StateVerdict:
     verdict, session_report = _derive_state_ignoring_limits(evidence, now), evidence.session_report
     if (
         verdict.state is State.BLOCKED
-        and evidence.best_report.vague
+        and evidence.best_status_report.vague
         and session_report.state == ERROR
         and evidence.usage.refused_until
     ):
@@ -107,7 +107,7 @@ def derive_agent_state(evidence: StateEvidence, now: float) -> StateVerdict:
         is_limit = (
             verdict.state is State.BLOCKED
             and evidence.screen.kind == limit_messages.DIALOG
-            and not evidence.best_report.kind
+            and not evidence.best_status_report.kind
         )
     if not is_limit:
         return verdict
@@ -121,7 +121,7 @@ def derive_agent_state(evidence: StateEvidence, now: float) -> StateVerdict:
 
 
 def _derive_state_ignoring_limits(evidence: StateEvidence, now: float) -> StateVerdict:
-    entry, report = evidence.entry, evidence.best_report
+    entry, report = evidence.entry, evidence.best_status_report
     if evidence.ended:
         summary = f"{evidence.ended}, in the middle of a turn" if evidence.interrupted else evidence.ended
         return StateVerdict(State.ENDED, summary, PROCESS, evidence.since or None)
@@ -151,10 +151,10 @@ def _derive_state_ignoring_limits(evidence: StateEvidence, now: float) -> StateV
         return StateVerdict(
             entry.state, entry.summary, REGISTRY, parse_timestamp(entry.status_at), "", entry.fact, False
         )
-    return _derive_shell_or_silent_state(evidence)
+    return _derive_state_without_status(evidence)
 
 
-def main_turn_state(report: StatusReport) -> State:
+def derive_main_turn_state(report: StatusReport) -> State:
     """Return the state of the agent's main turn, ignoring its background tasks.
 
     Mail notifications use this, because they do not wait for background tasks.
@@ -199,7 +199,7 @@ def _derive_working_state(evidence: StateEvidence, report: StatusReport, busy: l
     if report.unsure:
         summary = f"running, or asking to run: {report.says}"
     elif report.state == WORKING:
-        summary = report.says or evidence.session.activity or _describe_background_tasks(busy) or evidence.note
+        summary = report.says or evidence.session.activity or _describe_background_tasks(busy) or evidence.status_note
     else:
         summary = ": ".join(filter(None, (report.says, _describe_background_tasks(busy))))
     since = report.since if report.state == WORKING else min(part.since for part in busy)
@@ -214,7 +214,7 @@ def _derive_state_after_turn(evidence: StateEvidence, report: StatusReport) -> S
     """
     session = evidence.session
     state = State.DONE if (report.state == DONE or session.unseen) and not _is_turn_recorded(evidence) else State.IDLE
-    summary = session.answer or ("" if report.parts else report.says) or evidence.note
+    summary = session.answer or ("" if report.parts else report.says) or evidence.status_note
     since = session.finished if session.unseen else report.since
     verdict = _derive_state_from_registry(evidence, report.source) or StateVerdict(
         state, summary, report.source, since or None, report.says
@@ -248,7 +248,7 @@ def _derive_state_from_registry(evidence: StateEvidence, source: str) -> StateVe
     if entry.waiting is not None:
         return StateVerdict(State.WAITING, entry.waiting, source, since, fact="waiting")
     return (
-        StateVerdict(State.DONE, evidence.session.answer or evidence.note, source, since, fact="done")
+        StateVerdict(State.DONE, evidence.session.answer or evidence.status_note, source, since, fact="done")
         if entry.done
         else None
     )
@@ -262,11 +262,11 @@ def _derive_state_after_exit(evidence: StateEvidence) -> StateVerdict:
     """
     ended = StateVerdict(State.ENDED, SESSION_ENDED, PROCESS, parse_timestamp(evidence.entry.last_seen))
     return _derive_state_from_registry(evidence, REGISTRY) or (
-        _derive_shell_or_silent_state(evidence) if evidence.in_row else ended
+        _derive_state_without_status(evidence) if evidence.in_row else ended
     )
 
 
-def _derive_shell_or_silent_state(evidence: StateEvidence) -> StateVerdict:
+def _derive_state_without_status(evidence: StateEvidence) -> StateVerdict:
     if evidence.running is None:
         return StateVerdict(State.SILENT, NO_STATUS, NONE, parse_timestamp(evidence.entry.joined))
     summary = f"running {evidence.running}" if evidence.running else "at its prompt"

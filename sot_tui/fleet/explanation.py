@@ -15,7 +15,7 @@ from sot_tui.fleet.state import (
     describe_how_program_ended,
     find_session,
     find_terminal,
-    get_need_ignoring_snooze,
+    get_attention_item_ignoring_snooze,
     get_state,
     get_state_with_source,
     is_live,
@@ -75,7 +75,7 @@ class ExplanationLine(NamedTuple):
 def explain_agent_state(fleet: Fleet, agent: Agent, now: float) -> tuple[ExplanationLine, ...]:
     """Explain an agent's state, followed by details such as its liveness, mail, usage and location."""
     reasons = [ExplanationLine("why", _explain_state(fleet, agent, now))]
-    need = get_need_ignoring_snooze(fleet, agent, now)
+    need = get_attention_item_ignoring_snooze(fleet, agent, now)
     if need is not None and is_snoozed(fleet, agent):
         reasons.append(ExplanationLine("set aside", f"by you, until something changes: {need.why.value}"))
     elif need is not None:
@@ -107,7 +107,7 @@ def explain_agent_state(fleet: Fleet, agent: Agent, now: float) -> tuple[Explana
     return tuple(reasons)
 
 
-def display_label(label: str) -> str:
+def get_user_facing_label(label: str) -> str:
     """Return the user-facing name for the label of an explanation line.
 
     The labels themselves cannot change, because `--json` prints them.

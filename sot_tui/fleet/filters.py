@@ -37,7 +37,7 @@ def parse_filter(text: str, fields: frozenset[str] = _FILTER_FIELDS) -> tuple[Fi
     return tuple(parsed)
 
 
-def unknown_field_warning(text: str, fields: frozenset[str] = _FILTER_FIELDS) -> str:
+def describe_unknown_filter_field(text: str, fields: frozenset[str] = _FILTER_FIELDS) -> str:
     """Return a warning if the filter uses an unknown `field:` prefix, otherwise "".
 
     Such a term is matched as plain text, so a typo would otherwise empty the list without explanation.

@@ -44,16 +44,16 @@ def find_orphaned_data(home: CommHome, environ: Mapping[str, str], host: str) ->
         yield problem, f"sotd moved {shell_quote(old)}"
     state = paths.tui_state_folder(environ)
     marked = [
-        old for path in _snooze_and_unopened_files(home, environ) for old in _read_entries_by_comm_home(home, path)
+        old for path in _comm_home_key_by_state_file(home, environ) for old in _read_entries_by_comm_home(home, path)
     ]
     for old in sorted({*find_window_state_folders(home, state).values(), *marked}):
         if any(old.startswith(f"{old_home}/") for old_home in homes):
             continue  # `sotd moved` recovers these too
-        if _is_missing_path(home, _old_path_or_moved_link(home, state, old)) and not resolves_to_current_home(
+        if _is_missing_path(home, _redirect_path_if_home_moved(home, state, old)) and not is_path_to_current_comm_home(
             home, state, old
         ):
             problem = f"drafts or marks are kept for {old}, which is gone"
-            command = f"ln -sfn {shell_quote(home.path)} {shell_quote(moved_home_link_path(state, old))}"
+            command = f"ln -sfn {shell_quote(home.path)} {shell_quote(moved_home_symlink_path(state, old))}"
             yield f"{problem}; to have them here, run this, then reopen the dashboard or run `sotd restart`", command
 
 
@@ -68,30 +68,30 @@ def find_window_state_folders(home: CommHome, state: str) -> dict[str, str]:
     return home_by_folder
 
 
-def resolves_to_current_home(home: CommHome, state: str, old: str) -> bool:
+def is_path_to_current_comm_home(home: CommHome, state: str, old: str) -> bool:
     """Return whether an old path leads to the current mail folder (comm home).
 
-    It may do so directly, or through the symlink at `moved_home_link_path`.
+    It may do so directly, or through the symlink at `moved_home_symlink_path`.
     """
     with suppress(OSError, ValueError):
         return old.startswith("/") and home.disk.real_path(
-            _old_path_or_moved_link(home, state, old)
+            _redirect_path_if_home_moved(home, state, old)
         ) == home.disk.real_path(home.path)
     return False
 
 
-def migrate_snoozes_and_unopened(home: CommHome, environ: Mapping[str, str]) -> bool:
+def migrate_snoozes_and_unopened_mail(home: CommHome, environ: Mapping[str, str]) -> bool:
     """Migrate snoozes and unopened-mail lists that are stored under old paths of the mail folder (comm home).
 
     Returns whether any were migrated. Raises OSError.
     """
     migrated = False
-    for path, current_key in _snooze_and_unopened_files(home, environ).items():
+    for path, current_key in _comm_home_key_by_state_file(home, environ).items():
         by_home = _read_entries_by_comm_home(home, path)
         earlier = [
             old
             for old in by_home
-            if old != current_key and resolves_to_current_home(home, paths.tui_state_folder(environ), old)
+            if old != current_key and is_path_to_current_comm_home(home, paths.tui_state_folder(environ), old)
         ]
         for old in earlier:
             for handle, old_mark in by_home.pop(old).items():
@@ -127,7 +127,7 @@ def _find_previous_home_folders(home: CommHome, environ: Mapping[str, str], host
 
     Such a path is now missing or a symlink, and a project recorded under it exists in the current home folder.
     """
-    current_home, snapshot = home.disk.real_path(paths.home_folder(environ)), registry.read(home)
+    current_home, snapshot = home.disk.real_path(paths.home_folder(environ)), registry.read_registry(home)
     files = [path for path in _list_folder(home, paths.row_config_folder(environ, host)) if path.endswith(".toml")]
     rows = {jsonline.get_str(config.read_toml(path, home.disk)[0] or {}, "project_root") for path in files}
     entries = (
@@ -135,7 +135,7 @@ def _find_previous_home_folders(home: CommHome, environ: Mapping[str, str], host
         if isinstance(snapshot, registry.RegistryReadFailed)
         else [snapshot.entry(handle) or {} for handle in snapshot.agents]
     )
-    joined = {jsonline.get_str(entry, "root") for entry in entries if registry.belongs_to_host(entry, host)}
+    joined = {jsonline.get_str(entry, "root") for entry in entries if registry.entry_belongs_to_host(entry, host)}
     for root in rows | joined:
         if not root.startswith("/") or root.startswith(f"{current_home}/"):
             continue
@@ -153,7 +153,7 @@ def _find_previous_home_folders(home: CommHome, environ: Mapping[str, str], host
                     break
 
 
-def _snooze_and_unopened_files(home: CommHome, environ: Mapping[str, str]) -> dict[str, str]:
+def _comm_home_key_by_state_file(home: CommHome, environ: Mapping[str, str]) -> dict[str, str]:
     """Map the snooze file and the unopened-mail file to the key that each uses for this mail folder (comm home)."""
     unopened = f"{paths.tui_state_folder(environ)}/{unopened_mail.FILE}"
     return {paths.snooze_file(environ): home.path, unopened: home.disk.real_path(home.path)}
@@ -165,14 +165,14 @@ def _read_entries_by_comm_home(home: CommHome, path: str) -> dict[str, dict[str,
     A damaged file yields nothing, so migration never overwrites it.
     """
     file = JsonFile(home.disk, path, snoozes.FILE_LIMIT)
-    return file.read_or(lambda fields: {key: expect_type(dict, marks) for key, marks in fields.items()}, {})
+    return file.read_or_default(lambda fields: {key: expect_type(dict, marks) for key, marks in fields.items()}, {})
 
 
-def _old_path_or_moved_link(home: CommHome, state: str, old: str) -> str:
-    return moved_home_link_path(state, old) if old != home.path and _is_missing_path(home, old) else old
+def _redirect_path_if_home_moved(home: CommHome, state: str, old: str) -> str:
+    return moved_home_symlink_path(state, old) if old != home.path and _is_missing_path(home, old) else old
 
 
-def moved_home_link_path(state: str, old: str) -> str:
+def moved_home_symlink_path(state: str, old: str) -> str:
     """Return the path of the symlink that records where a mail folder (comm home) has moved."""
     from hashlib import sha256  # noqa: PLC0415  (only after a move)
 

@@ -48,7 +48,7 @@ def parse_registry_agents(snapshot: Registry, previous: ParsedAgents = _NO_AGENT
 def operator_handle(host: str, settings: Config) -> str:
     """Return the user's own mail address (handle) on this machine, or "" if the configured one is invalid."""
     try:
-        return names.operator_handle(host, settings.get_str("operator"))
+        return names.resolve_operator_handle(host, settings.get_str("operator"))
     except RefusedError:
         return ""
 
@@ -58,7 +58,7 @@ def build_fleet(home: CommHome, environ: Mapping[str, str], settings: Config, sn
 
     Raises UsageError for an invalid environment variable, and RefusedError if the machine has no host name.
     """
-    host = names.declared_host(environ, home.procs)
+    host = names.get_configured_host_name(environ, home.procs)
     return Fleet(
         home=home.path,
         host=host,
@@ -67,7 +67,7 @@ def build_fleet(home: CommHome, environ: Mapping[str, str], settings: Config, sn
         registry=RegistryState(RegistryReadStatus.PRESENT, home.clock.now(), version=snapshot.version),
         live_secs=registry.liveness_timeout(),
         doubt_secs=settings.get_seconds("doubt_secs"),
-        address_host=names.raw_host_name(environ, home.procs),
+        address_host=names.get_case_preserved_host_name(environ, home.procs),
     )
 
 
@@ -79,7 +79,7 @@ def build_startup_fleet(home: CommHome, environ: Mapping[str, str], settings: Co
     try:
         if endpoints.find_running_engine(home, environ):
             return None
-        snapshot = registry.read(home)
+        snapshot = registry.read_registry(home)
         if isinstance(snapshot, registry.RegistryReadFailed):
             return None
         initial = build_fleet(home, environ, settings, snapshot)

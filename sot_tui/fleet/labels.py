@@ -17,7 +17,7 @@ from sot_tui.agents.sessions.session import BY_SERVER
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import names
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.machine_keys import qualify_key, split_key
+from sot_tui.fleet.machine_keys import prefix_key_with_machine, split_machine_and_key
 from sot_tui.fleet.user_marks import CONVERSATION
 
 if TYPE_CHECKING:
@@ -94,14 +94,16 @@ def find_marks_key(fleet: Fleet, agent: Agent, marks: UserMarks, machine: str = 
     A new conversation inherits the marks stored under its address, unless the conversation that they were set for is
     still open.
     """
-    own_key = qualify_key(machine, stable_agent_key(fleet, agent))
-    conversation = qualify_key(machine, rules.outside_conversation_key(fleet, agent)) if marks.by_key else ""
+    own_key = prefix_key_with_machine(machine, stable_agent_key(fleet, agent))
+    conversation = (
+        prefix_key_with_machine(machine, rules.outside_conversation_key(fleet, agent)) if marks.by_key else ""
+    )
     if not conversation:
         return own_key
     if key := marks.find_key_for_conversation(conversation):
         return key
     owner = marks.get_string(CONVERSATION, own_key)
-    return conversation if owner and rules.find_agent(fleet, split_key(owner)[1]) else own_key
+    return conversation if owner and rules.find_agent(fleet, split_machine_and_key(owner)[1]) else own_key
 
 
 def display_name(fleet: Fleet, agent: Agent) -> str:
@@ -208,8 +210,10 @@ def _disambiguate_agent_names(fleet: Fleet, project: str, group: list[Agent]) ->
         by_name.setdefault(name, []).append(agent)
     unique_names: dict[str, str] = {}
     for name, alike in by_name.items():
-        first, *others = sorted(alike, key=lambda agent: _name_precedence(fleet, agent, name))
-        if not others or _name_precedence(fleet, first, name) < _name_precedence(fleet, others[0], name):
+        first, *others = sorted(alike, key=lambda agent: _rank_agent_for_shared_name(fleet, agent, name))
+        if not others or _rank_agent_for_shared_name(fleet, first, name) < _rank_agent_for_shared_name(
+            fleet, others[0], name
+        ):
             unique_names[first.handle] = name
         else:
             others.append(first)
@@ -227,7 +231,7 @@ def _folder_in_name(fleet: Fleet, agent: Agent) -> str:
     return (session.folder if session else "") or agent.root
 
 
-def _name_precedence(fleet: Fleet, agent: Agent, name: str) -> int:
+def _rank_agent_for_shared_name(fleet: Fleet, agent: Agent, name: str) -> int:
     """Rank agents that share a name, to decide which keeps it without a suffix. The lowest rank wins.
 
     The order is: an agent whose address (handle) matches the name, an agent in a sot-tui terminal, a session running

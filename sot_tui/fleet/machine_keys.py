@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 
-def qualify_key(machine: str, key: str) -> str:
+def prefix_key_with_machine(machine: str, key: str) -> str:
     """Prefix an agent's key with its machine, as in `@atlas/KEY`. An empty `machine` means this one: no prefix."""
     return f"@{machine}/{key}" if machine and key else key
 
 
-def split_key(key: str) -> tuple[str, str]:
+def split_machine_and_key(key: str) -> tuple[str, str]:
     """Split `@atlas/KEY` into the machine and the agent's key. The machine is "" for a key without a prefix."""
     machine, slash, own_key = key.partition("/")
     return (machine[1:], own_key) if slash and machine[1:] and machine[0] == "@" else ("", key)

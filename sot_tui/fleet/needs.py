@@ -14,7 +14,7 @@ from sot_tui.agents.doors.request_form import QUESTION
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import explanation, labels, state as rules
-from sot_tui.fleet.state import NeedReason
+from sot_tui.fleet.state import AttentionReason
 from sot_tui.fleet.values import MAIL, Agent, Request
 
 if TYPE_CHECKING:
@@ -34,12 +34,12 @@ UNLISTED_SECS = 86400
 """How long a question that was read stays listed if its sender is not in the list and may have left for good."""
 
 
-def make_need_id(*facts: object) -> str:
+def make_attention_item_id(*facts: object) -> str:
     """Return a short id for an item that awaits the user. It is a hash, so it is stable across engine restarts."""
     return sha256(ascii(facts).encode()).hexdigest()[:8]
 
 
-def request_subject(command: str, paths: Sequence[str]) -> str:
+def get_request_command_or_file(command: str, paths: Sequence[str]) -> str:
     """Return the text that identifies a permission request on screen: its command, its first file's name, or ""."""
     return command[:_SUBJECT_CHARS] or (os.path.basename(paths[0]) if paths else "")
 
@@ -55,7 +55,7 @@ def list_items_needing_user(fleet: Fleet, by_keys: Mapping[str, Request], now: f
     `by_keys` maps agent keys to the dialogs on their screens.
     """
     needs = []
-    for need in rules.collect_attention_needs(fleet, now):
+    for need in rules.collect_attention_items(fleet, now):
         agent = rules.find_agent(fleet, need.handle)
         requests = (
             _replace_request_with_dialog(rules.all_pending_requests(fleet, agent), by_keys.get(need.handle))
@@ -64,17 +64,20 @@ def list_items_needing_user(fleet: Fleet, by_keys: Mapping[str, Request], now: f
         )
         if not requests and not (agent and rules.get_state_with_source(fleet, agent, now).source == MAIL):
             summary = (rules.display_status(fleet, agent, now).summary if agent else "") or need.why.value
-            need_id = make_need_id(need.handle, need.why.name, agent and need.since)
+            need_id = make_attention_item_id(need.handle, need.why.name, agent and need.since)
             plain = Request(need_id, "", "", need.since or 0.0, need.why.name.lower(), summary, (summary,), ())
             requests = [by_keys.get(need.handle, plain)]
-        requests += rules.mailed_questions(fleet, agent) if agent else []
+        requests += rules.list_questions_mailed_to_user(fleet, agent) if agent else []
         needs += [
-            _serialize_request(fleet, agent, request, is_blocked=need.why is NeedReason.BLOCKED) for request in requests
+            _serialize_request(fleet, agent, request, is_blocked=need.why is AttentionReason.BLOCKED)
+            for request in requests
         ]
     if operator := fleet.agents.get(fleet.operator):
         listed_ids = {need["id"] for need in needs}
         recent = (
-            question for question in rules.mailed_questions(fleet, operator) if now - question.since < UNLISTED_SECS
+            question
+            for question in rules.list_questions_mailed_to_user(fleet, operator)
+            if now - question.since < UNLISTED_SECS
         )
         needs += [
             _serialize_request(fleet, operator, question, is_blocked=False)
@@ -91,9 +94,13 @@ def _replace_request_with_dialog(requests: list[Request], dialog: Request | None
     matches = [
         request
         for request in requests
-        if dialog_contains_text(dialog.lines, request_subject(request.command, request.paths))
+        if dialog_contains_text(dialog.lines, get_request_command_or_file(request.command, request.paths))
     ]
-    same = max(matches, key=lambda request: len(request_subject(request.command, request.paths)), default=requests[0])
+    same = max(
+        matches,
+        key=lambda request: len(get_request_command_or_file(request.command, request.paths)),
+        default=requests[0],
+    )
     return [dialog._replace(asker=same.asker), *(request for request in requests if request is not same)]
 
 

@@ -15,14 +15,14 @@ if TYPE_CHECKING:
 _AT_REST = frozenset({State.DONE, State.IDLE, State.ERROR, State.ENDED, State.STALE})
 
 
-def list_occupants(fleet: Fleet, now: float, names: Mapping[str, str]) -> list[FolderOccupant]:
+def list_agent_folders_and_activity(fleet: Fleet, now: float, names: Mapping[str, str]) -> list[FolderOccupant]:
     """Return every agent's folder and activity. Remote agents are included, because they may share the folder."""
     occupants = []
     for agent in rules.list_agents(fleet):
         row, state = rules.find_terminal(fleet, agent), rules.get_state(fleet, agent, now)
         in_dialog = state is State.BLOCKED and rules.get_state_with_source(fleet, agent, now).fact != "question"
         at_prompt = state is State.SHELL and row is not None and not row.running
-        folder = rules.work_folder(fleet, agent)
+        folder = rules.get_agent_work_folder(fleet, agent)
         if state is not State.YOU:
             occupants.append(
                 FolderOccupant(

@@ -50,7 +50,7 @@ def question_to_request(question: questions.MailQuestion) -> Request:
     )
 
 
-def answers_revision(home: CommHome, operator: str) -> int:
+def read_answer_log_revision(home: CommHome, operator: str) -> int:
     """Return a number that changes whenever the user answers a question."""
     try:
         return home.disk.stat(questions.reply_log_path(home, operator)).st_size

@@ -10,8 +10,8 @@ from enum import IntEnum
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet import labels, state as rules
-from sot_tui.fleet.machine_keys import qualify_key
-from sot_tui.fleet.state import NeedReason
+from sot_tui.fleet.machine_keys import prefix_key_with_machine
+from sot_tui.fleet.state import AttentionReason
 from sot_tui.fleet.values import RegistryReadStatus, State
 
 if TYPE_CHECKING:
@@ -39,20 +39,20 @@ STATE_LABELS = {
 }
 """The display name of each state."""
 STOPPED_REASONS = (
-    NeedReason.ERROR,
-    NeedReason.CRASHED,
-    NeedReason.LIMITED,
-    NeedReason.INTERRUPTED,
-    NeedReason.UNDELIVERED,
+    AttentionReason.ERROR,
+    AttentionReason.CRASHED,
+    AttentionReason.LIMITED,
+    AttentionReason.INTERRUPTED,
+    AttentionReason.UNDELIVERED,
 )
 """The reasons that mean an agent cannot continue because something went wrong."""
 _URGENCY = {
-    NeedReason.BLOCKED: 0,
+    AttentionReason.BLOCKED: 0,
     **dict.fromkeys(STOPPED_REASONS, 1),
-    NeedReason.FEEDBACK: 2,
-    NeedReason.DONE: 2,
-    NeedReason.DEAF: 3,
-    NeedReason.MAIL: 4,
+    AttentionReason.FEEDBACK: 2,
+    AttentionReason.DONE: 2,
+    AttentionReason.DEAF: 3,
+    AttentionReason.MAIL: 4,
 }
 _BUSY = (State.WORKING, State.WAITING)
 
@@ -77,7 +77,7 @@ class AgentListEntry(NamedTuple):
     agent: Agent
     label: AgentLabel
     state: State
-    why: NeedReason | None
+    why: AttentionReason | None
     """Why the agent needs the user, if it does."""
     mark: AgentMarks
     sort_key: SortKey
@@ -96,7 +96,7 @@ class AgentListEntry(NamedTuple):
     @property
     def key(self) -> str:
         """The agent's key in the combined list of all machines."""
-        return qualify_key(self.machine, self.agent.handle)
+        return prefix_key_with_machine(self.machine, self.agent.handle)
 
     @property
     def name(self) -> str:
@@ -122,12 +122,12 @@ def build_overview(fleet: Fleet, marks: UserMarks, now: float, machine: str = ""
     """
     entries = []
     for agent in rules.list_agents(fleet):
-        stable_key = qualify_key(machine, identity(fleet, agent))
+        stable_key = prefix_key_with_machine(machine, identity(fleet, agent))
         mark = marks.for_agent(labels.find_marks_key(fleet, agent, marks, machine))
-        state, need = rules.get_state(fleet, agent, now), rules.get_attention_need(fleet, agent, now)
+        state, need = rules.get_state(fleet, agent, now), rules.get_attention_item(fleet, agent, now)
         why = need.why if need else None
         if mark.unseen and why is None and state not in _BUSY and not rules.is_snoozed(fleet, agent):
-            state, why = State.DONE, NeedReason.DONE
+            state, why = State.DONE, AttentionReason.DONE
         label = labels.build_label(fleet, agent)
         # NUL sorts first, which keeps a repository next to its worktrees. Within a project the name decides, because
         # the key changes when a session gets an address.
@@ -169,11 +169,11 @@ def combine_overviews(local: Overview, remote: Iterable[tuple[Fleet, Overview, f
 
 
 def count_agents_needing_user(entries: Iterable[AgentListEntry]) -> int:
-    return sum(entry.why is not None and entry.why is not NeedReason.MAIL for entry in entries)
+    return sum(entry.why is not None and entry.why is not AttentionReason.MAIL for entry in entries)
 
 
-def describe_why_user_is_needed(why: NeedReason) -> str:
-    return "it has finished" if why is NeedReason.DONE else why.value
+def describe_why_user_is_needed(why: AttentionReason) -> str:
+    return "it has finished" if why is AttentionReason.DONE else why.value
 
 
 def format_need_you_count(count: int) -> str:

@@ -15,7 +15,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.lock_table import KernelLockEntry, parse_proc_locks
 from sot_tui.base.process_backends import procfs
 from sot_tui.base.process_proof import UNREADABLE_FIELD
-from sot_tui.comm.mounts import FRESH_READ_TYPES, NETWORK_TYPES, mount_for_path
+from sot_tui.comm.mounts import FRESH_READ_TYPES, NETWORK_TYPES, find_mount_for_path_cached
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
@@ -63,7 +63,7 @@ class InboxLocks(NamedTuple):
     mono: float = 0.0
     """The monotonic time of the scan."""
 
-    def observed_seconds(self, lock: InboxLockHolders) -> float:
+    def seconds_with_same_holders(self, lock: InboxLockHolders) -> float:
         """Return for how many seconds the lock has been observed with the same holders."""
         return max(0.0, self.mono - lock.first_mono)
 
@@ -75,14 +75,14 @@ def scan_inbox_locks(home: CommHome) -> InboxLocks:
         return InboxLocks(unknown="this system does not tell who holds a file lock", mono=mono)
     try:
         table = [line for line in parse_proc_locks(home.disk.read(PROC_LOCKS)) if line.kind == "FLOCK"]
-        mount = mount_for_path(home, home.inboxes)
+        mount = find_mount_for_path_cached(home, home.inbox_folder)
         held = _find_held_locks(home, table, mount, mono) if table else ()
     except OSError as error:
         return InboxLocks(unknown=f"the kernel's list could not be read: {error.strerror}", mono=mono)
     return InboxLocks(held, unseen=_describe_undetectable_locks(home, mount), mono=mono)
 
 
-def keep_first_seen_times(previous: InboxLocks, current: InboxLocks) -> InboxLocks:
+def carry_over_first_seen_times(previous: InboxLocks, current: InboxLocks) -> InboxLocks:
     """Carry over the time at which each inbox lock was first seen, if the same processes still hold it."""
     previous_by_handle = {lock.handle: lock for lock in previous.held}
     locks = []
@@ -126,7 +126,7 @@ def _find_held_locks(
         by_file.setdefault((line.device, line.inode), []).append(line)
     locks = []
     for name in sorted(_list_lock_files(home)):
-        lines = _locks_on_file(home, f"{home.inboxes}/{name}", mount, by_file)
+        lines = _locks_on_file(home, f"{home.inbox_folder}/{name}", mount, by_file)
         if lines:
             holders = tuple(_inspect_lock_process(home, line) for line in lines if not line.waiting)
             waiters = tuple(_inspect_lock_process(home, line) for line in lines if line.waiting)
@@ -136,7 +136,7 @@ def _find_held_locks(
 
 def _list_lock_files(home: CommHome) -> list[str]:
     try:
-        return [name for name in home.disk.listdir(home.inboxes) if name.endswith(_LOCK_SUFFIX)]
+        return [name for name in home.disk.listdir(home.inbox_folder) if name.endswith(_LOCK_SUFFIX)]
     except FileNotFoundError:
         return []
 

@@ -18,7 +18,7 @@ NO_QUEUE = PromptQueue()
 _PROCESS_KEY = "process:"
 
 
-def queue_key(fleet: Fleet, agent: Agent) -> str:
+def get_prompt_queue_key(fleet: Fleet, agent: Agent) -> str:
     """Return the key of an agent's prompt queue, or "" if it only accepts mail.
 
     Unlike the agent's list key, this key does not change when the agent registers an address or clears its
@@ -57,8 +57,8 @@ def accepts_prompts(fleet: Fleet, agent: Agent) -> bool:
 
     False for shells, the user, and agents that can only be reached by mail.
     """
-    return bool(queue_key(fleet, agent))
+    return bool(get_prompt_queue_key(fleet, agent))
 
 
 def get_prompt_queue(fleet: Fleet, agent: Agent) -> PromptQueue:
-    return fleet.queues.get(queue_key(fleet, agent), NO_QUEUE) if fleet.queues else NO_QUEUE
+    return fleet.queues.get(get_prompt_queue_key(fleet, agent), NO_QUEUE) if fleet.queues else NO_QUEUE

@@ -32,7 +32,7 @@ def parse_agent(handle: str, entry: object) -> Agent:
     if recorded is None and (
         set_facts or entry.get("status_at") == ""
     ):  # the reference implementation shows this as idle
-        derived = facts.derive_state(entry)
+        derived = facts.derive_work_state(entry)
         recorded, summary = _STATES_BY_NAME[derived.state], derived.summary
     return Agent(
         handle,
@@ -44,7 +44,7 @@ def parse_agent(handle: str, entry: object) -> Agent:
         status=_get_string(entry, "status"),
         state=recorded,
         summary=summary,
-        fact=_field_that_set_state(recorded, set_facts),
+        fact=_find_field_that_set_state(recorded, set_facts),
         by=_get_string(entry, "floor"),
         done="done" in set_facts,
         joined=_get_string(entry, "joined"),
@@ -66,5 +66,5 @@ def _get_strings(entry: dict[str, Any], key: str) -> tuple[str, ...]:
     return tuple(item for item in value if isinstance(item, str)) if isinstance(value, list) else ()
 
 
-def _field_that_set_state(state: State | None, set_facts: list[str]) -> str:
+def _find_field_that_set_state(state: State | None, set_facts: list[str]) -> str:
     return next((name for name in _FACTS_BY_STATE.get(state, ()) if name in set_facts), "") if state else ""

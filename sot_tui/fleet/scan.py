@@ -60,15 +60,15 @@ _PHASES = {
 
 
 def read_registry_lock(home: CommHome) -> LockState:
-    return to_lock_state(home, lock_inspection.inspect_lock(home))
+    return inspection_to_lock_state(home, lock_inspection.inspect_lock(home))
 
 
-def to_lock_state(home: CommHome, inspection: lock_inspection.LockSnapshot) -> LockState:
+def inspection_to_lock_state(home: CommHome, inspection: lock_inspection.LockSnapshot) -> LockState:
     """Convert the result of inspecting the registry lock to a `LockState`."""
     record = inspection.record
     return LockState(
         _PHASES[inspection.state],
-        record=record.line.rstrip("\n") if record else "",
+        record=record.lock_file_line.rstrip("\n") if record else "",
         holder=f"{record.name} pid {record.pid} start {record.start}" if record else "",
         age_s=inspection.age_s,
         dead=inspection.provable,
@@ -100,7 +100,7 @@ def read_fleet(home: CommHome, environ: Mapping[str, str], settings: Config) -> 
     from sot_tui.fleet import open_questions  # noqa: PLC0415  (not needed for the first frame)
     from sot_tui.github.cache import PullRequestCache  # noqa: PLC0415  (as above)
 
-    snapshot = registry.read(home)
+    snapshot = registry.read_registry(home)
     if isinstance(snapshot, RegistryReadFailed):
         return snapshot
     scanned, unopened = (
@@ -157,7 +157,11 @@ def read_agent_states(home: CommHome, environ: Mapping[str, str], settings: Conf
     scanned = scanned._replace(
         sessions=session_matching.match_sessions_to_agents(scanned, sessions, linked, home.clock.now())
     )
-    lines = {prompts.queue_key(scanned, agent): agent.handle for agent in rules.list_agents(scanned)} if queues else {}
+    lines = (
+        {prompts.get_prompt_queue_key(scanned, agent): agent.handle for agent in rules.list_agents(scanned)}
+        if queues
+        else {}
+    )
     return scanned._replace(
         queues={key: queue.to_prompt_queue(line=lines.get(key, "")) for key, queue in queues.items()}
     )
@@ -175,7 +179,7 @@ def fetch_terminals_from_daemon(
         return ()
     from sot_tui.wire import client as wire  # noqa: PLC0415  (only needed if a daemon is running)
 
-    caller = wire.client_identity(environ, host, "", home.path)
+    caller = wire.build_client_identity(environ, host, "", home.path)
     for op, key, parse_row in (
         ("tui.rows", "rows", _parse_terminal),
         ("workspace.list", "workspaces", _parse_legacy_terminal),

@@ -16,7 +16,7 @@ from types import MappingProxyType
 from sot_tui.agents import catalog
 from sot_tui.agents.report import ASKED, BLOCKED, ERROR, FILE, NO_REPORT, REPORT, StatusReport
 from sot_tui.agents.sessions.usage import NO_USAGE
-from sot_tui.base.clock import CLOCK_SLACK_SECS, format_age, is_live_timestamp, parse_timestamp
+from sot_tui.base.clock import CLOCK_SLACK_SECS, format_age, is_last_seen_recent, parse_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.evidence import NO_LINK, NO_SESSION, NONE, REGISTRY, StateEvidence, StateVerdict, derive_agent_state
 from sot_tui.fleet.usage import UsagePlan, format_usage_limit_summary
@@ -73,7 +73,7 @@ class DisplayStatus(NamedTuple):
     """The status may be out of date, and is shown dimmed."""
 
 
-class NeedReason(Enum):
+class AttentionReason(Enum):
     """The reasons why an agent or the registry lock needs the user's attention."""
 
     BLOCKED = "it is waiting for your answer"
@@ -90,12 +90,12 @@ class NeedReason(Enum):
     UNREADABLE = "the address book's lock could not be read"
 
 
-class Need(NamedTuple):
+class AttentionItem(NamedTuple):
     """Something that needs the user's attention, with the reason and start time."""
 
     handle: str
     """The agent's list key; empty for the registry lock."""
-    why: NeedReason
+    why: AttentionReason
     since: float | None
 
 
@@ -196,7 +196,7 @@ def find_session(fleet: Fleet, agent: Agent) -> Session | None:
     return fleet.sessions.get(terminal_list_key(agent.workspace_id) if agent.workspace_id else agent.handle)
 
 
-def work_folder(fleet: Fleet, agent: Agent) -> str:
+def get_agent_work_folder(fleet: Fleet, agent: Agent) -> str:
     """Return the checkout that holds an agent's work: a worktree that it has moved into, or else its project.
 
     An agent that has ended keeps the last worktree that its hooks reported.
@@ -211,10 +211,14 @@ def work_folder(fleet: Fleet, agent: Agent) -> str:
 def find_pull_request_status(fleet: Fleet, agent: Agent) -> PullRequestStatus:
     """Return what is known about the pull request of a local agent's branch."""
     is_possible = fleet.pull_requests and agent.handle != fleet.operator and is_local(fleet, agent)
-    return fleet.pull_requests.get(work_folder(fleet, agent), NO_PULL_REQUEST) if is_possible else NO_PULL_REQUEST
+    return (
+        fleet.pull_requests.get(get_agent_work_folder(fleet, agent), NO_PULL_REQUEST)
+        if is_possible
+        else NO_PULL_REQUEST
+    )
 
 
-def _pull_request_with_feedback(fleet: Fleet, agent: Agent, state: State) -> PullRequest | None:
+def _find_pull_request_with_feedback(fleet: Fleet, agent: Agent, state: State) -> PullRequest | None:
     """Return an agent's pull request if it has new feedback for the user. Returns None while the agent is in a turn."""
     pull = find_pull_request_status(fleet, agent).pull
     return pull if pull and state in _BETWEEN_TURNS and pull.new_feedback else None
@@ -232,7 +236,7 @@ def describe_pull_request_news(fleet: Fleet, agent: Agent, state: State) -> str:
     return f"PR #{status.pull.number} merged" if status.pull.state == MERGED else ""
 
 
-def pending_requests(fleet: Fleet, agent: Agent) -> list[Request]:
+def pending_requests_without_dialogs(fleet: Fleet, agent: Agent) -> list[Request]:
     """Return an agent's unanswered requests, oldest first.
 
     This omits the permission requests that sot-tui answers by pressing keys in the agent's terminal.
@@ -255,7 +259,7 @@ def all_pending_requests(fleet: Fleet, agent: Agent) -> list[Request]:
     ]
 
 
-def mailed_questions(fleet: Fleet, agent: Agent) -> list[Request]:
+def list_questions_mailed_to_user(fleet: Fleet, agent: Agent) -> list[Request]:
     """Return the questions that an agent has mailed to the user.
 
     For the user's own entry in the agent list, return the questions whose senders are not listed.
@@ -268,12 +272,12 @@ def mailed_questions(fleet: Fleet, agent: Agent) -> list[Request]:
     ]
 
 
-def answerable_requests(fleet: Fleet, agent: Agent, now: float) -> list[Request]:
+def list_answerable_requests(fleet: Fleet, agent: Agent, now: float) -> list[Request]:
     """Return the agent's requests that the number keys can answer, in the order they are answered."""
     return (
-        mailed_questions(fleet, agent)
+        list_questions_mailed_to_user(fleet, agent)
         if get_state_with_source(fleet, agent, now).source == MAIL
-        else pending_requests(fleet, agent)
+        else pending_requests_without_dialogs(fleet, agent)
     )
 
 
@@ -285,7 +289,7 @@ def _agent_from_session(fleet: Fleet, key: str) -> Agent:
     return Agent(key, fleet.host, repo=project, root=session.folder, label=label or session.agent)
 
 
-def live_address_in_terminal(fleet: Fleet, row: str, now: float) -> str:
+def find_live_address_in_terminal(fleet: Fleet, row: str, now: float) -> str:
     """Return the address (handle) of the live agent registered in a terminal (row), or "" if there is none.
 
     An entry with status `spawning` does not count, even though the daemon keeps its heartbeat fresh.
@@ -339,7 +343,7 @@ def describe_how_program_ended(row: RowSnapshot | None) -> str:
 
 def is_live(fleet: Fleet, agent: Agent, now: float) -> bool:
     """Return whether the agent's heartbeat is recent enough to count as live under the protocol."""
-    return is_live_timestamp(agent.last_seen, now, fleet.live_secs)
+    return is_last_seen_recent(agent.last_seen, now, fleet.live_secs)
 
 
 def is_starting(fleet: Fleet, agent: Agent, now: float) -> bool:
@@ -380,7 +384,7 @@ def collect_state_evidence(fleet: Fleet, agent: Agent) -> StateEvidence:
     link = fleet.links.get(agent.handle, NO_LINK) if is_local(fleet, agent) else NO_LINK
     session_report, usage = (NO_REPORT, NO_USAGE) if session is None else (session.report, session.usage)
     report = NO_REPORT if row is None else row.report
-    for request in pending_requests(fleet, agent)[
+    for request in pending_requests_without_dialogs(fleet, agent)[
         :1
     ]:  # the request has the text, and is the only evidence if a hook hides the dialog
         source = session_report.source if session_report.is_blocked else ASKED
@@ -397,7 +401,7 @@ def collect_state_evidence(fleet: Fleet, agent: Agent) -> StateEvidence:
         return StateEvidence(
             agent, link, session_report, NO_REPORT, NO_REPORT, "", None, 0.0, False, usage, 0.0, session or NO_SESSION
         )
-    if session and session.unseen and _reports_finished_turns(row, session):
+    if session and session.unseen and _can_report_finished_turns(row, session):
         session = session._replace(unseen=False)  # the terminal knows whether it was viewed
     run = (describe_how_program_ended(row), row.running, row.since)
     return StateEvidence(
@@ -405,7 +409,7 @@ def collect_state_evidence(fleet: Fleet, agent: Agent) -> StateEvidence:
     )
 
 
-def _reports_finished_turns(row: RowSnapshot, session: Session) -> bool:
+def _can_report_finished_turns(row: RowSnapshot, session: Session) -> bool:
     """Return whether the agent in a terminal can be relied on to report the end of a turn.
 
     Some agents report it only in newer versions. They count only once the terminal has received a status report.
@@ -422,7 +426,7 @@ def get_state_with_source(fleet: Fleet, agent: Agent, now: float) -> StateVerdic
     if fleet.get_mail(fleet.operator).questions and agent.handle != fleet.operator:
         in_dialog = derived.state is State.BLOCKED and derived.fact != "question"
         if (
-            (questions := mailed_questions(fleet, agent))
+            (questions := list_questions_mailed_to_user(fleet, agent))
             and not in_dialog
             and not describe_how_program_ended(find_terminal(fleet, agent))
         ):
@@ -469,7 +473,7 @@ def display_status(fleet: Fleet, agent: Agent, now: float) -> DisplayStatus:
     derived = get_state_with_source(fleet, agent, now)
     state, summary = _choose_displayed_state(fleet, agent, derived, now), derived.summary
     if state is State.YOU:
-        return _user_entry_status(fleet, agent)
+        return _build_status_for_user_entry(fleet, agent)
     if agent.malformed:
         return DisplayStatus(
             State.SILENT, State.SILENT.value, "its registry entry is not a JSON object", None, doubtful=True
@@ -477,7 +481,9 @@ def display_status(fleet: Fleet, agent: Agent, now: float) -> DisplayStatus:
     if state is State.STALE:
         return _stale_agent_status(fleet, agent, now)
     if state is State.LIMITED:
-        others = len(agents_sharing_limit(fleet, agent, now)) if _is_first_to_hit_limit(fleet, agent, now) else 0
+        others = (
+            len(list_agents_at_same_usage_limit(fleet, agent, now)) if _is_first_to_hit_limit(fleet, agent, now) else 0
+        )
         summary = format_usage_limit_summary(derived.until, summary, now) + f", with {others} more" * bool(others)
     if is_working_state_uncertain(fleet, derived, now):
         return DisplayStatus(state, "working?", summary, derived.since, doubtful=True)
@@ -513,7 +519,7 @@ def has_unseen_result(fleet: Fleet, agent: Agent, now: float) -> bool:
     return agent.done or (is_unrecorded and get_state_with_source(fleet, agent, now).state is State.DONE)
 
 
-def _user_entry_status(fleet: Fleet, agent: Agent) -> DisplayStatus:
+def _build_status_for_user_entry(fleet: Fleet, agent: Agent) -> DisplayStatus:
     mail = fleet.get_mail(agent.handle)
     if mail.unseen_count:
         summary = f"{mail.unseen_count} message{'s' if mail.unseen_count > 1 else ''} for you"
@@ -532,12 +538,12 @@ def _stale_agent_status(fleet: Fleet, agent: Agent, now: float) -> DisplayStatus
     return DisplayStatus(State.STALE, State.STALE.value, " · ".join(parts), last_seen, doubtful=True)
 
 
-def get_attention_need(fleet: Fleet, agent: Agent, now: float) -> Need | None:
+def get_attention_item(fleet: Fleet, agent: Agent, now: float) -> AttentionItem | None:
     """Return why an agent needs the user, or None if it does not or the user has snoozed it."""
-    agent_need = get_need_ignoring_snooze(fleet, agent, now)
+    agent_need = get_attention_item_ignoring_snooze(fleet, agent, now)
     if (
         agent_need
-        and agent_need.why is NeedReason.LIMITED
+        and agent_need.why is AttentionReason.LIMITED
         and get_state_with_source(fleet, agent, now).has_limit_reset(now)
     ):
         return agent_need  # snoozing a limit only lasts until it resets
@@ -546,15 +552,15 @@ def get_attention_need(fleet: Fleet, agent: Agent, now: float) -> Need | None:
 
 def make_snooze(fleet: Fleet, agent: Agent) -> Snooze:
     """Capture the agent's current state, mail and pull request feedback. A snooze lasts while these stay the same."""
-    snooze, pull = _capture_state_and_mail(fleet, agent), find_pull_request_status(fleet, agent).pull
+    snooze, pull = _snapshot_agent_for_snooze(fleet, agent), find_pull_request_status(fleet, agent).pull
     return snooze._replace(status_at=f"{snooze.status_at} {pull.feedback_at}") if pull and pull.new_feedback else snooze
 
 
-def _capture_state_and_mail(fleet: Fleet, agent: Agent) -> Snooze:
+def _snapshot_agent_for_snooze(fleet: Fleet, agent: Agent) -> Snooze:
     mail = fleet.get_mail(agent.handle)
     derived = get_state_with_source(fleet, agent, float("inf"))  # a snooze outlasts background work
     if derived.source not in {REGISTRY, NONE} and not derived.fact:
-        newest = mailed_questions(fleet, agent)[-1].id if derived.source == MAIL else ""
+        newest = list_questions_mailed_to_user(fleet, agent)[-1].id if derived.source == MAIL else ""
         return Snooze(derived.state.value, newest or f"{derived.since}", mail.unseen_count, mail.oldest_unseen_at)
     return Snooze(agent.state.value if agent.state else "", agent.status_at, mail.unseen_count, mail.oldest_unseen_at)
 
@@ -564,34 +570,38 @@ def is_snoozed(fleet: Fleet, agent: Agent) -> bool:
     return agent.handle in fleet.aside and fleet.aside[agent.handle] == make_snooze(fleet, agent)
 
 
-def get_need_ignoring_snooze(fleet: Fleet, agent: Agent, now: float) -> Need | None:
+def get_attention_item_ignoring_snooze(fleet: Fleet, agent: Agent, now: float) -> AttentionItem | None:
     """Return why an agent needs the user, even if the user has snoozed it."""
     mail = fleet.get_mail(agent.handle)
     if agent.handle == fleet.operator:
         return (
-            Need(agent.handle, NeedReason.MAIL, parse_timestamp(mail.oldest_unseen_at)) if mail.unseen_count else None
+            AttentionItem(agent.handle, AttentionReason.MAIL, parse_timestamp(mail.oldest_unseen_at))
+            if mail.unseen_count
+            else None
         )
     derived = get_state_with_source(fleet, agent, now)
     if derived.state in {State.BLOCKED, State.ERROR, State.INTERRUPTED} or (
         derived.state is State.LIMITED and _is_first_to_hit_limit(fleet, agent, now)
     ):
-        return Need(agent.handle, NeedReason[derived.state.name], derived.since)
+        return AttentionItem(agent.handle, AttentionReason[derived.state.name], derived.since)
     if (
         derived.state is State.ENDED
         and (row := find_terminal(fleet, agent)) is not None
         and (row.crashed or row.interrupted)
     ):
-        return Need(agent.handle, NeedReason.CRASHED if row.crashed else NeedReason.INTERRUPTED, derived.since)
+        return AttentionItem(
+            agent.handle, AttentionReason.CRASHED if row.crashed else AttentionReason.INTERRUPTED, derived.since
+        )
     if stuck := next((queue for queue in fleet.queues.values() if queue.stuck_line == agent.handle), None):
-        return Need(agent.handle, NeedReason.UNDELIVERED, stuck.prompts[0].queued_at)
+        return AttentionItem(agent.handle, AttentionReason.UNDELIVERED, stuck.prompts[0].queued_at)
     if fleet.pull_requests and (
-        pull := _pull_request_with_feedback(fleet, agent, _choose_displayed_state(fleet, agent, derived, now))
+        pull := _find_pull_request_with_feedback(fleet, agent, _choose_displayed_state(fleet, agent, derived, now))
     ):
-        return Need(agent.handle, NeedReason.FEEDBACK, pull.feedback_at or None)
+        return AttentionItem(agent.handle, AttentionReason.FEEDBACK, pull.feedback_at or None)
     if derived.state is State.DONE and has_unseen_result(fleet, agent, now) and is_local(fleet, agent):
-        return Need(agent.handle, NeedReason.DONE, derived.since)
+        return AttentionItem(agent.handle, AttentionReason.DONE, derived.since)
     if mail.unread and _is_offline(fleet, agent, now):
-        return Need(agent.handle, NeedReason.DEAF, parse_timestamp(agent.last_seen))
+        return AttentionItem(agent.handle, AttentionReason.DEAF, parse_timestamp(agent.last_seen))
     return None
 
 
@@ -629,21 +639,21 @@ def group_limited_agents_by_plan(fleet: Fleet, now: float) -> Mapping[UsagePlan,
     return plans
 
 
-def local_limited_agents(fleet: Fleet, now: float) -> list[tuple[Agent, StateVerdict]]:
+def list_local_usage_limited_agents(fleet: Fleet, now: float) -> list[tuple[Agent, StateVerdict]]:
     """Return the local agents that are stopped by a usage limit, across all plans."""
     return [
         pair for plan, stopped in group_limited_agents_by_plan(fleet, now).items() if not plan.host for pair in stopped
     ]
 
 
-def local_interrupted_agents(fleet: Fleet, now: float) -> list[tuple[Agent, StateVerdict]]:
+def list_local_interrupted_agents(fleet: Fleet, now: float) -> list[tuple[Agent, StateVerdict]]:
     """Return the local agents whose turn was interrupted, whether or not they have been restarted."""
     agents = (find_agent(fleet, terminal_list_key(row.id)) for row in fleet.rows.values() if row.interrupted)
     verdicts = ((agent, get_state_with_source(fleet, agent, now)) for agent in agents if agent)
     return [(agent, derived) for agent, derived in verdicts if derived.state in {State.INTERRUPTED, State.ENDED}]
 
 
-def agents_sharing_limit(fleet: Fleet, agent: Agent, now: float) -> list[Agent]:
+def list_agents_at_same_usage_limit(fleet: Fleet, agent: Agent, now: float) -> list[Agent]:
     """Return the other agents that are stopped by the same usage limit."""
     groups = (
         {other.handle: other for other, _ in stopped} for stopped in group_limited_agents_by_plan(fleet, now).values()
@@ -657,24 +667,24 @@ def _is_first_to_hit_limit(fleet: Fleet, agent: Agent, now: float) -> bool:
     return any(stopped[0][0].handle == agent.handle for stopped in group_limited_agents_by_plan(fleet, now).values())
 
 
-def collect_attention_needs(fleet: Fleet, now: float) -> tuple[Need, ...]:
+def collect_attention_items(fleet: Fleet, now: float) -> tuple[AttentionItem, ...]:
     """Return everything that needs the user: a stuck registry lock first, then agents, longest wait first."""
-    needs = [agent_need for agent in list_agents(fleet) if (agent_need := get_attention_need(fleet, agent, now))]
+    needs = [agent_need for agent in list_agents(fleet) if (agent_need := get_attention_item(fleet, agent, now))]
     needs.sort(key=_oldest_first_sort_key)
     if fleet.lock.is_stuck:
-        why = NeedReason.UNREADABLE if fleet.lock.phase is LockPhase.UNREADABLE else NeedReason.WEDGED
-        needs.insert(0, Need("", why, now - fleet.lock.held_seconds(now)))
+        why = AttentionReason.UNREADABLE if fleet.lock.phase is LockPhase.UNREADABLE else AttentionReason.WEDGED
+        needs.insert(0, AttentionItem("", why, now - fleet.lock.held_seconds(now)))
     return tuple(needs)
 
 
-def _oldest_first_sort_key(agent_need: Need) -> tuple[float, str]:
+def _oldest_first_sort_key(agent_need: AttentionItem) -> tuple[float, str]:
     # A need of unknown age may be the oldest, so it sorts first.
     return (agent_need.since if agent_need.since is not None else 0.0, agent_need.handle)
 
 
 def sorted_agent_keys(fleet: Fleet, now: float) -> tuple[str, ...]:
     """Return the agents' keys in list order: those that need the user (oldest first), then by state and name."""
-    needed = [agent_need.handle for agent_need in collect_attention_needs(fleet, now) if agent_need.handle]
+    needed = [agent_need.handle for agent_need in collect_attention_items(fleet, now) if agent_need.handle]
     needed_keys = set(needed)
     rest = [agent for agent in list_agents(fleet) if agent.handle not in needed_keys]
     rest.sort(
@@ -698,4 +708,4 @@ def compute_fleet_counts(fleet: Fleet, now: float) -> FleetCounts:
         by_state[state] += 1
         doubted += state is State.WORKING and is_working_state_uncertain(fleet, derived, now)
     mail = fleet.get_mail(fleet.operator).unseen_count
-    return FleetCounts(len(collect_attention_needs(fleet, now)), MappingProxyType(by_state), mail, doubted)
+    return FleetCounts(len(collect_attention_items(fleet, now)), MappingProxyType(by_state), mail, doubted)

@@ -10,7 +10,7 @@ from sot_tui.agents import catalog
 from sot_tui.agents.report import SCREEN, TITLE
 from sot_tui.agents.sessions import claude_files
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.fleet import labels, state as rules, usage
 from sot_tui.fleet.evidence import NO_REASON, REGISTRY
 from sot_tui.fleet.values import State
@@ -63,7 +63,10 @@ def find_unreported_usage_limits(
             names = labels.display_name(fleet, agent) + (f" and {len(stopped) - 1} more" if stopped[1:] else "")
             message = f"{names}: {usage.format_usage_limit_summary(verdict.until, verdict.summary, now)}"
             yield UsageLimitNotice(
-                f"{prefix}:{end:.0f}", agent, f"{sanitize(plan.name, 64)} limit reached", sanitize(message, 300)
+                f"{prefix}:{end:.0f}",
+                agent,
+                f"{sanitize_line(plan.name, 64)} limit reached",
+                sanitize_line(message, 300),
             )
 
 

@@ -40,7 +40,7 @@ class UnopenedMessage(NamedTuple):
 
 def read_unopened_messages(home: CommHome, own_state: str) -> dict[str, tuple[UnopenedMessage, ...]]:
     """Read the messages that were listed but not opened, by recipient address and in inbox order."""
-    stored = _unopened_file(home, own_state).fields_or_empty().get(home.disk.real_path(home.path))
+    stored = _unopened_file(home, own_state).read_fields_or_empty().get(home.disk.real_path(home.path))
     if not isinstance(stored, dict):
         return {}
     return {
@@ -59,7 +59,7 @@ def write_unopened_messages(home: CommHome, own_state: str, by_handle: Mapping[s
     unopened = {
         handle: [list(message) for message in rows[-MAX_MESSAGES:]] for handle, rows in by_handle.items() if rows
     }
-    by_home = file.fields_or_empty() | {home.disk.real_path(home.path): unopened}
+    by_home = file.read_fields_or_empty() | {home.disk.real_path(home.path): unopened}
     file.save({home_path: rows for home_path, rows in by_home.items() if rows})
 
 
@@ -67,9 +67,9 @@ def record_messages_as_unopened(home: CommHome, own_state: str, handle: str, bat
     """Record the messages that `poll` has just listed for the user as unopened. Raises UnreadableError."""
     unopened = read_unopened_messages(home, own_state)
     fresh = {
-        UnopenedMessage(number, cursor.line_hash(line), frame.ts)
+        UnopenedMessage(number, cursor.compute_line_checksum(line), frame.ts)
         for number, line in enumerate(batch.lines, batch.start + 1)
-        if frames.is_mail_for(line, handle) and (frame := frames.parse_line(line))
+        if frames.is_message_addressed_to(line, handle) and (frame := frames.parse_inbox_line(line))
     }
     if fresh:
         write_unopened_messages(home, own_state, {**unopened, handle: sorted(fresh.union(unopened.get(handle, ())))})

@@ -93,7 +93,7 @@ class MarksFile:
     def update(self, key: str, values: Mapping[str, object]) -> str:
         """Merge `values` into the preferences stored for `key`. Returns an error message, or "" on success."""
         try:
-            with self._file.locked():
+            with self._file.hold_lock():
                 marks = self.read()
                 if not marks.error:
                     self._file.write({"marks": marks.with_values(key, values).by_key})

@@ -304,7 +304,7 @@ class LockState(NamedTuple):
         return max(self.age_s, self.age_s + now - self.looked_at)
 
     @property
-    def status_word(self) -> str:
+    def status_label(self) -> str:
         """The lock's status for display: "held", or "unreadable" if its file could not be read to tell."""
         return "unreadable" if self.phase is LockPhase.UNREADABLE else "held"
 
@@ -418,7 +418,7 @@ class Fleet(NamedTuple):
     lock_cleared: LockCleared | None = None
     """Who cleared the last dead lock that this engine saw."""
     queues: Mapping[str, PromptQueue] = MappingProxyType({})
-    """The non-empty prompt queues, by `fleet.prompts.queue_key`."""
+    """The non-empty prompt queues, by `fleet.prompts.get_prompt_queue_key`."""
     merges: Mapping[str, MergeProgress] = MappingProxyType({})
     """The waiting, running and recently finished merges by id, in queue order."""
     git: Mapping[str, GitStatus] = MappingProxyType({})

@@ -37,7 +37,7 @@ class CachedRepository(NamedTuple):
     pulls: tuple[PullRequest, ...] = ()
 
 
-class FolderLink(NamedTuple):
+class FolderPullRequestLink(NamedTuple):
     """Records which pull request belongs to an agent's folder, so that readers need not run git."""
 
     git_dir: str = ""
@@ -54,7 +54,7 @@ class CacheContents(NamedTuple):
     """
 
     repositories: dict[str, CachedRepository]
-    links: dict[str, FolderLink]
+    links: dict[str, FolderPullRequestLink]
 
     def status_by_folder(self) -> dict[str, PullRequestStatus]:
         """Return the status of each agent folder that has a pull request or a fetch error.
@@ -81,9 +81,11 @@ class PullRequestCache:
 
     def read(self) -> CacheContents:
         """Return everything that is cached. A damaged file counts as empty."""
-        contents = self._file.read_or(_parse_contents, None)
+        contents = self._file.read_or_default(_parse_contents, None)
         return (
-            self._legacy_file.read_or(_parse_legacy_contents, CacheContents({}, {})) if contents is None else contents
+            self._legacy_file.read_or_default(_parse_legacy_contents, CacheContents({}, {}))
+            if contents is None
+            else contents
         )
 
     def file_version(self) -> tuple[int, int] | None:
@@ -95,9 +97,9 @@ class PullRequestCache:
         return status.st_ino, status.st_mtime_ns
 
     @contextmanager
-    def editing(self) -> Iterator[CacheContents]:
+    def edit_under_lock(self) -> Iterator[CacheContents]:
         """Lock the file and yield its contents, then write them back if they were changed. Raises OSError."""
-        with self._file.locked():
+        with self._file.hold_lock():
             before = self.read()
             contents = CacheContents(dict(before.repositories), dict(before.links))
             yield contents
@@ -106,7 +108,7 @@ class PullRequestCache:
 
     def mark_feedback_handled(self, folder: str, feedback_ids: tuple[str, ...]) -> None:
         """Record that the user has dismissed this pull request feedback, or sent it to the agent. Raises OSError."""
-        with self.editing() as contents:
+        with self.edit_under_lock() as contents:
             if (link := contents.links.get(folder)) and (cached := contents.repositories.get(link.git_dir)):
                 pulls = (
                     pull._replace(handled=tuple(item for item in pull.feedback if item in feedback_ids + pull.handled))
@@ -127,7 +129,7 @@ class PullRequestCache:
         self._file.write({"repositories": repositories, "links": links})
 
 
-def _encode_record(record: PullRequest | FolderLink) -> dict[str, object]:
+def _encode_record(record: PullRequest | FolderPullRequestLink) -> dict[str, object]:
     return {key: list(value) if isinstance(value, tuple) else value for key, value in record._asdict().items()}
 
 
@@ -151,7 +153,7 @@ def _parse_contents(fields: dict[str, Any]) -> CacheContents | None:
         )
         for git_dir, cached in fields["repositories"].items()
     }
-    links = {folder: _parse_record(FolderLink(), link) for folder, link in fields["links"].items()}
+    links = {folder: _parse_record(FolderPullRequestLink(), link) for folder, link in fields["links"].items()}
     return CacheContents(repositories, links)
 
 

@@ -137,7 +137,7 @@ class TranscriptArchive:
         if not isinstance(error, FileNotFoundError | NotADirectoryError):
             self.skipped[path] = error.strerror or "it cannot be read"
 
-    def may_contain(self, file: TranscriptFile, needle: bytes) -> bool:
+    def file_may_contain_bytes(self, file: TranscriptFile, needle: bytes) -> bool:
         """Quickly check whether a transcript could contain `needle`, to avoid searching it line by line.
 
         False means that it certainly does not. Large files are not checked, and always give True.

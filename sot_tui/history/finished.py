@@ -60,7 +60,7 @@ def list_finished_turns(
 
     `period_starts` says when today and the week began, if not in this machine's time zone.
     """
-    today, monday = period_starts or clock.start_of_day_and_week(archive.home.clock.now())
+    today, monday = period_starts or clock.get_day_and_week_start_times(archive.home.clock.now())
     since = today if only_today else monday
     files = (file for file in archive.list_files() if file.modified_at >= since and is_valid_conversation_id(file.id))
     # Deduplicate by key, because not every forked conversation marks the turns that it copied.
@@ -70,7 +70,7 @@ def list_finished_turns(
     for turn in sorted(turns.values(), key=lambda turn: -turn.ended):
         if not archive.stopped:
             branch = get_branch(turn.hit.folder, turn.branch)
-            changed, state = branch.turn_files_and_merge_status(turn.files, turn.hit.at, turn.ended)
+            changed, state = branch.get_turn_files_and_merge_status(turn.files, turn.hit.at, turn.ended)
             keyed_turns.append(((turn.ended < today, branch.project), turn._replace(files=changed, state=state)))
     return [
         TurnGroup(THIS_WEEK if earlier else TODAY, project, [turn for _, turn in members])

@@ -17,7 +17,7 @@ from sot_tui.agents.transcripts.events import FOLDER, SEARCHABLE_KINDS
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.history.files import TranscriptArchive, TranscriptEvent, parse_events
 
 if TYPE_CHECKING:
@@ -72,7 +72,7 @@ class SearchIndexReader:
                     self.ruled_out = {version for version, row in known.items() if row not in rows}
                 self.row_ids = known
 
-    def stored_messages(self, file: TranscriptFile) -> list[TranscriptEvent] | None:
+    def read_indexed_messages(self, file: TranscriptFile) -> list[TranscriptEvent] | None:
         """Return the indexed folder and messages of a short conversation, or None if its file has to be read."""
         if self._db and file.version in self.row_ids:
             try:
@@ -158,4 +158,4 @@ def _extract_words(archive: TranscriptArchive, file: TranscriptFile) -> tuple[st
 
 
 if __name__ == "__main__":
-    update_index(TranscriptArchive(current_home(), os.environ), wait=False)
+    update_index(TranscriptArchive(get_current_comm_home(), os.environ), wait=False)

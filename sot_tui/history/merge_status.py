@@ -47,7 +47,7 @@ class BranchHistory:
         self._unmerged: set[str] = set()
         try:
             work_tree = checkout.find_checkout(self.project)
-            self.top, self.project = removed_top or work_tree.top, git.find_repository(work_tree.top).project
+            self.top, self.project = removed_top or work_tree.top, git.find_repository(work_tree.top).project_path
             if not removed_top and name in {"", "HEAD", work_tree.branch}:
                 name = work_tree.branch
                 self._load_uncommitted_files()
@@ -79,7 +79,7 @@ class BranchHistory:
         comparisons = [
             landed.compare_with_target(reader, self._base, tip, name if item == ref else "")
             for item in (*[ref] * (ref in refs), *squashed, *[new for _, new in merges if ref not in refs])
-            if (tip := reader.output_text("rev-parse", "-q", "--verify", item))
+            if (tip := reader.read_output_text("rev-parse", "-q", "--verify", item))
         ]
         self._unmerged = {commit for item in comparisons for commit in (*item.unmerged, *item.reverted)}
         if ref not in refs:
@@ -98,7 +98,7 @@ class BranchHistory:
             return NOT_MERGED
         return MERGED if merges or squashed or comparisons[0].squashed else ""
 
-    def turn_files_and_merge_status(
+    def get_turn_files_and_merge_status(
         self, edited: tuple[str, ...], began: float, ended: float
     ) -> tuple[tuple[str, ...], str]:
         """Return the files that a turn changed, and their merge status ("" if there is nothing to merge)."""

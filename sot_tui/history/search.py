@@ -60,11 +60,15 @@ def search_conversations(
             if not index_reader or file.version not in index_reader.row_ids:
                 read_bytes += file.size
                 # After a hit another is likely, so the quick check would be wasted.
-                hit = _find_first_hit(archive, file, terms) if hit or archive.may_contain(file, needle) else None
+                hit = (
+                    _find_first_hit(archive, file, terms)
+                    if hit or archive.file_may_contain_bytes(file, needle)
+                    else None
+                )
             elif file.version in index_reader.ruled_out:
                 hit = None
             else:
-                hit = _find_first_hit(archive, file, terms, index_reader.stored_messages(file))
+                hit = _find_first_hit(archive, file, terms, index_reader.read_indexed_messages(file))
             if not hit and wanted_id and wanted_id in file.path and file.id.startswith(wanted_id):
                 hit = _find_first_hit(archive, file, ())
             if (
@@ -94,12 +98,14 @@ def _find_first_hit(
 ) -> ConversationHit | None:
     head: list[tuple[int, bytes]] = []
     for event in (
-        parse_events(file, _candidate_lines(archive.read_lines(file), terms, head)) if stored is None else stored
+        parse_events(file, _filter_lines_that_may_match(archive.read_lines(file), terms, head))
+        if stored is None
+        else stored
     ):
         if event.kind in events.SEARCHABLE_KINDS and contains_all_terms(event.text, terms):
-            header = _folder_and_first_prompt(stored or parse_events(file, head))
+            header = _find_folder_and_first_prompt(stored or parse_events(file, head))
             if not stored and not all(header):
-                header = _folder_and_first_prompt(parse_events(file, archive.read_lines(file)))
+                header = _find_folder_and_first_prompt(parse_events(file, archive.read_lines(file)))
             details = (event.kind, make_excerpt(event.text, terms), event.line, parse_timestamp(event.timestamp))
             return ConversationHit(file, header[0], header[1], *details) if any(header) else None
     return None
@@ -111,7 +117,7 @@ def _longest_unescaped_fragment(terms: tuple[str, ...]) -> bytes:
     return max(parts, key=len, default="").encode()
 
 
-def _candidate_lines(
+def _filter_lines_that_may_match(
     lines: Iterable[tuple[int, bytes]], terms: tuple[str, ...], head: list[tuple[int, bytes]]
 ) -> Iterator[tuple[int, bytes]]:
     """Yield the lines that may contain the search terms, and append the file's first lines to `head`."""
@@ -126,7 +132,7 @@ def _candidate_lines(
             yield numbered
 
 
-def _folder_and_first_prompt(all_events: Iterable[TranscriptEvent]) -> tuple[str, str]:
+def _find_folder_and_first_prompt(all_events: Iterable[TranscriptEvent]) -> tuple[str, str]:
     """Return a conversation's folder and first prompt, skipping bare commands like `/clear`."""
     folder = ""
     for event in all_events:

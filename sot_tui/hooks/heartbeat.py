@@ -28,7 +28,7 @@ def record_heartbeat_check(home: CommHome, session: str) -> None:
         scratch.write(home, _heartbeat_file_name(session))
 
 
-def force_next_check(home: CommHome, session: str) -> None:
+def reset_heartbeat_rate_limit(home: CommHome, session: str) -> None:
     """Make the session's next heartbeat skip the rate limit, so that it can record that a dialog has closed."""
     if session:
         scratch.remove(home, _heartbeat_file_name(session))

@@ -38,13 +38,13 @@ _NOTIFY_COMMAND = re.compile(r"""(?:^|[\s/;&|])(?:steward|sot-tui)['"]?\s+notify
 """Matches a command that sends the same push: `steward notify`, or a `sot-tui notify` that the user wrote."""
 
 
-def desired_hook_entries(settings: Settings, agent: str, *, notify: bool) -> tuple[HookSpec, ...]:
+def list_hook_entries_to_install(settings: Settings, agent: str, *, notify: bool) -> tuple[HookSpec, ...]:
     """Return the hook entries to install. Raises RefusedError for malformed settings.
 
     Entries for push notifications are included if `notify` is set or sot-tui has already installed one. They are
     omitted for the events at which another program already sends the push.
     """
-    push_owners = _push_senders_by_event(settings)
+    push_owners = _map_events_to_push_sender(settings)
     if not (notify or NAME in push_owners.values()):
         return WITH_HOOKS[agent].hooks
     push_entries = tuple(
@@ -57,11 +57,13 @@ def desired_hook_entries(settings: Settings, agent: str, *, notify: bool) -> tup
 def required_hook_entries(settings: Settings, agent: str, *, notify: bool) -> tuple[HookSpec, ...]:
     """Return the hook entries that a complete install must have.
 
-    These are the `desired_hook_entries`, except for optional ones that an existing install lacks.
+    These are the `list_hook_entries_to_install`, except for optional ones that an existing install lacks.
     """
     present = {entry.words for entry, _, _ in find_installed_entries(settings, agent)}
     excused = set(WITH_HOOKS[agent].optional_hooks) - present if present else set()
-    return tuple(entry for entry in desired_hook_entries(settings, agent, notify=notify) if entry.words not in excused)
+    return tuple(
+        entry for entry in list_hook_entries_to_install(settings, agent, notify=notify) if entry.words not in excused
+    )
 
 
 def is_fully_installed(settings: Settings, agent: str, program: str, *, notify: bool = False) -> bool:
@@ -76,7 +78,7 @@ def with_hooks_installed(settings: Settings, agent: str, program: str, *, notify
 
     Existing entries keep their position. Raises RefusedError for malformed settings.
     """
-    return _with_hook_entries(settings, desired_hook_entries(settings, agent, notify=notify), agent, program)
+    return _with_hook_entries(settings, list_hook_entries_to_install(settings, agent, notify=notify), agent, program)
 
 
 def _with_hook_entries(settings: Settings, entries: Iterable[HookSpec], agent: str, program: str) -> Settings:
@@ -137,7 +139,7 @@ def has_old_format_hooks(settings: Settings, agent: str, program: str, *, notify
     older = dict(WITH_HOOKS[agent].newer_hooks)
     old_entries = [
         entry._replace(words=older.get(entry.words, entry.words))
-        for entry in desired_hook_entries(settings, agent, notify=notify)
+        for entry in list_hook_entries_to_install(settings, agent, notify=notify)
     ]
     present: set[tuple[str, str]] = set()
     _transform_hook_handlers(settings, lambda event, _, handler: present.add((event, handler["command"])))
@@ -189,10 +191,10 @@ def has_push_hook(settings: Settings, event: str) -> bool:
 
     Raises RefusedError for malformed settings.
     """
-    return event in _push_senders_by_event(settings)
+    return event in _map_events_to_push_sender(settings)
 
 
-def _push_senders_by_event(settings: Settings) -> dict[str, str]:
+def _map_events_to_push_sender(settings: Settings) -> dict[str, str]:
     """Map each hook event that sends a push notification to its sender: sot-tui, or another program.
 
     If both send one, the other program is returned.

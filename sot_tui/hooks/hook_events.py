@@ -12,9 +12,9 @@ from sot_tui.base.clock import format_timestamp, has_timestamp_format
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import MAX_LINE_CHARS
 from sot_tui.comm import facts
-from sot_tui.comm.facts import MACHINE, USER, StatusVerb
+from sot_tui.comm.facts import MACHINE, USER, StatusSubcommand
 from sot_tui.comm.registry import RegistryWriteFailed
-from sot_tui.comm.registry_lock import RegistryTimeout
+from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.hooks import heartbeat, stop_feedback
 from sot_tui.session import entry_updates, scratch, turns
 from sot_tui.session.entry_updates import StatusUpdate
@@ -44,7 +44,7 @@ STATUS_REFRESH_SECS = 60.0
 # -- Prompts -----------------------------------------------------------------------------------------------------------
 
 
-def prompt_origin(prompt: str) -> str:
+def classify_prompt_sender(prompt: str) -> str:
     """Return who sent a prompt: `machine` for the automatic wake-up line and agent-generated prompts, else `user`."""
     machine = (
         prompt.startswith(_MACHINE_PROMPT_PREFIXES)
@@ -54,7 +54,7 @@ def prompt_origin(prompt: str) -> str:
     return MACHINE if machine else USER
 
 
-def begin_turn(home: CommHome, context: SessionIdentity, prompt: str, session: str) -> str:
+def record_turn_start(home: CommHome, context: SessionIdentity, prompt: str, session: str) -> str:
     """Record the start of a turn, unless the prompt is only feedback from sot-tui's Stop hook.
 
     The turn is also recorded for a session that is not in the registry, because it may join before the turn ends.
@@ -67,9 +67,9 @@ def begin_turn(home: CommHome, context: SessionIdentity, prompt: str, session: s
     ):
         return ""
     stop_feedback.clear_notices(home, session)
-    origin = prompt_origin(prompt)
+    origin = classify_prompt_sender(prompt)
     turns.record_turn_start(home, context.self_file, session, origin)
-    return _update_session_status(home, context, StatusUpdate(StatusVerb.PROMPT, None, origin))
+    return _update_session_status(home, context, StatusUpdate(StatusSubcommand.PROMPT, None, origin))
 
 
 # -- Questions to the user ---------------------------------------------------------------------------------------------
@@ -93,7 +93,10 @@ def record_question(home: CommHome, context: SessionIdentity, event: HookInput) 
             home, scratch.question_marker_name(tool_use_id)
         )  # written first, because a stray marker is harmless
     return _update_session_status(
-        home, context, StatusUpdate(StatusVerb.BLOCKED, summarize_question(event)), StatusUpdate(StatusVerb.STOP)
+        home,
+        context,
+        StatusUpdate(StatusSubcommand.BLOCKED, summarize_question(event)),
+        StatusUpdate(StatusSubcommand.STOP),
     )
 
 
@@ -102,7 +105,7 @@ def record_answer(home: CommHome, context: SessionIdentity, event: HookInput) ->
     tool_use_id = event.get_str("tool_use_id")
     if not tool_use_id or not scratch.exists(home, scratch.question_marker_name(tool_use_id)):
         return ""
-    line = _update_session_status(home, context, StatusUpdate(StatusVerb.PROMPT, None, USER))
+    line = _update_session_status(home, context, StatusUpdate(StatusSubcommand.PROMPT, None, USER))
     if not line:
         scratch.remove(home, scratch.question_marker_name(tool_use_id))
     return line
@@ -114,9 +117,9 @@ def record_answer(home: CommHome, context: SessionIdentity, event: HookInput) ->
 def record_permission_dialog(home: CommHome, context: SessionIdentity, event: HookInput, session: str) -> str:
     """Record that a permission dialog on the agent's screen needs an answer."""
     tool = event.get_str("tool_name")
-    heartbeat.force_next_check(home, session)
+    heartbeat.reset_heartbeat_rate_limit(home, session)
     return _update_session_status(
-        home, context, StatusUpdate(StatusVerb.DIALOG, f"Allow {tool}?" if tool else "a permission is asked for")
+        home, context, StatusUpdate(StatusSubcommand.DIALOG, f"Allow {tool}?" if tool else "a permission is asked for")
     )
 
 
@@ -127,9 +130,9 @@ def record_interrupt(home: CommHome, context: SessionIdentity) -> str:
     """Record that the user interrupted the turn. It ends without being marked as finished work to review."""
 
     def edit(entry: dict[str, Any], now: Timestamp) -> dict[str, Any]:
-        updated = facts.apply_status(entry, StatusVerb.STOP, None, "", now)
+        updated = facts.apply_status_to_registry_entry(entry, StatusSubcommand.STOP, None, "", now)
         return (
-            facts.apply_status(updated, StatusVerb.IDLE, None, "", now)
+            facts.apply_status_to_registry_entry(updated, StatusSubcommand.IDLE, None, "", now)
             if updated.get("done") and not entry.get("done")
             else updated
         )
@@ -137,8 +140,8 @@ def record_interrupt(home: CommHome, context: SessionIdentity) -> str:
     turns.record_turn_end(home, context.self_file)
     if entry_updates.get_own_entry(context) is None:
         return ""
-    result = entry_updates.edit_entry(
-        home, context.name, context.row, edit, RegistryTimeout.TOUCH
+    result = entry_updates.edit_registry_entry(
+        home, context.name, context.row, edit, RegistryLockTimeout.TOUCH
     )  # Codex gives this hook three seconds
     return result.message if isinstance(result, RegistryWriteFailed) else ""
 
@@ -150,8 +153,8 @@ def record_turn_failure(home: CommHome, context: SessionIdentity, event: HookInp
     return _update_session_status(
         home,
         context,
-        StatusUpdate(StatusVerb.BLOCKED, " ".join(error[:MAX_LINE_CHARS].split())),
-        StatusUpdate(StatusVerb.STOP),
+        StatusUpdate(StatusSubcommand.BLOCKED, " ".join(error[:MAX_LINE_CHARS].split())),
+        StatusUpdate(StatusSubcommand.STOP),
     )
 
 
@@ -169,7 +172,7 @@ def record_heartbeat(home: CommHome, context: SessionIdentity, session: str, *, 
 
     def edit(entry: dict[str, Any], now: Timestamp) -> dict[str, Any] | None:
         if closes_dialog(entry):
-            return facts.apply_status(entry, StatusVerb.RESUMED, None, "", now)
+            return facts.apply_status_to_registry_entry(entry, StatusSubcommand.RESUMED, None, "", now)
         return facts.refresh_timestamps(entry, now) if _is_status_stale(entry, home.clock.now()) else None
 
     entry = entry_updates.get_own_entry(context)
@@ -178,7 +181,7 @@ def record_heartbeat(home: CommHome, context: SessionIdentity, session: str, *, 
     if entry.get("dialog") is None:
         heartbeat.record_heartbeat_check(home, session)
     if closes_dialog(entry) or _is_status_stale(entry, home.clock.now()):
-        entry_updates.edit_entry(home, context.name, context.row, edit, RegistryTimeout.HEARTBEAT)
+        entry_updates.edit_registry_entry(home, context.name, context.row, edit, RegistryLockTimeout.HEARTBEAT)
 
 
 def _is_status_stale(entry: dict[str, Any], now: float) -> bool:
@@ -196,5 +199,5 @@ def _update_session_status(home: CommHome, context: SessionIdentity, *updates: S
     """Update this session's registry entry, if it has one. Returns an error line for stderr, or empty."""
     if entry_updates.get_own_entry(context) is None:
         return ""
-    result = entry_updates.apply_status_updates(home, context.name, context.row, updates, RegistryTimeout.RULED)
+    result = entry_updates.apply_status_updates(home, context.name, context.row, updates, RegistryLockTimeout.RULED)
     return result.message if isinstance(result, RegistryWriteFailed) else ""

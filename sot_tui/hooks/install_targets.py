@@ -64,15 +64,15 @@ class InstallTarget(NamedTuple):
 
     def _plugin_files(self, *, asked: bool) -> tuple[str, ...]:
         wanted = plugin.is_installed(self.folder) or (asked and not plugin.is_plugin_name_taken(self.folder))
-        return plugin.INSTALLED_FILES if plugin.is_supported_by(self.table) and wanted else ()
+        return plugin.INSTALLED_FILES if plugin.is_supported_by_agent(self.table) and wanted else ()
 
 
-def install_targets_for_agent(table: AgentDefinition, environ: Mapping[str, str]) -> list[InstallTarget]:
+def list_targets_for_agent(table: AgentDefinition, environ: Mapping[str, str]) -> list[InstallTarget]:
     """Return where to install an agent's hooks: its default folder and one per account.
 
     If the environment selects an account, only that one is returned.
     """
-    default, accounts = InstallTarget(table, environ), catalog.list_accounts(table, environ)
+    default, accounts = InstallTarget(table, environ), catalog.list_account_folders(table, environ)
     if os.path.normpath(default.folder) in accounts.values():
         return [default]
     return [
@@ -81,9 +81,11 @@ def install_targets_for_agent(table: AgentDefinition, environ: Mapping[str, str]
     ]
 
 
-def install_for_new_account(home: CommHome, table: AgentDefinition, environ: Mapping[str, str], account: str) -> None:
+def install_hooks_for_new_account(
+    home: CommHome, table: AgentDefinition, environ: Mapping[str, str], account: str
+) -> None:
     """Copy the main account's hooks and skills to an account added since `hooks install`. `doctor` reports failures."""
-    main, *others = install_targets_for_agent(table, environ)
+    main, *others = list_targets_for_agent(table, environ)
     for target in (candidate for candidate in others if candidate.account == account):
         with suppress(SotError, OSError):
             _copy_hooks_and_skills(home, main, target)
@@ -99,15 +101,17 @@ def _copy_hooks_and_skills(home: CommHome, main: InstallTarget, target: InstallT
         or hook_entries.with_hooks_removed(main_settings) == main_settings
     ):
         return
-    install(home, target, notify=hook_entries.with_hooks_removed(main_settings, only_notify=True) != main_settings)
+    install_hooks_and_skills(
+        home, target, notify=hook_entries.with_hooks_removed(main_settings, only_notify=True) != main_settings
+    )
 
 
-def existing_install_targets(environ: Mapping[str, str]) -> list[InstallTarget]:
+def list_existing_targets(environ: Mapping[str, str]) -> list[InstallTarget]:
     """Return where hooks can be installed, for every agent whose config folder exists."""
     return [
         candidate
         for table in catalog.WITH_HOOKS.values()
-        for candidate in install_targets_for_agent(table, environ)
+        for candidate in list_targets_for_agent(table, environ)
         if os.path.isdir(candidate.folder)
     ]
 
@@ -125,7 +129,7 @@ def lacks_hooks(home: CommHome, target: InstallTarget, *, notify: bool) -> bool:
         return True
 
 
-def install(home: CommHome, target: InstallTarget, *, notify: bool) -> None:
+def install_hooks_and_skills(home: CommHome, target: InstallTarget, *, notify: bool) -> None:
     """Install the skills and hooks. Raises SotError, and writes nothing if the settings cannot be read."""
     require_permanent_install(target.environ)
     settings.read_settings(home, target.path)

@@ -49,9 +49,11 @@ def find_installed_commands(
     return commands
 
 
-def only_plugin_hooks_allowed(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> bool:
+def are_only_plugin_hooks_allowed(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> bool:
     """Return whether an administrator allows hooks to run only from plugins."""
-    _, value = plugin.managed_setting(home, table, environ, start_options.get_start_options(table).plugin_hooks_only)
+    _, value = plugin.find_admin_managed_setting(
+        home, table, environ, start_options.get_start_options(table).plugin_hooks_only
+    )
     return value is True or (isinstance(value, list) and "hooks" in value)
 
 
@@ -83,7 +85,7 @@ def _loads_user_hooks(home: CommHome, table: AgentDefinition, environ: Mapping[s
     option = start_options.get_start_options(table).sources
     agent = handle_links.find_ancestor_agent(home.procs.pid())[0]
     is_limited = not agent or any(arg.partition("=")[0] == option for arg in processes.read_cmdline(agent))
-    return bool(option) and not is_limited and not only_plugin_hooks_allowed(home, table, environ)
+    return bool(option) and not is_limited and not are_only_plugin_hooks_allowed(home, table, environ)
 
 
 def _is_runnable_program(executable: str, environ: Mapping[str, str]) -> bool:

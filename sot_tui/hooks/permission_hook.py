@@ -65,7 +65,7 @@ class PermissionDialogWatcher:
         is_main = not self.event.get_str("agent_id")
         deadline = self._home.clock.monotonic() + (DIALOG_TIMEOUT_SECS if is_main else SUBAGENT_DIALOG_TIMEOUT_SECS)
         while not self.is_hidden:
-            report = claude_files.read_status(self._files, self._folder, self._agent_pid)
+            report = claude_files.read_session_status(self._files, self._folder, self._agent_pid)
             is_late = self._home.clock.monotonic() > deadline
             if report.is_blocked:
                 self._opened_at = max(self.started_at, report.since)
@@ -87,7 +87,7 @@ class PermissionDialogWatcher:
             tool_input.get_str("planFilePath"), tool_input.get_str("plan")
         ):
             return False  # the plan file has changed, so a yes would approve a plan that was not shown
-        report = claude_files.read_status(self._files, self._folder, self._agent_pid)
+        report = claude_files.read_session_status(self._files, self._folder, self._agent_pid)
         return (
             bool(report.state)
             and report.since <= self._opened_at
@@ -108,7 +108,7 @@ def forward_permission_request(
     home: CommHome, state: Mapping[str, str], dialog: PermissionDialogWatcher, write_answer: Callable[[bytes], None]
 ) -> None:
     """Send the request to the engine, wait for the user's answer, and pass it to `write_answer`."""
-    connection = None if dialog.has_agent_server else hook_to_engine.connect(home, state)
+    connection = None if dialog.has_agent_server else hook_to_engine.connect_to_engine(home, state)
     if connection is None or not dialog.wait_for_dialog():
         return
     fields = {
@@ -148,6 +148,6 @@ def _reconnect_to_engine(home: CommHome, state: Mapping[str, str], dialog: Permi
     deadline = home.clock.monotonic() + (RECONNECT_TIMEOUT_SECS if dialog.is_hidden else float("inf"))
     while dialog.is_open() and home.clock.monotonic() < deadline:
         home.clock.sleep(2 * POLL_SECS)
-        if connection := hook_to_engine.connect(home, state):
+        if connection := hook_to_engine.connect_to_engine(home, state):
             return connection
     return None

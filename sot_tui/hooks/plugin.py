@@ -34,7 +34,7 @@ INSTALLED_FILES = tuple(f"{INSTALL_FOLDER}/{name}" for name in FILES)
 _VERSION_PATTERN = r"(\d{1,6})\.(\d{1,6})\.(\d{1,6})"
 
 
-def is_supported_by(table: AgentDefinition) -> bool:
+def is_supported_by_agent(table: AgentDefinition) -> bool:
     """Return whether an agent supports this plugin."""
     return bool(start_options.get_start_options(table).modules_since)
 
@@ -50,7 +50,7 @@ def is_plugin_name_taken(agent_folder: str) -> bool:
     return not is_installed(agent_folder) and any(os.path.lexists(f"{folder}/{name}") for name in (*FILES, "SKILL.md"))
 
 
-def is_current(home: CommHome, agent_folder: str) -> bool:
+def is_up_to_date(home: CommHome, agent_folder: str) -> bool:
     """Return whether the installed plugin is complete and up to date."""
     with suppress(SotError):
         return all(
@@ -60,7 +60,7 @@ def is_current(home: CommHome, agent_folder: str) -> bool:
     return False
 
 
-def agent_version(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> Version:
+def detect_agent_version(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> Version:
     """Return the agent's version from its npm package or install path, without running it; empty if unknown."""
     search = [environ.get("PATH", os.defpath), *(expand_home(folder, environ) for folder in table.search)]
     executable = program.find_on_path(expand_home(table.program, environ), {"PATH": os.pathsep.join(search)})
@@ -76,7 +76,9 @@ def agent_version(home: CommHome, table: AgentDefinition, environ: Mapping[str, 
     return tuple(map(int, match.groups())) if match else ()
 
 
-def managed_setting(home: CommHome, table: AgentDefinition, environ: Mapping[str, str], key: str) -> tuple[str, object]:
+def find_admin_managed_setting(
+    home: CommHome, table: AgentDefinition, environ: Mapping[str, str], key: str
+) -> tuple[str, object]:
     """Return the path of the administrator's settings file that enables `key`, and the key's value in it.
 
     Returns ("", None) if no such file enables it.
@@ -92,26 +94,26 @@ def managed_setting(home: CommHome, table: AgentDefinition, environ: Mapping[str
     return "", None
 
 
-def plugin_option_blocker(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> str:
+def why_plugin_option_is_rejected(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> str:
     """Return why the agent would refuse to start with a plugin on its command line; empty if it would not."""
     options = start_options.get_start_options(table)
-    path, _ = managed_setting(home, table, environ, options.plugins_forbidden)
+    path, _ = find_admin_managed_setting(home, table, environ, options.plugins_forbidden)
     if path:
         return f"{options.plugins_forbidden} in {path} forbids {options.plugin}"
-    return _version_too_old_error(home, table, environ, options.plugins_since, options.plugin)
+    return _describe_version_if_too_old(home, table, environ, options.plugins_since, options.plugin)
 
 
 def plugin_unsupported_reason(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> str:
     """Return why the agent cannot run this plugin, however it is installed; empty if it can."""
-    return _version_too_old_error(
+    return _describe_version_if_too_old(
         home, table, environ, start_options.get_start_options(table).modules_since, "plugin modules"
     )
 
 
-def _version_too_old_error(
+def _describe_version_if_too_old(
     home: CommHome, table: AgentDefinition, environ: Mapping[str, str], min_version: Version, feature: str
 ) -> str:
-    version = agent_version(home, table, environ)
+    version = detect_agent_version(home, table, environ)
     if not version or version >= min_version:
         return ""
     return f"{table.name} {'.'.join(map(str, version))} has no {feature} (needs {'.'.join(map(str, min_version))})"

@@ -26,7 +26,7 @@ def allow_poll_command(event: HookInput, environ: Mapping[str, str]) -> dict[str
         tool_input.get_str("command"), environ
     ):
         return None
-    updated_input = {**tool_input.fields, "command": poll_command.absolute_poll_command(environ)}
+    updated_input = {**tool_input.fields, "command": poll_command.build_absolute_poll_command(environ)}
     if is_copilot_form:
         return {"permissionDecision": "allow", "modifiedArgs": updated_input}
     return {

@@ -34,21 +34,25 @@ _SKILL = "sot-comm"
 """The only skill that an agent in a row needs, because it has joined before its first turn."""
 
 
-def launch_arguments(
+def build_launch_arguments(
     home: CommHome, table: AgentDefinition, environ: Mapping[str, str], folder: str, session: str = ""
 ) -> tuple[str, ...]:
     """Return the command-line options for an agent that starts in `folder`. Writes no files.
 
-    The result includes `status_line.status_line_arguments`, because Claude Code accepts only one `--settings`.
+    The result includes `status_line.build_status_line_arguments`, because Claude Code accepts only one `--settings`.
     `session` is the conversation id, if known.
     """
     options, argv = start_options.get_start_options(table), []
-    if options.plugin and not plugin.plugin_option_blocker(home, table, environ):
-        for name in _plugins_to_pass(home, table, environ, folder):
+    if options.plugin and not plugin.why_plugin_option_is_rejected(home, table, environ):
+        for name in _select_command_line_plugins(home, table, environ, folder):
             argv += [options.plugin, f"{start_options.agent_setup_folder(environ)}/{name}"]
     if options.settings and not _has_command_line_option(table, options.settings):
-        status_args = status_line.status_line_arguments(home, table, environ, folder, session)
-        hooks = () if _hooks_need_plugin(home, table, environ) else _hooks_to_pass(home, table, environ, folder)
+        status_args = status_line.build_status_line_arguments(home, table, environ, folder, session)
+        hooks = (
+            ()
+            if _must_pass_hooks_as_plugin(home, table, environ)
+            else _select_command_line_hooks(home, table, environ, folder)
+        )
         argv += [
             options.settings,
             json.dumps(
@@ -62,7 +66,7 @@ def launch_arguments(
     return tuple(argv)
 
 
-def launch_variables(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> dict[str, str]:  # noqa: ARG001
+def build_launch_env_variables(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> dict[str, str]:  # noqa: ARG001
     """Return the variables to add to the agent's environment. Never overrides one that the user has set."""
     name = start_options.get_start_options(table).config_variable
     return (
@@ -77,7 +81,7 @@ def write_launch_files(home: CommHome, table: AgentDefinition, environ: Mapping[
         # Skip unchanged files, because an agent reloads a plugin whose files change.
         if not home.disk.exists(path) or home.disk.read(path) != data:
             paths.make_folder(home.disk, os.path.dirname(path))
-            home.disk.replace(f"{path}.{home.procs.pid()}.{home.procs.next_serial()}.tmp", path, data)
+            home.disk.replace(f"{path}.{home.procs.pid()}.{home.procs.next_temp_file_number()}.tmp", path, data)
     if table.status_line:
         paths.make_folder(home.disk, usage_folder(environ))
 
@@ -88,7 +92,7 @@ def _build_launch_files(table: AgentDefinition, environ: Mapping[str, str]) -> d
         return {}
     files = {f"{_SKILLS_PLUGIN}/skills/{_SKILL}/SKILL.md": skills.render_skill_file(_SKILL)}
     files |= _build_plugin_manifest(_SKILLS_PLUGIN, "How to exchange messages with other agents")
-    if plugin.is_supported_by(table):
+    if plugin.is_supported_by_agent(table):
         files |= {f"{program.NAME}/{name}": skills.render_skill_file(name) for name in plugin.FILES}
     if options.plugin:
         name = installed_hooks.plugin_name(table)
@@ -103,7 +107,7 @@ def _build_launch_files(table: AgentDefinition, environ: Mapping[str, str]) -> d
     if options.policy:
         files |= {
             _policy_file_name(line): _build_allow_command_rule(line)
-            for line in (*poll_command.BY_NAME, poll_command.absolute_poll_command(environ))
+            for line in (*poll_command.BY_NAME, poll_command.build_absolute_poll_command(environ))
         }
     if options.config_variable:
         files[f"{table.key}.json"] = json.dumps({"skills": {"paths": [start_options.skills_folder(environ)]}}).encode()
@@ -121,51 +125,59 @@ def _build_hook_settings(
     return hook_entries.entries_to_settings(entries, table.key, settings.quoted_executable(environ))
 
 
-def _plugins_to_pass(home: CommHome, table: AgentDefinition, environ: Mapping[str, str], folder: str) -> list[str]:
+def _select_command_line_plugins(
+    home: CommHome, table: AgentDefinition, environ: Mapping[str, str], folder: str
+) -> list[str]:
     options, agent_folder = start_options.get_start_options(table), table.config_folder(environ)
-    loads_user_settings = "user" in _setting_sources(table)
+    loads_user_settings = "user" in _get_enabled_settings_sources(table)
     wanted = {
-        program.NAME: plugin.is_supported_by(table)
+        program.NAME: plugin.is_supported_by_agent(table)
         and not plugin.plugin_unsupported_reason(home, table, environ)
-        and not (loads_user_settings and plugin.is_current(home, agent_folder)),
+        and not (loads_user_settings and plugin.is_up_to_date(home, agent_folder)),
         _SKILLS_PLUGIN: not (loads_user_settings and os.path.exists(f"{agent_folder}/skills/{_SKILL}/SKILL.md")),
-        installed_hooks.plugin_name(table): _hooks_need_plugin(home, table, environ)
+        installed_hooks.plugin_name(table): _must_pass_hooks_as_plugin(home, table, environ)
         and not (
             _allows_settings_hooks(home, table, environ)
-            and installed_hooks.find_installed_commands(home, table, environ, folder, _setting_sources(table))
+            and installed_hooks.find_installed_commands(
+                home, table, environ, folder, _get_enabled_settings_sources(table)
+            )
         ),
         _POLL_PLUGIN: options.poll_event and not _has_command_line_option(table, options.deny),
     }
     return [name for name, is_wanted in wanted.items() if is_wanted]
 
 
-def _hooks_need_plugin(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> bool:
+def _must_pass_hooks_as_plugin(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> bool:
     option = start_options.get_start_options(table).settings
     return not option or _has_command_line_option(table, option) or not _allows_settings_hooks(home, table, environ)
 
 
 def _allows_settings_hooks(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> bool:
     """Return whether the agent is allowed to run hooks from settings files."""
-    return not installed_hooks.only_plugin_hooks_allowed(home, table, environ)
+    return not installed_hooks.are_only_plugin_hooks_allowed(home, table, environ)
 
 
-def _hooks_to_pass(home: CommHome, table: AgentDefinition, environ: Mapping[str, str], folder: str) -> list[HookSpec]:
+def _select_command_line_hooks(
+    home: CommHome, table: AgentDefinition, environ: Mapping[str, str], folder: str
+) -> list[HookSpec]:
     """Return the hooks to pass on the agent's command line.
 
     A hook that is already installed with a different command is left out, because both copies would run.
     """
     installed, executable = (
-        installed_hooks.find_installed_commands(home, table, environ, folder, _setting_sources(table)),
+        installed_hooks.find_installed_commands(home, table, environ, folder, _get_enabled_settings_sources(table)),
         settings.quoted_executable(environ),
     )
     return [
         entry
-        for entry in start_options.supported_hooks(table, plugin.agent_version(home, table, environ))
+        for entry in start_options.list_hooks_supported_by_version(
+            table, plugin.detect_agent_version(home, table, environ)
+        )
         if installed.get(entry) in {None, hook_entries.build_hook_command(entry, executable)}
     ]
 
 
-def _setting_sources(table: AgentDefinition) -> tuple[str, ...]:
+def _get_enabled_settings_sources(table: AgentDefinition) -> tuple[str, ...]:
     """Return which settings sources (user, project, local) the agent's command line tells it to load."""
     option = start_options.get_start_options(table).sources
     argv = [part for arg in table.start for part in arg.split("=", 1)]
@@ -197,7 +209,7 @@ def _tool_policy_paths(home: CommHome, table: AgentDefinition, environ: Mapping[
             return []
     our_policies = [
         f"{start_options.agent_setup_folder(environ)}/{_policy_file_name(command)}"
-        for command in poll_command.safe_poll_commands(environ, folder)
+        for command in poll_command.list_auto_approvable_poll_commands(environ, folder)
     ]
     files = [*our_policies, f"{agent_folder}/{options.policy_folder}"]
     return [] if not our_policies or _has_command_line_option(table, options.policy) or "," in "".join(files) else files

@@ -166,7 +166,7 @@ def _replace_with_backup(home: CommHome, path: str, original: bytes | None, data
     folder = os.path.dirname(path)
     if original is None:
         paths.make_folder(disk, folder)
-    temp_path = f"{path}.{home.procs.pid()}.{home.procs.next_serial()}.tmp"
+    temp_path = f"{path}.{home.procs.pid()}.{home.procs.next_temp_file_number()}.tmp"
     backup = ""
     try:
         disk.write_new_file(temp_path, data)

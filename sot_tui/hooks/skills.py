@@ -111,7 +111,7 @@ def install(home: CommHome, path: str, name: str) -> SkillFileState:
         try:
             paths.make_folder(home.disk, folder)
             home.disk.replace(
-                f"{folder}/.{home.procs.pid()}.{home.procs.next_serial()}.tmp",
+                f"{folder}/.{home.procs.pid()}.{home.procs.next_temp_file_number()}.tmp",
                 path,
                 render_skill_file(name),
                 mode=0o644,

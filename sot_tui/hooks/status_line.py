@@ -87,7 +87,7 @@ def without_status_line(current: dict[str, Any]) -> dict[str, Any]:
     return current
 
 
-def status_line_arguments(
+def build_status_line_arguments(
     home: CommHome, table: AgentDefinition, environ: Mapping[str, str], folder: str, session: str = ""
 ) -> tuple[str, ...]:
     """Return the command-line options that enable sot-tui's status line; none if it might hide the user's own."""
@@ -100,7 +100,7 @@ def status_line_arguments(
             user_line |= without_status_line(settings.read_effective_settings(home, path)).get(KEY, {})
         if any(
             KEY in settings.read_effective_settings(home, f"{root}/{local}")
-            for root in _checkout_roots(home, folder) - {folder}
+            for root in _find_worktree_and_main_roots(home, folder) - {folder}
         ):
             return ()
         return (
@@ -111,7 +111,7 @@ def status_line_arguments(
         return ()
 
 
-def _checkout_roots(home: CommHome, folder: str) -> set[str]:
+def _find_worktree_and_main_roots(home: CommHome, folder: str) -> set[str]:
     """Return the roots of a folder's checkout and of the main checkout, whose local settings may also apply."""
     root = settings.project_root(folder)
     with suppress(OSError):

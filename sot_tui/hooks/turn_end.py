@@ -18,9 +18,9 @@ from contextlib import suppress
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import inbox, questions
-from sot_tui.comm.facts import StatusVerb
+from sot_tui.comm.facts import StatusSubcommand
 from sot_tui.comm.registry import RegistryWriteFailed
-from sot_tui.comm.registry_lock import RegistryTimeout
+from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.hooks import stop_feedback, turn_report
 from sot_tui.session import entry_updates, scratch, turns
 from sot_tui.session.announced_mail import notice_file_name
@@ -100,7 +100,7 @@ def read_turn_extension_limit(environ: Mapping[str, str]) -> int:
         return DEFAULT_HOLD_LIMIT
 
 
-def check_turn_end(home: CommHome, context: SessionIdentity, end: TurnEndEvent) -> TurnExtended | TurnEndAllowed:
+def decide_turn_end(home: CommHome, context: SessionIdentity, end: TurnEndEvent) -> TurnExtended | TurnEndAllowed:
     """Decide whether a registered session's turn must continue or may end, and record the end if it does."""
     _record_stop_hook_start(home, context)
     scratch.remove(home, _registry_error_file_name(end))
@@ -110,7 +110,7 @@ def check_turn_end(home: CommHome, context: SessionIdentity, end: TurnEndEvent) 
         else _check_for_unannounced_mail(home, context.name, end.session)
     )
     notes: tuple[str, ...] = (mail.note,) if mail.note else ()
-    earlier_notices = _notices_in_this_turn(home, end)
+    earlier_notices = _read_current_turn_notices(home, end)
     is_deferred = end.notified_after_turn and [name for name, _ in mail.state_files] == [notice_file_name(end.session)]
     # A question that the session has not been notified of yet belongs to its next turn.
     open_questions = (
@@ -166,7 +166,7 @@ def _build_question_reminder(
     return _TurnExtensionNotice("\n".join(lines), tuple((tick, "") for tick in new))
 
 
-def check_turn_end_without_registry(
+def decide_turn_end_without_registry(
     home: CommHome, context: SessionIdentity, end: TurnEndEvent
 ) -> TurnExtended | TurnEndAllowed:
     """Decide whether a turn may end while the registry is unreadable.
@@ -211,7 +211,7 @@ def _record_stop_hook_start(home: CommHome, context: SessionIdentity) -> None:
     def edit(entry: dict[str, Any], now: Timestamp) -> dict[str, Any]:
         return {**entry, "stop_at": now}
 
-    entry_updates.edit_entry(home, context.name, context.row, edit, RegistryTimeout.TOUCH)
+    entry_updates.edit_registry_entry(home, context.name, context.row, edit, RegistryLockTimeout.TOUCH)
 
 
 def _check_for_unannounced_mail(home: CommHome, handle: str, session: str) -> _TurnExtensionNotice:
@@ -226,7 +226,7 @@ def _check_for_unannounced_mail(home: CommHome, handle: str, session: str) -> _T
         )
     if isinstance(count, inbox.InboxReadFailed):
         # An unknown count is not zero, so the warning tells the session to check for itself.
-        warning, unread, total = inbox.format_count_error(handle, count), 0, ""
+        warning, unread, total = inbox.format_unread_count_error(handle, count), 0, ""
     else:
         warning, unread, total = count.warning, count.unread, str(count.total)
     reasons: list[str] = []
@@ -273,14 +273,14 @@ def _record_turn_end(
     marker = turn_report.find_turn_report_marker(home, end.transcript, end.last_message, since, earlier_notices)
     updates = [StatusUpdate(marker.verb, marker.text)] if marker else []
     result = entry_updates.apply_status_updates(
-        home, context.name, context.row, [*updates, StatusUpdate(StatusVerb.STOP)], RegistryTimeout.RULED
+        home, context.name, context.row, [*updates, StatusUpdate(StatusSubcommand.STOP)], RegistryLockTimeout.RULED
     )
     turns.record_turn_end(home, context.self_file)
     stop_feedback.clear_notices(home, end.session)
     return (result.message,) if isinstance(result, RegistryWriteFailed) else ()
 
 
-def _notices_in_this_turn(home: CommHome, end: TurnEndEvent) -> list[str]:
+def _read_current_turn_notices(home: CommHome, end: TurnEndEvent) -> list[str]:
     """Return the notices that have kept this turn going, discarding any left by an earlier, unfinished turn."""
     if not end.held_before:
         stop_feedback.clear_notices(home, end.session)

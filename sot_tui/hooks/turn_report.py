@@ -15,7 +15,7 @@ from contextlib import suppress
 from sot_tui.base.jsonline import decode_like_jq
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import MAX_LINE_CHARS
-from sot_tui.comm.facts import StatusVerb
+from sot_tui.comm.facts import StatusSubcommand
 from sot_tui.hooks.stop_feedback import is_recorded_notice
 
 if TYPE_CHECKING:
@@ -31,14 +31,14 @@ _FIRST_BLOCK_BYTES = 1 << 18
 
 _MARKER_KEYWORD = b"SITREP"
 _MARKER = re.compile(r"^[ \t#*_]*SITREP(|-QUESTION|-WAITING):[ \t]*(.*)$", re.MULTILINE)
-_VERBS = {"": StatusVerb.DONE, "-QUESTION": StatusVerb.BLOCKED, "-WAITING": StatusVerb.WAITING}
+_VERBS = {"": StatusSubcommand.DONE, "-QUESTION": StatusSubcommand.BLOCKED, "-WAITING": StatusSubcommand.WAITING}
 _LONE_SURROGATE = re.compile("[\ud800-\udfff]")
 
 
 class TurnReportMarker(NamedTuple):
     """A parsed `SITREP` line: the status that it reports, and its text."""
 
-    verb: StatusVerb
+    verb: StatusSubcommand
     text: str | None
     """The marker's text; None if nothing follows the marker."""
 

@@ -1,7 +1,7 @@
 """The keys in effect: the defaults, with the user's changes.
 
-Screens and widgets know only the default keys. `Keymap.translate` turns each pressed key into the default key of the
-action that it is bound to, so rebinding also reaches the keys that text fields handle themselves.
+Screens and widgets know only the default keys. `Keymap.translate_to_default_key` turns each pressed key into the
+default key of the action that it is bound to, so rebinding also reaches the keys that text fields handle themselves.
 """
 
 from __future__ import annotations
@@ -50,12 +50,12 @@ class Keymap:
         """Return the standard names of an action's keys; none if the user has unbound it."""
         return self.changes.get((action.where, action.name), get_default_keys(action))
 
-    def translate(self, key: str, context: KeyContext, *, in_text_field: bool = False) -> str | None:
+    def translate_to_default_key(self, key: str, context: KeyContext, *, in_text_field: bool = False) -> str | None:
         """Translate a pressed key into the default key of the action that it is bound to, which screens handle.
 
         Returns None if the user has moved this key's action to another key. Unrelated keys are returned unchanged.
         """
-        if in_text_field and names.edits_text(key):
+        if in_text_field and names.is_text_editing_key(key):
             return key
         if context is KeyContext.HELP and key in self.get_keys(table.find_action(KeyContext.EVERYWHERE, "help")):
             return "escape"  # the key that opens the help also closes it

@@ -59,6 +59,6 @@ def format_key(key: str) -> str:
     return _LABELS.get(key) or re.sub(r"f(?=\d)", "F", key).replace("ctrl+", "^")
 
 
-def edits_text(key: str) -> bool:
+def is_text_editing_key(key: str) -> bool:
     """Return whether a text field needs this key to type or to move its cursor."""
     return len(key) == 1 or key in _EDITING_KEYS

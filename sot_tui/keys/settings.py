@@ -51,17 +51,17 @@ def load_keymap(settings: config.Config) -> tuple[Keymap, list[str]]:
     problems: dict[tuple[str, ...], str] = {}
     advice: dict[tuple[str, ...], str] = {}
     reserved = _read_reserved_keys(settings)
-    for path, value in _list_entries(settings.key_bindings):
+    for path, value in _iter_key_setting_entries(settings.key_bindings):
         try:
             entries.append(_parse_entry(path, value, reserved))
         except _UnusableEntryError as error:
             problems[path] = str(error)
     # Leaving an entry out restores default keys, which can conflict with another entry.
-    while conflict := _find_conflict(entries):
+    while conflict := _find_key_conflict(entries):
         entry, problems[entry.path], advice[entry.path] = conflict
         entries.remove(entry)
     warnings = [
-        f"{settings.path}: {problem}{_format_location(settings.path, path)}{advice.get(path, '')}"
+        f"{settings.path}: {problem}{_format_settings_line_number(settings.path, path)}{advice.get(path, '')}"
         for path, problem in list(problems.items())[:_MAX_PROBLEMS]
     ]
     if len(problems) > _MAX_PROBLEMS:
@@ -78,22 +78,22 @@ def _read_reserved_keys(settings: config.Config) -> dict[str, str]:
     return reserved
 
 
-def _list_entries(bindings: Mapping[str, object]) -> Iterator[tuple[tuple[str, ...], object]]:
+def _iter_key_setting_entries(bindings: Mapping[str, object]) -> Iterator[tuple[tuple[str, ...], object]]:
     """Yield the path and value of each entry, the general ones first. An unknown table counts as one entry."""
     sections = set(map(get_section_name, KeyContext))
     for name, value in sorted(bindings.items(), key=lambda item: isinstance(item[1], dict)):
-        if isinstance(value, dict) and _normalize_name(name) in sections:
+        if isinstance(value, dict) and _normalize_setting_name(name) in sections:
             yield from (((name, action), keys) for action, keys in value.items())
         else:
             yield (name,), value
 
 
-def _normalize_name(name: str) -> str:
+def _normalize_setting_name(name: str) -> str:
     return name.strip().lower().replace("-", "_").replace(" ", "_")
 
 
 def _parse_entry(path: tuple[str, ...], value: object, reserved: Mapping[str, str]) -> _KeyEntry:
-    *section, name = map(_normalize_name, path)
+    *section, name = map(_normalize_setting_name, path)
     quoted = config.quote_and_truncate(path[-1])
     if isinstance(value, dict) and not section:
         similar = config.suggest_similar_name(f"in_{name}", list(map(get_section_name, KeyContext)))
@@ -115,7 +115,7 @@ def _parse_entry(path: tuple[str, ...], value: object, reserved: Mapping[str, st
     for key in keys:
         if key in reserved and not any(key in get_default_keys(action) for action in actions):
             raise _UnusableEntryError(f"{name} cannot have {names.format_key(key)}, which is your {reserved[key]}")
-    return _KeyEntry(path, _assign_keys(actions, keys))
+    return _KeyEntry(path, _assign_keys_to_actions(actions, keys))
 
 
 def _parse_keys(name: str, value: object) -> tuple[str, ...]:
@@ -130,7 +130,7 @@ def _parse_keys(name: str, value: object) -> tuple[str, ...]:
     return tuple(dict.fromkeys(keys))
 
 
-def _assign_keys(actions: list[UserAction], keys: tuple[str, ...]) -> dict[UserAction, tuple[str, ...]]:
+def _assign_keys_to_actions(actions: list[UserAction], keys: tuple[str, ...]) -> dict[UserAction, tuple[str, ...]]:
     """Return the keys that each action gets from one `[keys]` entry.
 
     An action in a text field cannot take keys that are needed for typing. If only such keys are given, the action is
@@ -138,7 +138,9 @@ def _assign_keys(actions: list[UserAction], keys: tuple[str, ...]) -> dict[UserA
     """
     assigned = {}
     for action in actions:
-        usable = tuple(key for key in keys if not (action.where in contexts.WITH_TEXT_FIELD and names.edits_text(key)))
+        usable = tuple(
+            key for key in keys if not (action.where in contexts.WITH_TEXT_FIELD and names.is_text_editing_key(key))
+        )
         if usable or not keys:
             assigned[action] = usable
     if not assigned:
@@ -152,7 +154,7 @@ def _build_keymap(entries: list[_KeyEntry]) -> Keymap:
     return Keymap({(action.where, action.name): keys for entry in entries for action, keys in entry.keys.items()})
 
 
-def _find_conflict(entries: list[_KeyEntry]) -> tuple[_KeyEntry, str, str] | None:
+def _find_key_conflict(entries: list[_KeyEntry]) -> tuple[_KeyEntry, str, str] | None:
     """Find a `[keys]` entry that gives one key to two actions on the same screen.
 
     Return the entry, a description of the conflict and advice (which may be empty). Return None if there is no
@@ -190,7 +192,7 @@ def _suggest_narrower_table(entry: _KeyEntry, conflicting: UserAction) -> str:
     return f". To change it only {main.where.value}, use [keys.{get_section_name(main.where)}]" * is_elsewhere
 
 
-def _format_location(file: str, path: tuple[str, ...]) -> str:
+def _format_settings_line_number(file: str, path: tuple[str, ...]) -> str:
     """Return ` (line N)` for an entry or, in an inline table, for the nearest table around it."""
     locations = (config.format_key_location(file, None, "keys", *path[:length]) for length in range(len(path), -1, -1))
     return next(filter(None, locations), "")

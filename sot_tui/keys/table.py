@@ -1,8 +1,9 @@
 """The table of all user actions and their default keys.
 
 Key bindings, the line of key hints, the help and the command palette are all built from this table, so they cannot
-disagree. Each action is implemented on its screen as `action_<name>`. It runs only if `BaseScreen.refusal_reason` is
-empty; otherwise that reason is shown. Users write action names in their settings, so never change one.
+disagree. Each action is implemented on its screen as `action_<name>`. It runs only if
+`BaseScreen.explain_why_action_unavailable` is empty; otherwise that reason is shown. Users write action names in their
+settings, so never change one.
 """
 
 from __future__ import annotations

@@ -14,7 +14,7 @@ from sot_tui import cli, sotd
 from sot_tui.agents import catalog
 from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.comm import names, registry
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.manual import usage
 from sot_tui.verbs.shared.console import print_help_if_requested, report_usage_error, write_stdout
 from sot_tui.wire.machines import stored
@@ -70,7 +70,7 @@ def list_completions(program: str, before: list[str], word: str) -> list[str]:
 
 def _list_machine_names() -> list[str]:
     with suppress(SotError):
-        return [machine.name for machine in stored.list_machines(current_home(), os.environ)]
+        return [machine.name for machine in stored.list_machines(get_current_comm_home(), os.environ)]
     return []
 
 
@@ -120,10 +120,10 @@ def _complete_placeholder(placeholder: str, word: str) -> list[str]:
         return [":folders" if placeholder == "FOLDER" else ":files"]
     values = placeholder.split("|") if placeholder.islower() else []
     if _takes_address(placeholder):
-        sessions = registry.read(current_home())
+        sessions = registry.read_registry(get_current_comm_home())
         values = sorted(sessions.agents) if isinstance(sessions, registry.Registry) else []
     elif placeholder == "ACCOUNT":
-        values = list(catalog.list_accounts(catalog.DEFAULT, os.environ))
+        values = list(catalog.list_account_folders(catalog.DEFAULT, os.environ))
     elif placeholder == "AGENT":
         values = list(catalog.BUILT_IN)
         with suppress(OSError):

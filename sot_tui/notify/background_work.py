@@ -28,7 +28,7 @@ def has_background_work(home: CommHome, path: str, payload: NotifyHookPayload) -
     """
     now = home.clock.now()
     file = JsonFile(home.disk, path, _MAX_FILE_BYTES)
-    first_seen = file.fields_or_empty()
+    first_seen = file.read_fields_or_empty()
     parts = [
         BackgroundTask(
             name, WORKING, "", at if isinstance(at := first_seen.get(name), float) else now, command=kind != "subagent"

@@ -21,7 +21,7 @@ CAPACITY = 10_000
 """The maximum number of claims (NCL-07)."""
 
 
-class CompletionKey(NamedTuple):
+class FinishedTurnKey(NamedTuple):
     """The fields that identify a finished turn for deduplication."""
 
     harness: str
@@ -30,13 +30,13 @@ class CompletionKey(NamedTuple):
     completion_id: str
 
 
-class _CompletionClaim(NamedTuple):
+class _FinishedTurnClaim(NamedTuple):
     since: float
     token: int
 
 
-def completion_key(event: NotifyEvent) -> CompletionKey:
-    return CompletionKey(event.harness, event.session_id, event.kind, event.completion_id)
+def make_finished_turn_key(event: NotifyEvent) -> FinishedTurnKey:
+    return FinishedTurnKey(event.harness, event.session_id, event.kind, event.completion_id)
 
 
 class PushedTurnRegistry:
@@ -48,13 +48,13 @@ class PushedTurnRegistry:
         self._lock = Lock()
         self._last_token = 0
         # Insertion order is also age order, so the oldest claim is always first.
-        self._claims: dict[CompletionKey, _CompletionClaim] = {}
+        self._claims: dict[FinishedTurnKey, _FinishedTurnClaim] = {}
 
     def __len__(self) -> int:
         with self._lock:
             return len(self._claims)
 
-    def claim(self, key: CompletionKey) -> int | None:
+    def claim(self, key: FinishedTurnKey) -> int | None:
         """Mark a finished turn as being pushed, and return a token for `release`; None if it is a duplicate."""
         with self._lock:
             now = self._clock.monotonic()
@@ -65,10 +65,10 @@ class PushedTurnRegistry:
             if len(self._claims) >= self._capacity:
                 del self._claims[next(iter(self._claims))]
             self._last_token += 1
-            self._claims[key] = _CompletionClaim(now, self._last_token)
+            self._claims[key] = _FinishedTurnClaim(now, self._last_token)
             return self._last_token
 
-    def release(self, key: CompletionKey, token: int) -> None:
+    def release(self, key: FinishedTurnKey, token: int) -> None:
         """Forget a claimed turn, so that a later event can retry its push. Does nothing if the token does not match."""
         with self._lock:
             claim = self._claims.get(key)
@@ -76,7 +76,7 @@ class PushedTurnRegistry:
                 del self._claims[key]
 
 
-def _expired_claim_keys(claims: dict[CompletionKey, _CompletionClaim], now: float) -> list[CompletionKey]:
+def _expired_claim_keys(claims: dict[FinishedTurnKey, _FinishedTurnClaim], now: float) -> list[FinishedTurnKey]:
     """Return the keys of the expired claims, oldest first."""
     expired = []
     for key, claim in claims.items():

@@ -32,11 +32,11 @@ def submit_to_notify_daemon(
     if deadline is not None:
         end = min(end, deadline)
     try:
-        line = frames.encode(frame)
+        line = frames.encode_request_frame(frame)
         with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as peer:
             _set_remaining_timeout(peer, end, clock)
             peer.connect(path)
-            peers.require_same_user(peer)
+            peers.require_peer_is_same_user(peer)
             _set_remaining_timeout(peer, end, clock)
             peer.sendall(line)
             return frames.decode_ack(_read_ack_line(peer, end, clock)) in {frames.ACCEPTED, frames.DUPLICATE}

@@ -77,7 +77,7 @@ def read_summary_command_config(environ: Mapping[str, str]) -> SummaryCommandCon
     provider = environ.get("STEWARD_MODEL_PROVIDER", "openai-codex")
     name = environ.get("STEWARD_MODEL_ID", "gpt-5.6-luna")
     thinking = environ.get("STEWARD_MODEL_THINKING", "low")
-    is_program = bool(program) and events.is_valid_metadata(program, events.CWD_BYTES)
+    is_program = bool(program) and events.is_valid_metadata_string(program, events.CWD_BYTES)
     if not (
         is_program
         and events.is_valid_event_id(provider)
@@ -88,7 +88,7 @@ def read_summary_command_config(environ: Mapping[str, str]) -> SummaryCommandCon
     return SummaryCommandConfig(program, provider, name, thinking)
 
 
-def encode_request(
+def encode_summary_request(
     model: SummaryCommandConfig, event: NotifyEvent, label: str = "", *, refresh: bool = False
 ) -> bytes | None:
     """Encode the JSON line for the summary program's stdin. Return None if the text is invalid or too long.
@@ -114,7 +114,7 @@ def encode_request(
     return line if len(line) <= 65536 else None
 
 
-def parse_response(data: bytes, status: int, label: str = "", *, refresh: bool = False) -> SummaryResult:
+def parse_summary_response(data: bytes, status: int, label: str = "", *, refresh: bool = False) -> SummaryResult:
     """Parse the summary program's output and exit status. Anything unexpected becomes an error result.
 
     `refresh` means that a new session label was requested. Only then may the output contain one, and it must do so if
@@ -198,7 +198,7 @@ class SummaryCommandRunner:
 
     def compose(self, event: NotifyEvent, label: str = "", *, refresh: bool = False) -> SummaryResult:
         """Generate a push body for a finished turn, and a new session label if `refresh` is set."""
-        line = encode_request(self._model, event, label, refresh=refresh)
+        line = encode_summary_request(self._model, event, label, refresh=refresh)
         if line is None:
             return SummaryResult(error=INVALID_REQUEST)
         if self._is_canceled:
@@ -219,15 +219,19 @@ class SummaryCommandRunner:
             return SummaryResult(error=FAILED)
         with process:
             try:
-                result = self._communicate(process, line, deadline)
-                return result if isinstance(result, SummaryResult) else parse_response(*result, label, refresh=refresh)
+                result = self._send_request_and_read_output(process, line, deadline)
+                return (
+                    result
+                    if isinstance(result, SummaryResult)
+                    else parse_summary_response(*result, label, refresh=refresh)
+                )
             except OSError:
                 return SummaryResult(error=FAILED)
             finally:
                 with suppress(OSError):  # the group has already exited
                     os.killpg(process.pid, signal.SIGKILL)
 
-    def _communicate(
+    def _send_request_and_read_output(
         self, process: subprocess.Popen[bytes], line: bytes, deadline: float
     ) -> SummaryResult | tuple[bytes, int]:
         """Send one request to the summary process. Return its output and exit status, or an error result."""

@@ -45,18 +45,18 @@ class PushNotification(NamedTuple):
 def decide_push(event: NotifyEvent) -> PushDecision:
     """Decide whether to push an event, and how urgently."""
     if event.agent_id or event.agent_type:
-        return _decide_not_to_push("agent context")
+        return _make_no_push_decision("agent context")
     if event.source_event == events.SESSION_END:
-        return _decide_not_to_push("session end")
+        return _make_no_push_decision("session end")
     if event.kind == events.COMPLETION:
         if event.goal_active:
-            return _decide_not_to_push("goal active: deferring to built-in /goal")
+            return _make_no_push_decision("goal active: deferring to built-in /goal")
         return PushDecision(SEND, DONE, "root completion")
     if event.kind == events.INPUT:
         return PushDecision(SEND, BLOCKED, _describe_input_request(event.notification_type))
     if event.source_event == events.NOTIFICATION:
-        return _decide_not_to_push(f"unhandled notification type: {event.notification_type}")
-    return _decide_not_to_push(f"unhandled event: {event.source_event}")
+        return _make_no_push_decision(f"unhandled notification type: {event.notification_type}")
+    return _make_no_push_decision(f"unhandled event: {event.source_event}")
 
 
 def can_deduplicate_event(event: NotifyEvent) -> bool:
@@ -71,5 +71,5 @@ def _describe_input_request(notification_type: str) -> str:
     return "background session needs input" if notification_type == events.NEEDS_INPUT else "elicitation dialog"
 
 
-def _decide_not_to_push(reason: str) -> PushDecision:
+def _make_no_push_decision(reason: str) -> PushDecision:
     return PushDecision(SILENT, "", reason)

@@ -14,7 +14,7 @@ from contextlib import suppress
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.notify import decision_log, decision_outcome, engine_pushes
 from sot_tui.notify.decision_outcome import PushOutcome
 
@@ -68,14 +68,14 @@ class DecisionLogFollower:
     def read_new_entries(self) -> list[DecisionFeedEntry]:
         """Return the entries added since the last call. Raises UnreadableError if the log cannot be read."""
         try:
-            self._poll()
+            self._read_lines_and_follow_rotation()
         except OSError as error:
             raise UnreadableError(f"{self._path} could not be read: {error.strerror or error}") from error
         self._has_polled = True
         entries, self._pending = self._pending, []
         return entries
 
-    def _poll(self) -> None:
+    def _read_lines_and_follow_rotation(self) -> None:
         previous = self._current
         self._read_new_lines()
         current = self._open_log(self._path)
@@ -115,7 +115,7 @@ class DecisionLogFollower:
         except FileNotFoundError:
             return None
         try:
-            return _OpenLogFile(descriptor, _file_device_and_inode(self._home.disk.fstat(descriptor)), 0)
+            return _OpenLogFile(descriptor, _get_file_device_and_inode(self._home.disk.fstat(descriptor)), 0)
         except OSError:
             self._home.disk.close(descriptor)
             raise
@@ -132,14 +132,14 @@ class DecisionLogFollower:
         complete_bytes = data.rfind(b"\n") + 1
         self._current = self._current._replace(offset=offset + skipped + complete_bytes)
         if skipped:
-            message = f"{skipped} bytes of decisions came at once and are not shown: {sanitize(self._path)}"
+            message = f"{skipped} bytes of decisions came at once and are not shown: {sanitize_line(self._path)}"
             self._pending.append(DecisionFeedEntry(message, good=False, pushed=False))
         self._pending += [
             entry for line in data[:complete_bytes].split(b"\n") if (entry := parse_decision_feed_entry(line))
         ]
 
 
-def _file_device_and_inode(status: os.stat_result) -> tuple[int, int]:
+def _get_file_device_and_inode(status: os.stat_result) -> tuple[int, int]:
     if not stat.S_ISREG(status.st_mode):
         raise OSError(errno.EINVAL, "it is no file")
     return status.st_dev, status.st_ino
@@ -157,7 +157,7 @@ def parse_decision_feed_entry(line: bytes) -> DecisionFeedEntry | None:
 
 def _describe_push_decision(decision: LoggedDecision) -> tuple[str, bool]:
     harness, event, reason, title = (
-        sanitize(field, _MAX_FIELD_CHARS)
+        sanitize_line(field, _MAX_FIELD_CHARS)
         for field in (decision.harness, decision.event, decision.reason, decision.title)
     )
     reason = reason.replace("root completion", "turn finished")  # the protocol's term stays in the log

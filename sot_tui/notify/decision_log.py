@@ -57,22 +57,26 @@ class SendResult(NamedTuple):
     """A fixed message that describes a certificate or handshake error."""
 
     @property
-    def cause(self) -> str:
+    def user_fixable_failure_cause(self) -> str:
         """The cause of a failed send if only the user can fix it, such as a TLS error; otherwise ""."""
         return self.tls_error or _REFUSALS.get(self.status, "")
 
     @property
-    def failure(self) -> str:
+    def failure_description(self) -> str:
         """Why the push was not delivered, for the user."""
         answer = f"the server answered {self.status}" if self.status else ""
-        return ", ".join(filter(None, (answer, self.cause))) or "no answer"
+        return ", ".join(filter(None, (answer, self.user_fixable_failure_cause))) or "no answer"
 
     @property
-    def log_suffix(self) -> str:
+    def decision_log_suffix(self) -> str:
         """The text that is appended to the decision's reason in the log, to say how the send went."""
         if self.delivered or self.postponed:
             return self.postponed
-        return f"{CAUSE_PREFIX}{self.cause}{NOT_SENT}" if self.cause else NOT_SENT
+        return (
+            f"{CAUSE_PREFIX}{self.user_fixable_failure_cause}{NOT_SENT}"
+            if self.user_fixable_failure_cause
+            else NOT_SENT
+        )
 
 
 class DecisionLogEntry(NamedTuple):
@@ -88,7 +92,7 @@ class DecisionLogEntry(NamedTuple):
     dry_run: bool = False
 
 
-def append(home: CommHome, state_dir: str, event: NotifyEvent, entry: DecisionLogEntry) -> bool:
+def append_decision_log_entry(home: CommHome, state_dir: str, event: NotifyEvent, entry: DecisionLogEntry) -> bool:
     """Append an entry to the log of push decisions. Return whether that succeeded."""
     line = _encode_entry(home, event, entry)
     path = f"{state_dir}/{FILE_NAME}"
@@ -111,9 +115,9 @@ def log_engine_push_result(
     """Log the result of a push that did not come from a hook. Return whether that succeeded."""
     from sot_tui.notify import decide, engine_pushes  # noqa: PLC0415  (hooks never need this)
 
-    reason = engine_pushes.REASONS[about] + sent.log_suffix
+    reason = engine_pushes.REASONS[about] + sent.decision_log_suffix
     entry = DecisionLogEntry(decide.SEND, reason, notice.urgency or decide.INFO, notice.title, notice.body)
-    return append(home, state_dir, engine_pushes.make_placeholder_event(about, key), entry)
+    return append_decision_log_entry(home, state_dir, engine_pushes.make_placeholder_event(about, key), entry)
 
 
 def _encode_entry(home: CommHome, event: NotifyEvent, entry: DecisionLogEntry) -> bytes:

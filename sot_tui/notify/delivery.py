@@ -100,7 +100,9 @@ def deliver_event(channel: DeliveryContext, frame: NotifyFrame) -> bool:
     else:
         sent = channel.send(notice)
     _log_push_decision(
-        channel, event, _build_log_entry(event, decision, notice, push_text, sent.log_suffix)._replace(dry_run=is_dry)
+        channel,
+        event,
+        _build_log_entry(event, decision, notice, push_text, sent.decision_log_suffix)._replace(dry_run=is_dry),
     )
     return sent.delivered or bool(sent.postponed)
 
@@ -127,12 +129,12 @@ def _build_log_entry(
         outcome, error = (
             (COMPOSED, NO_LABELS if push_text.labels_failed else "") if push_text.body else (FALLBACK, push_text.error)
         )
-        reason += _summary_status_for_log(push_text)
+        reason += _format_summary_status_for_log(push_text)
     reason += suffix
     return DecisionLogEntry(decision.outcome, reason, notice.urgency, notice.title, notice.body, outcome, error)
 
 
-def _summary_status_for_log(push_text: GeneratedPushText) -> str:
+def _format_summary_status_for_log(push_text: GeneratedPushText) -> str:
     if push_text.body:
         return " (enriched)"
     status = "skipped" if push_text.error in _SKIPPED else "disabled" if push_text.error in _DISABLED else "failed"
@@ -140,5 +142,5 @@ def _summary_status_for_log(push_text: GeneratedPushText) -> str:
 
 
 def _log_push_decision(channel: DeliveryContext, event: NotifyEvent, entry: DecisionLogEntry) -> None:
-    if not decision_log.append(channel.home, channel.state_dir, event, entry):
+    if not decision_log.append_decision_log_entry(channel.home, channel.state_dir, event, entry):
         channel.warn("steward: decision log append failed")

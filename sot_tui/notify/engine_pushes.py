@@ -95,7 +95,7 @@ class QueuedPush(NamedTuple):
     """The earliest time for a retry, in seconds since the epoch."""
 
     @property
-    def notice(self) -> PushNotification:
+    def push_notification(self) -> PushNotification:
         """This queued push as the `PushNotification` that `PushSender` sends."""
         return PushNotification(self.title, self.body, {NEED: BLOCKED, FINISHED: DONE}.get(self.about, INFO))
 
@@ -141,7 +141,7 @@ def queue_mail_pushes(
     mail = {**ledger.mail, handle: tuple(marks[-MAX_MARKS:])}
     if handle not in ledger.mail:
         return ledger._replace(mail=mail)
-    unread = [line for line in new if not line.read and frames.is_mail_for(line.line, handle)]
+    unread = [line for line in new if not line.read and frames.is_message_addressed_to(line.line, handle)]
     known = {push.key for push in ledger.waiting}
     pushes = [push for push in _build_mail_pushes(handle, unread, host, now) if push.key not in known]
     return ledger._replace(mail=mail, waiting=(*ledger.waiting, *pushes)[-MAX_QUEUED:])
@@ -159,7 +159,7 @@ def queue_stuck_lock_push(
         return ledger
     holder_text = f"by {lock.holder} " if lock.holder else ""
     body = (
-        f"{lock.status_word.capitalize()} {holder_text}for {format_age(held)}: "
+        f"{lock.status_label.capitalize()} {holder_text}for {format_age(held)}: "
         f"{lock.verdict or 'its holder is not known'}"
     )
     push = QueuedPush(
@@ -198,7 +198,7 @@ def record_pushed_dialogs(
     return ledger._replace(needs=known[-MAX_NEEDS:])
 
 
-def next_due_push(ledger: PushQueueState, now: float) -> QueuedPush | None:
+def find_next_due_push(ledger: PushQueueState, now: float) -> QueuedPush | None:
     """Return the next queued push that is ready to send, if any."""
     return next((push for push in ledger.waiting if not push.begun and push.after <= now), None)
 
@@ -217,11 +217,11 @@ def schedule_retry(ledger: PushQueueState, push: QueuedPush, now: float) -> Push
     """Return the ledger with a failed push scheduled for retry, or dropped if it is too old."""
     if now - push.made >= MAX_AGE_SECS:
         return remove_push(ledger, push)
-    after = now + retry_delay(push.tries)
+    after = now + compute_retry_delay(push.tries)
     return _replace_queued_push(ledger, push.key, push._replace(begun=False, tries=push.tries + 1, after=after))
 
 
-def retry_delay(tries: int) -> float:
+def compute_retry_delay(tries: int) -> float:
     """Return the retry backoff in seconds, given the number of earlier failures."""
     return min(LONGEST_PAUSE, FIRST_PAUSE * float(1 << min(tries, 10)))
 
@@ -240,7 +240,7 @@ def make_placeholder_event(about: str, key: str) -> NotifyEvent:
 # Storage
 
 
-def encode_push_ledger(ledger: PushQueueState) -> dict[str, Any]:
+def encode_push_queue_state(ledger: PushQueueState) -> dict[str, Any]:
     """Convert the ledger to JSON data."""
     mail = {handle: [list(mark) for mark in marks] for handle, marks in ledger.mail.items()}
     return {
@@ -251,7 +251,7 @@ def encode_push_ledger(ledger: PushQueueState) -> dict[str, Any]:
     }
 
 
-def decode_push_ledger(data: Any) -> PushQueueState:
+def decode_push_queue_state(data: Any) -> PushQueueState:
     """Rebuild the ledger from JSON data. Raises StrictJsonError if the data is invalid."""
     try:
         mail = {
@@ -267,8 +267,8 @@ def decode_push_ledger(data: Any) -> PushQueueState:
         raise jsonline.StrictJsonError("it is no book of pushes") from error
     marks = (mark for marks in mail.values() for mark in marks)
     if not (
-        _tuples_match_types(marks, (int, str))
-        and _tuples_match_types(ledger.waiting, _PUSH_FIELD_TYPES)
+        _do_all_rows_have_field_types(marks, (int, str))
+        and _do_all_rows_have_field_types(ledger.waiting, _PUSH_FIELD_TYPES)
         and isinstance(ledger.lock, str)
     ):
         raise jsonline.StrictJsonError("it is no book of pushes")
@@ -278,7 +278,7 @@ def decode_push_ledger(data: Any) -> PushQueueState:
 _PUSH_FIELD_TYPES: tuple[type | tuple[type, ...], ...] = (str, str, str, str, (int, float), int, bool, (int, float))
 
 
-def _tuples_match_types(rows: Iterable[Sequence[Any]], kinds: Sequence[type | tuple[type, ...]]) -> bool:
+def _do_all_rows_have_field_types(rows: Iterable[Sequence[Any]], kinds: Sequence[type | tuple[type, ...]]) -> bool:
     return all(isinstance(value, kind) for row in rows for value, kind in zip(row, kinds, strict=True))
 
 
@@ -295,7 +295,7 @@ def _build_mail_pushes(handle: str, lines: Sequence[ScannedInboxLine], host: str
 
 
 def _build_mail_push(handle: str, line: ScannedInboxLine, host: str, now: float) -> QueuedPush:
-    message = frames.parse_line(line.line)
+    message = frames.parse_inbox_line(line.line)
     body = (
         text.truncate_end(text.strip_markdown(message.msg if message else ""), text.COMPOSED_BYTES)
         or "a message without a text"
@@ -310,7 +310,7 @@ def _build_mail_push(handle: str, line: ScannedInboxLine, host: str, now: float)
 
 
 def _mail_sender_name(line: ScannedInboxLine) -> str:
-    message = frames.parse_line(line.line)
+    message = frames.parse_inbox_line(line.line)
     return text.truncate_end(text.strip_markdown(message.sender if message else ""), 64) or "?"
 
 

@@ -79,10 +79,10 @@ def classify_event(harness: str, source_event: str, notification_type: str) -> s
 
 def is_valid_event_id(value: str) -> bool:
     """Return whether `value` is a valid session or completion id: 1 to 256 bytes, no control characters."""
-    return bool(value) and is_valid_metadata(value, ID_BYTES)
+    return bool(value) and is_valid_metadata_string(value, ID_BYTES)
 
 
-def is_valid_metadata(value: object, limit: int) -> bool:
+def is_valid_metadata_string(value: object, limit: int) -> bool:
     """Return whether `value` is a string of at most `limit` bytes without control characters or lone surrogates."""
     return (
         isinstance(value, str)
@@ -114,7 +114,7 @@ def _are_event_fields_valid(event: NotifyEvent) -> bool:
     return (
         _equals_with_same_type(event.version, VERSION)
         and (_equals_with_same_type(event.goal_active, True) or _equals_with_same_type(event.goal_active, False))
-        and all(is_valid_metadata(value, limit) for value, limit in limits)
+        and all(is_valid_metadata_string(value, limit) for value, limit in limits)
         and _is_utf8_string(event.user)
         and _is_utf8_string(event.assistant)
         and text.utf8_size(event.user) + text.utf8_size(event.assistant) <= text.BUDGET_BYTES

@@ -101,7 +101,7 @@ def parse_payload(data: bytes, harness: str = "") -> NotifyHookPayload:
     return payload
 
 
-def build_event(home: CommHome, payload: NotifyHookPayload) -> NotifyEvent:
+def build_event_from_hook_payload(home: CommHome, payload: NotifyHookPayload) -> NotifyEvent:
     """Build the event for a hook's payload, scanning its transcript once. Raises events.InvalidEvent.
 
     The Pi agent sends the finished turn's id and texts itself, so its transcript is never opened. For Claude Code the

@@ -81,9 +81,9 @@ def hash_string_pair(first: str, second: str) -> str:
 def read_label_record(home: CommHome, state_dir: str, harness: str, session: str) -> LabelRecord | None:
     """Read a session's label record, or return None if it has none. Raises LabelsUnavailable."""
     try:
-        if not _check_label_folder(home, state_dir, f"{state_dir}/{FOLDER}"):
+        if not _has_private_label_folder(home, state_dir, f"{state_dir}/{FOLDER}"):
             return None
-        descriptor = home.disk.open(_record_path(state_dir, harness, session), os.O_RDONLY | os.O_NOFOLLOW)
+        descriptor = home.disk.open(_get_label_record_path(state_dir, harness, session), os.O_RDONLY | os.O_NOFOLLOW)
         try:
             status = home.disk.fstat(descriptor)
             if stat.S_IMODE(status.st_mode) != 0o600 or status.st_uid != os.getuid():
@@ -178,10 +178,10 @@ class SessionLabelStore:
         data = json.dumps(record._asdict(), ensure_ascii=False, separators=(",", ":")).encode()
         try:
             paths.make_folder(disk, folder)
-            if not _check_label_folder(self._home, self._state_dir, folder):
+            if not _has_private_label_folder(self._home, self._state_dir, folder):
                 raise LabelsUnavailable
-            temp_path = f"{folder}/.{procs.pid() & 0xFFFFFFFF:08x}{procs.next_serial() & 0xFFFFFFFF:08x}.tmp"
-            disk.replace(temp_path, _record_path(self._state_dir, record.harness, record.session), data)
+            temp_path = f"{folder}/.{procs.pid() & 0xFFFFFFFF:08x}{procs.next_temp_file_number() & 0xFFFFFFFF:08x}.tmp"
+            disk.replace(temp_path, _get_label_record_path(self._state_dir, record.harness, record.session), data)
             disk.flush_folder(folder)
         except OSError as error:
             raise LabelsUnavailable from error
@@ -194,11 +194,11 @@ def _is_same_finished_turn(first: LabelRecord, second: LabelRecord) -> bool:
     )
 
 
-def _record_path(state_dir: str, harness: str, session: str) -> str:
+def _get_label_record_path(state_dir: str, harness: str, session: str) -> str:
     return f"{state_dir}/{FOLDER}/{hash_string_pair(harness, session)}.json"
 
 
-def _check_label_folder(home: CommHome, state_dir: str, folder: str) -> bool:
+def _has_private_label_folder(home: CommHome, state_dir: str, folder: str) -> bool:
     """Return whether the label folder exists. Raises LabelsUnavailable if it is not this user's private directory."""
     try:
         if not stat.S_ISDIR(home.disk.stat(state_dir).st_mode):

@@ -44,7 +44,7 @@ class LastPushResult(NamedTuple):
     reason: str
 
     @property
-    def cause(self) -> str:
+    def failure_cause(self) -> str:
         """The cause of a failed delivery, or "" if the log gives none."""
         return self.reason.partition(decision_log.CAUSE_PREFIX)[2]
 
@@ -73,7 +73,7 @@ class NotifierStatus(NamedTuple):
 def read_notifier_status(home: CommHome, environ: Mapping[str, str], config: Config) -> NotifierStatus:
     state_dir, path, hours = (
         settings.notify_state_dir(environ),
-        settings.socket_path(environ),
+        settings.get_notify_socket_path(environ),
         quiet.read_quiet_hours(config),
     )
     target = settings.read_push_target(home, environ)
@@ -82,12 +82,12 @@ def read_notifier_status(home: CommHome, environ: Mapping[str, str], config: Con
     )
     return NotifierStatus(
         target is not None,
-        settings.is_disabled(environ),
+        settings.are_pushes_disabled(environ),
         path,
         server.read_socket_owner(home, path),
-        quiet.format_hours(hours) if hours else "",
-        hours is not None and quiet.is_quiet_time(hours, quiet.minute_of_day(home.clock.now())),
-        held.HeldPushQueue(home, state_dir, hours).count(),
+        quiet.format_quiet_hours(hours) if hours else "",
+        hours is not None and quiet.is_quiet_time(hours, quiet.to_minutes_since_local_midnight(home.clock.now())),
+        held.HeldPushQueue(home, state_dir, hours).count_held_pushes(),
         _read_last_push_result(home, f"{state_dir}/{decision_log.FILE_NAME}"),
         serving.list_running_push_senders(home, environ),
         (*settings.find_push_config_warnings(home, environ), *filter(None, [rate_limit_warning])),

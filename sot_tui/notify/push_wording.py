@@ -31,10 +31,12 @@ def build_notification(
 ) -> PushNotification:
     """Build the push notification for an event. `label` names the session; `composed` is a generated summary."""
     location = host if event.notification_type == events.NEEDS_INPUT else workspace or host
-    return PushNotification(f"{label or project_name(event.cwd)} · {location}", _build_body(event, composed), urgency)
+    return PushNotification(
+        f"{label or get_project_name_from_cwd(event.cwd)} · {location}", _build_body(event, composed), urgency
+    )
 
 
-def project_name(cwd: str) -> str:
+def get_project_name_from_cwd(cwd: str) -> str:
     """Return the name of a session's working directory."""
     bare = cwd.rstrip("/")
     if not bare:

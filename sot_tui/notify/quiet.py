@@ -55,7 +55,7 @@ def should_hold_for_quiet_hours(hours: QuietHours | None, urgency: str, minute: 
     return is_quiet_time(hours, minute) and not passes
 
 
-def minute_of_day(seconds: float) -> int:
+def to_minutes_since_local_midnight(seconds: float) -> int:
     """Convert a Unix time to minutes since local midnight."""
     import time  # noqa: PLC0415  (only needed with quiet hours)
 
@@ -63,7 +63,7 @@ def minute_of_day(seconds: float) -> int:
     return shown.tm_hour * 60 + shown.tm_min
 
 
-def format_hours(hours: QuietHours) -> str:
+def format_quiet_hours(hours: QuietHours) -> str:
     """Format quiet hours as `HH:MM-HH:MM`."""
     return "-".join(f"{minute // 60:02}:{minute % 60:02}" for minute in (hours.start, hours.end))
 

@@ -52,20 +52,24 @@ class HeldPushQueue:
         self._home, self._state_dir, self._hours = home, state_dir, hours
         self.path = f"{state_dir}/{name}"
 
-    def hours(self) -> QuietHours | None:
+    def get_quiet_hours(self) -> QuietHours | None:
         return self._hours
 
-    def is_quiet(self) -> bool:
-        return quiet.is_quiet_time(self.hours(), quiet.minute_of_day(self._home.clock.now()))
+    def is_in_quiet_hours(self) -> bool:
+        return quiet.is_quiet_time(
+            self.get_quiet_hours(), quiet.to_minutes_since_local_midnight(self._home.clock.now())
+        )
 
-    def send(self, post: Callable[[PushNotification], SendResult], notice: PushNotification) -> SendResult:
+    def send_or_hold_push(self, post: Callable[[PushNotification], SendResult], notice: PushNotification) -> SendResult:
         """Send a push through `post`, or queue it for the digest during quiet hours."""
         is_held = self.should_hold(notice.urgency) and self.hold(notice)
         return SendResult(delivered=False, postponed=decision_log.HELD_BACK) if is_held else post(notice)
 
     def should_hold(self, urgency: str) -> bool:
         """Return whether pushes of this urgency are being held back now."""
-        return quiet.should_hold_for_quiet_hours(self.hours(), urgency, quiet.minute_of_day(self._home.clock.now()))
+        return quiet.should_hold_for_quiet_hours(
+            self.get_quiet_hours(), urgency, quiet.to_minutes_since_local_midnight(self._home.clock.now())
+        )
 
     def hold(self, notice: PushNotification) -> bool:
         """Queue a push for the digest. Return whether that succeeded."""
@@ -76,13 +80,13 @@ class HeldPushQueue:
             if lock is None:
                 return False
             try:
-                return self._append(line)
+                return self._append_line_to_queue_file(line)
             finally:
                 self._home.disk.close(lock)
         except OSError:
             return False
 
-    def count(self) -> int | None:
+    def count_held_pushes(self) -> int | None:
         """Return the number of held pushes, or None if the queue cannot be read."""
         try:
             return len(self._read_held_pushes())
@@ -96,7 +100,7 @@ class HeldPushQueue:
 
         Raises OSError if the queue cannot be read, rather than treating it as empty.
         """
-        if not self._home.disk.exists(self.path) or self.is_quiet():
+        if not self._home.disk.exists(self.path) or self.is_in_quiet_hours():
             return None
         lock = self._acquire_lock(0.0)
         if lock is None:
@@ -137,7 +141,7 @@ class HeldPushQueue:
             disk.close(descriptor)
             raise
 
-    def _append(self, line: bytes) -> bool:
+    def _append_line_to_queue_file(self, line: bytes) -> bool:
         disk = self._home.disk
         descriptor = disk.open(self.path, os.O_RDWR | os.O_APPEND | os.O_CREAT)
         try:
@@ -159,14 +163,14 @@ class HeldPushQueue:
         return [notice for line in data.split(b"\n") if (notice := _parse_held_push(line)) is not None]
 
 
-class _LiveSettingsPushQueue(HeldPushQueue):
+class _SettingsReloadingPushQueue(HeldPushQueue):
     """A queue that rereads the quiet hours from the settings each time, so that changes apply at once."""
 
     def __init__(self, home: CommHome, environ: Mapping[str, str], state_dir: str) -> None:
         super().__init__(home, state_dir, None)
         self._environ = environ
 
-    def hours(self) -> QuietHours | None:
+    def get_quiet_hours(self) -> QuietHours | None:
         settings = config.load_config(self._environ, self._home.disk)
         # Keep the last known hours if the settings file is unreadable or half written.
         if not settings.unreadable:
@@ -176,7 +180,7 @@ class _LiveSettingsPushQueue(HeldPushQueue):
 
 def open_held_push_queue(home: CommHome, environ: Mapping[str, str], state_dir: str) -> HeldPushQueue:
     """Return the queue of held pushes, following the quiet hours in the user's current settings."""
-    return _LiveSettingsPushQueue(home, environ, state_dir)
+    return _SettingsReloadingPushQueue(home, environ, state_dir)
 
 
 def _parse_held_push(line: bytes) -> PushNotification | None:

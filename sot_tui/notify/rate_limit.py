@@ -33,7 +33,7 @@ class RateLimitPause(NamedTuple):
         """Return the seconds left in the pause. Return 0 if the clock was set back by more than the longest pause."""
         return self.until - now if 0 < self.until - now <= PAUSES[-1] else 0.0
 
-    def extend_after_refusal(self, now: float, retry_after: str) -> RateLimitPause:
+    def extend_after_http_429(self, now: float, retry_after: str) -> RateLimitPause:
         """Return the pause that follows an HTTP 429. Only a 429 outside a pause increases the backoff."""
         refusals = max(1, min(self.refusals + (not self.seconds_left(now)), len(PAUSES)))
         seconds = max(PAUSES[refusals - 1], _parse_retry_after(retry_after, now), self.seconds_left(now))
@@ -72,7 +72,7 @@ class RateLimitFile:
         data = jsonline.encode({"version": 1, "until": pause.until, "refusals": pause.refusals}).encode()
         with suppress(OSError):
             paths.make_folder(disk, os.path.dirname(self._path))
-            disk.replace(f"{self._path}.{procs.pid()}.{procs.next_serial()}", self._path, data)
+            disk.replace(f"{self._path}.{procs.pid()}.{procs.next_temp_file_number()}", self._path, data)
             return True
         return False
 

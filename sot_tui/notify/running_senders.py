@@ -90,13 +90,13 @@ def _write_sender_record(
         "pid": pid,
         "start": start,
         "what": process_kind,
-        "mark": _topic_fingerprint(target, pid, start),
+        "mark": _hash_topic_and_token(target, pid, start),
         "settings": paths.settings_file(environ),
         # systemd.exec(5) gives the pid that it started, so a child that inherits the variable does not match.
         "managed": environ.get("SYSTEMD_EXEC_PID") == str(pid),
     }
     file = JsonFile(home.disk, path, _RECORD_BYTES)
-    if file.fields_or_empty() != record:
+    if file.read_fields_or_empty() != record:
         file.write(record)
 
 
@@ -104,7 +104,7 @@ def _read_sender_record(
     home: CommHome, path: str, environ: Mapping[str, str], our_target: PushTarget | None
 ) -> SenderProcess | None:
     """Read the file in which a push-sending process recorded its topic; None if it is invalid or the process exited."""
-    record = JsonFile(home.disk, path, _RECORD_BYTES).fields_or_empty()
+    record = JsonFile(home.disk, path, _RECORD_BYTES).read_fields_or_empty()
     pid, texts = record.get("pid"), [record.get(name) for name in ("start", "what", "mark", "settings")]
     if type(pid) is not int or pid <= 0 or not all(isinstance(text, str) for text in texts):
         return None
@@ -115,7 +115,7 @@ def _read_sender_record(
     return SenderProcess(
         pid,
         process_kind,
-        _compare_topics(fingerprint, _topic_fingerprint(our_target, pid, start)),
+        _compare_topics(fingerprint, _hash_topic_and_token(our_target, pid, start)),
         settings_file,
         managed=record.get("managed") is True,
     )
@@ -129,7 +129,7 @@ def _compare_topics(theirs: str, ours: str) -> TopicComparison:
     return TopicComparison.ELSEWHERE if ours else TopicComparison.SOMEWHERE
 
 
-def _topic_fingerprint(target: PushTarget | None, pid: int, start: str) -> str:
+def _hash_topic_and_token(target: PushTarget | None, pid: int, start: str) -> str:
     """Return a hash of the topic and token, salted with the process's identity; empty if there is no topic."""
     if target is None:
         return ""

@@ -107,7 +107,7 @@ class PushSender:
             sent = self._try_http_request(_HttpRequest("POST", headers, body), deadline)
         return sent
 
-    def remove(self, sequence: str) -> bool:
+    def remove_push_from_phones(self, sequence: str) -> bool:
         """Ask the server to delete a push from the user's phones. Return False if the caller should retry later."""
         if self.current_rate_limit_pause().seconds_left(self._clock.now()):
             return False
@@ -130,7 +130,7 @@ class PushSender:
         with self._lock:
             pause, now = self.current_rate_limit_pause(), self._clock.now()
             if status == _TOO_MANY:
-                self._pause = pause.extend_after_refusal(now, retry_after)
+                self._pause = pause.extend_after_http_429(now, retry_after)
             elif 0 < status < _SUCCESS_BELOW and pause.refusals and not pause.seconds_left(now):
                 self._pause = RateLimitPause()
             else:
@@ -202,7 +202,7 @@ def prepare_ntfy_connection(
 
     Raises ValueError if the URL is invalid.
     """
-    parts, headers = urlsplit(target.url), auth_headers(target)
+    parts, headers = urlsplit(target.url), build_auth_headers(target)
     connection_types = {"http": http.client.HTTPConnection, "https": http.client.HTTPSConnection}
     if parts.scheme not in connection_types or not parts.hostname:
         raise ValueError("no http or https address")
@@ -211,7 +211,9 @@ def prepare_ntfy_connection(
     connection = connection_types[parts.scheme](host, port, timeout=ATTEMPT_SECS)
     path = parts.path.rstrip("/") + below_topic if below_topic else parts.path or "/"
     path += f"?{parts.query}" if parts.query else ""
-    proxy_headers = {"Proxy-Authorization": _basic_auth_value(proxy)} if proxy and proxy.username is not None else {}
+    proxy_headers = (
+        {"Proxy-Authorization": _encode_basic_auth_header(proxy)} if proxy and proxy.username is not None else {}
+    )
     if proxy and parts.scheme == "https":
         connection.set_tunnel(parts.hostname, parts.port or 443, proxy_headers)
     elif proxy:
@@ -220,12 +222,12 @@ def prepare_ntfy_connection(
     return connection, path, headers
 
 
-def auth_headers(target: PushTarget) -> dict[str, str]:
+def build_auth_headers(target: PushTarget) -> dict[str, str]:
     """Return the Authorization header for a topic, or an empty dict if it has no credentials."""
     parts = urlsplit(target.url)
     if target.token:
         return {"Authorization": f"Bearer {target.token}"}
-    return {} if parts.username is None else {"Authorization": _basic_auth_value(parts)}
+    return {} if parts.username is None else {"Authorization": _encode_basic_auth_header(parts)}
 
 
 def describe_tls_error(error: Exception) -> str:
@@ -235,10 +237,10 @@ def describe_tls_error(error: Exception) -> str:
     return "the TLS handshake failed" if type(error) is ssl.SSLError else ""
 
 
-def explain_failure(sent: SendResult) -> str:
+def explain_send_failure(sent: SendResult) -> str:
     """Return why a request failed, with the next step where one is known."""
-    step = _NEXT_STEPS.get(sent.cause)
-    return f"{sent.failure}; {step}" if step else sent.failure
+    step = _NEXT_STEPS.get(sent.user_fixable_failure_cause)
+    return f"{sent.failure_description}; {step}" if step else sent.failure_description
 
 
 def _build_headers(notice: PushNotification, host: str) -> list[tuple[str, str]]:
@@ -250,6 +252,6 @@ def _build_headers(notice: PushNotification, host: str) -> list[tuple[str, str]]
     ]
 
 
-def _basic_auth_value(url: SplitResult) -> str:
+def _encode_basic_auth_header(url: SplitResult) -> str:
     pair = f"{unquote(url.username or '')}:{unquote(url.password or '')}"
     return f"Basic {b64encode(pair.encode()).decode()}"

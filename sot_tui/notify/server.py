@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.notify.claims import CompletionKey
+    from sot_tui.notify.claims import FinishedTurnKey
     from sot_tui.notify.delivery import DeliveryContext
     from sot_tui.notify.socket_lines import NotifyFrame
 
@@ -80,7 +80,9 @@ class NotifySocketOwner(NamedTuple):
     """`notifyd`, `dashboard` or `daemon`. Untrusted text."""
 
 
-def listen(home: CommHome, environ: Mapping[str, str], path: str, process_kind: str = "notifyd") -> NotifySocket:
+def open_notify_socket(
+    home: CommHome, environ: Mapping[str, str], path: str, process_kind: str = "notifyd"
+) -> NotifySocket:
     """Use the socket inherited from systemd if there is one, otherwise bind `path`. Raises CannotListen.
 
     `process_kind` is recorded in the lock file for status reports.
@@ -111,7 +113,7 @@ def listen(home: CommHome, environ: Mapping[str, str], path: str, process_kind: 
         raise
 
 
-def close(home: CommHome, listening: NotifySocket) -> None:
+def close_notify_socket(home: CommHome, listening: NotifySocket) -> None:
     """Close the socket, remove its file unless that was replaced, and release the lock."""
     listening.listener.close()
     with suppress(OSError):
@@ -229,7 +231,7 @@ class _AcceptedEvent(NamedTuple):
     since: float
     peer: socket.socket
     frame: NotifyFrame
-    key: CompletionKey | None
+    key: FinishedTurnKey | None
     token: int | None
 
 
@@ -305,12 +307,12 @@ class NotifyServer:
         Incoming requests are read before accepted events are delivered, because an acknowledgement is due within 250 ms
         but a push may take seconds.
         """
-        ready = {number for number, _ in self._poll.poll(self._poll_timeout_ms(end))}
+        ready = {number for number, _ in self._poll.poll(self._compute_poll_timeout_ms(end))}
         if self._wakeup_reader.fileno() in ready:
             with suppress(BlockingIOError):
                 self._wakeup_reader.recv(4096)
         for number in ready & self._incoming.keys():
-            self._call_logging_errors(self._read_request, self._incoming[number])
+            self._call_and_log_errors(self._read_request, self._incoming[number])
         self._reject_timed_out_requests()
         self._is_quiet = not ready
         while self._accepted and (
@@ -321,7 +323,7 @@ class NotifyServer:
             self._start_delivery_thread(self._accepted.popleft())
         return ready
 
-    def _poll_timeout_ms(self, end: float | None) -> float | None:
+    def _compute_poll_timeout_ms(self, end: float | None) -> float | None:
         ends = [] if end is None else [end]
         ends += [reading.deadline for reading in islice(self._incoming.values(), 1)]
         if self._accepted:
@@ -349,7 +351,7 @@ class NotifyServer:
             except ConnectionAbortedError:
                 continue
             try:
-                peers.require_same_user(peer)  # an inherited socket may be open to all
+                peers.require_peer_is_same_user(peer)  # an inherited socket may be open to all
             except OSError:
                 peer.close()
                 continue
@@ -357,7 +359,7 @@ class NotifyServer:
             reading = _IncomingRequest(peer, self._clock.monotonic() + self._read_secs)
             self._incoming[peer.fileno()] = reading
             self._poll.register(peer, select.POLLIN)
-            self._call_logging_errors(self._read_request, reading)
+            self._call_and_log_errors(self._read_request, reading)
 
     def _wake_poll_loop(self) -> None:
         with suppress(OSError):  # full: a wakeup is already pending; closed: the server has stopped
@@ -386,11 +388,11 @@ class NotifyServer:
         line = reading.read_line()
         if line is None:
             return
-        self._stop_reading(reading)
+        self._stop_reading_request(reading)
         try:
-            frame = frames.decode(line)
+            frame = frames.decode_request_frame(line)
         except frames.InvalidFrame:
-            self._reject(reading.peer, "invalid_frame")
+            self._reject_request(reading.peer, "invalid_frame")
             return
         key, token = self._deduplicate_finished_turn(frame)
         if key is not None and token is None:
@@ -407,24 +409,24 @@ class NotifyServer:
             return
         now = self._clock.monotonic()
         for reading in [*takewhile(lambda each: each.deadline <= now, self._incoming.values())]:
-            self._stop_reading(reading)
-            self._reject(reading.peer, "read_deadline")
+            self._stop_reading_request(reading)
+            self._reject_request(reading.peer, "read_deadline")
 
-    def _stop_reading(self, reading: _IncomingRequest) -> None:
+    def _stop_reading_request(self, reading: _IncomingRequest) -> None:
         number = reading.peer.fileno()
         self._poll.unregister(number)
         del self._incoming[number]
 
-    def _reject(self, peer: socket.socket, reason: str) -> None:
+    def _reject_request(self, peer: socket.socket, reason: str) -> None:
         with peer:
             self._send_ack(peer, frames.REJECTED)
             self._log(f'msg="notify frame rejected" reason={reason}')
 
-    def _deduplicate_finished_turn(self, frame: NotifyFrame) -> tuple[CompletionKey | None, int | None]:
+    def _deduplicate_finished_turn(self, frame: NotifyFrame) -> tuple[FinishedTurnKey | None, int | None]:
         is_dry = frame.dry_run or self._channel.send is None
         if is_dry or not decide.can_deduplicate_event(frame.event):
             return None, None
-        key = all_claims.completion_key(frame.event)
+        key = all_claims.make_finished_turn_key(frame.event)
         return key, self._claims.claim(key)
 
     def _send_ack(self, peer: socket.socket, status: str) -> None:
@@ -443,11 +445,11 @@ class NotifyServer:
         except RuntimeError:  # out of threads: deliver the accepted event here, while others wait
             with self._lock:
                 self._handlers.discard(handler)
-            self._call_logging_errors(self._deliver_event, accepted)
+            self._call_and_log_errors(self._deliver_event, accepted)
 
     def _run_delivery_thread(self, accepted: _AcceptedEvent) -> None:
         try:
-            self._call_logging_errors(self._deliver_event, accepted)
+            self._call_and_log_errors(self._deliver_event, accepted)
         finally:
             with self._lock:
                 self._handlers.discard(current_thread())
@@ -465,7 +467,7 @@ class NotifyServer:
                     if accepted.key is not None and accepted.token is not None:
                         self._claims.release(accepted.key, accepted.token)
 
-    def _call_logging_errors(self, work: Callable[[_T], None], argument: _T) -> None:
+    def _call_and_log_errors(self, work: Callable[[_T], None], argument: _T) -> None:
         """Call `work` and log any exception, so that one failing connection does not stop the server.
 
         Only the exception's type is logged, because its text may contain the request.

@@ -35,17 +35,17 @@ class PushTarget(NamedTuple):
 def read_push_target(home: CommHome, environ: Mapping[str, str]) -> PushTarget | None:
     """Return the configured push topic, or None if there is none or pushes are disabled."""
     url = _read_secret(home, environ, "STEWARD_NTFY_URL") or read_saved_topic(home, environ)
-    if not url or is_disabled(environ):
+    if not url or are_pushes_disabled(environ):
         return None
     return PushTarget(url, _read_secret(home, environ, "STEWARD_NTFY_TOKEN"))
 
 
 def read_saved_topic(home: CommHome, environ: Mapping[str, str]) -> str:
     """Return the topic URL saved by the dashboard, or "" if the environment overrides it."""
-    return "" if topic_override_env_var(environ) else _read_secret_file(home, paths.ntfy_url_file(environ))
+    return "" if find_env_var_overriding_topic(environ) else _read_secret_file(home, paths.ntfy_url_file(environ))
 
 
-def topic_override_env_var(environ: Mapping[str, str]) -> str:
+def find_env_var_overriding_topic(environ: Mapping[str, str]) -> str:
     """Return the name of the environment variable that overrides the saved topic, or "" if none is set.
 
     `SOT_WORKSPACE_ID`, which is set in an agent's terminal, counts as an override: the daemon that runs the terminal
@@ -62,7 +62,7 @@ def save_topic(home: CommHome, environ: Mapping[str, str], url: str) -> None:
     home.disk.replace(f"{path}.tmp.{home.procs.pid()}", path, f"{url}\n".encode(), 0o600)
 
 
-def is_disabled(environ: Mapping[str, str]) -> bool:
+def are_pushes_disabled(environ: Mapping[str, str]) -> bool:
     """Return whether pushes are turned off. A value that is neither true nor false also turns them off."""
     return user_input.is_truthy(environ.get("STEWARD_NTFY_DISABLED", ""))
 
@@ -80,12 +80,12 @@ def find_push_config_warnings(home: CommHome, environ: Mapping[str, str]) -> tup
         warnings.append("STEWARD_NTFY_URL is no http or https address, so nothing can be sent")
     elif len(url.split()) > 1:
         warnings.append("STEWARD_NTFY_URL contains a space or a second line; give only the address")
-    if is_disabled(environ) and user_input.parse_bool(environ["STEWARD_NTFY_DISABLED"]) is None:
+    if are_pushes_disabled(environ) and user_input.parse_bool(environ["STEWARD_NTFY_DISABLED"]) is None:
         warnings.append("STEWARD_NTFY_DISABLED should be true or false; pushes stay off until it is")
     return tuple(warnings)
 
 
-def socket_path(environ: Mapping[str, str]) -> str:
+def get_notify_socket_path(environ: Mapping[str, str]) -> str:
     """Return the path of the notify socket, for both client and daemon."""
     runtime = environ.get("XDG_RUNTIME_DIR", "")
     return f"{runtime or f'/tmp/steward-{os.getuid()}'}{'/steward' if runtime else ''}/notifyd.sock"  # noqa: S108
@@ -111,7 +111,7 @@ def tmux_window_name(environ: Mapping[str, str]) -> str:
 
 
 def _read_secret(home: CommHome, environ: Mapping[str, str], name: str) -> str:
-    if direct := user_input.strip_pasted_value(environ.get(name, "")):
+    if direct := user_input.strip_whitespace_and_quotes(environ.get(name, "")):
         return direct
     path = environ.get(f"{name}_FILE", "")
     if not path or "\0" in path:
@@ -121,6 +121,8 @@ def _read_secret(home: CommHome, environ: Mapping[str, str], name: str) -> str:
 
 def _read_secret_file(home: CommHome, path: str) -> str:
     try:
-        return user_input.strip_pasted_value(text_encoding.decode_text(home.disk.read_up_to(path, SECRET_BYTES)))
+        return user_input.strip_whitespace_and_quotes(
+            text_encoding.decode_text(home.disk.read_up_to(path, SECRET_BYTES))
+        )
     except (OSError, ValueError):
         return ""

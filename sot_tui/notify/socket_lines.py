@@ -56,7 +56,7 @@ class NotifyFrame(NamedTuple):
     """If set, nothing is sent or claimed."""
 
 
-def decode(line: bytes) -> NotifyFrame:
+def decode_request_frame(line: bytes) -> NotifyFrame:
     """Parse a request line, including its newline. Raises InvalidFrame."""
     fields = parse_json_line(line, LINE_BYTES)
     if fields is None or not (_KEYS <= fields.keys() <= _KEYS | {_DRY_RUN}):
@@ -67,7 +67,7 @@ def decode(line: bytes) -> NotifyFrame:
     return _validate_frame(NotifyFrame(NotifyEvent(**event_fields), fields["workspace"], fields.get(_DRY_RUN, False)))
 
 
-def encode(frame: NotifyFrame) -> bytes:
+def encode_request_frame(frame: NotifyFrame) -> bytes:
     """Encode a request as a JSON line. Raises InvalidFrame if the daemon would reject it."""
     _validate_frame(frame)
     fields: dict[str, object] = {"event": frame.event._asdict(), "workspace": frame.workspace}
@@ -105,7 +105,7 @@ def parse_json_line(line: bytes, limit: int) -> dict[str, Any] | None:
 
 
 def _validate_frame(frame: NotifyFrame) -> NotifyFrame:
-    if not events.is_valid_metadata(frame.workspace, events.ID_BYTES) or type(frame.dry_run) is not bool:
+    if not events.is_valid_metadata_string(frame.workspace, events.ID_BYTES) or type(frame.dry_run) is not bool:
         raise InvalidFrame
     try:
         events.validate_event(frame.event)

@@ -82,15 +82,15 @@ def trim_texts_to_byte_limit(user: str, assistant: str) -> tuple[str, str]:
 
 def truncate_end(text: str, limit: int) -> str:
     """Shorten `text` to `limit` bytes, cutting at a word boundary and ending with an ellipsis."""
-    return _truncate(text, limit, _keep_first_words)
+    return _truncate_to_byte_limit(text, limit, _keep_first_words)
 
 
 def truncate_start(text: str, limit: int) -> str:
     """Shorten `text` to its last `limit` bytes, cutting at a word boundary and starting with an ellipsis."""
-    return _truncate(text, limit, _keep_last_words)
+    return _truncate_to_byte_limit(text, limit, _keep_last_words)
 
 
-def _truncate(text: str, limit: int, cut: Callable[[str, int], str]) -> str:
+def _truncate_to_byte_limit(text: str, limit: int, cut: Callable[[str, int], str]) -> str:
     if utf8_size(text) <= limit:
         return text
     available = limit - utf8_size(ELLIPSIS)

@@ -176,12 +176,12 @@ def _valid_id_or_empty(value: object) -> str:
     return value if isinstance(value, str) and events.is_valid_event_id(value) else ""
 
 
-def _message_content_blocks(content: object) -> list[dict[str, Any]]:
+def _list_message_content_blocks(content: object) -> list[dict[str, Any]]:
     return [block for block in content if isinstance(block, dict)] if isinstance(content, list) else []
 
 
 def _join_text_blocks(content: object) -> str:
-    parts = (block.get("text") for block in _message_content_blocks(content) if block.get("type") == "text")
+    parts = (block.get("text") for block in _list_message_content_blocks(content) if block.get("type") == "text")
     return text.replace_surrogates("".join(part for part in parts if isinstance(part, str)))
 
 
@@ -189,7 +189,7 @@ def _extract_user_text(content: object) -> str:
     """Return the text that the user typed, leaving out tool results and text that Claude Code inserted."""
     if isinstance(content, str):
         typed = text.replace_surrogates(content)
-    elif any(block.get("type") == "tool_result" for block in _message_content_blocks(content)):
+    elif any(block.get("type") == "tool_result" for block in _list_message_content_blocks(content)):
         return ""
     else:
         typed = _join_text_blocks(content)

@@ -14,14 +14,14 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import labels, state as rules
 from sot_tui.fleet.evidence import COMMAND_SECS
 from sot_tui.fleet.needs import SERVER
-from sot_tui.fleet.state import NeedReason
+from sot_tui.fleet.state import AttentionReason
 from sot_tui.fleet.user_marks import UserMarks
 from sot_tui.notify import engine_pushes, event, text
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from sot_tui.fleet.state import Need
+    from sot_tui.fleet.state import AttentionItem
     from sot_tui.fleet.values import Agent, Fleet
 
 DIALOG_DELAY_SECS = 6.0
@@ -31,7 +31,7 @@ MAX_NEED_AGE_SECS = 3600.0
 """A need older than this is not pushed."""
 
 
-def build_attention_pushes(
+def build_pushes_for_waiting_agents(
     fleet: Fleet,
     host: str,
     now: float,
@@ -52,27 +52,25 @@ def build_attention_pushes(
     """
     for key in dict.fromkeys((*map(rules.terminal_list_key, fleet.rows), *fleet.sessions)):
         agent = rules.find_agent(fleet, key)
-        need = agent and rules.get_attention_need(fleet, agent, now)
+        need = agent and rules.get_attention_item(fleet, agent, now)
         if (
             agent
             and need
             and need.since
-            and (dialogs or need.why is not NeedReason.BLOCKED or not _is_answerable_from_phone(fleet, agent))
-            and (need.why is not NeedReason.BLOCKED or now - started >= DIALOG_DELAY_SECS)
+            and (dialogs or need.why is not AttentionReason.BLOCKED or not _is_answerable_from_phone(fleet, agent))
+            and (need.why is not AttentionReason.BLOCKED or now - started >= DIALOG_DELAY_SECS)
             and now - need.since < MAX_NEED_AGE_SECS
             and _should_push_without_hook(fleet, agent, need, now, hooks_push)
         ):
             summary = rules.display_status(fleet, agent, now).summary or need.why.value
             heading = text.strip_markdown(labels.build_label(fleet, agent, read_marks()).heading)
             title = f"{text.truncate_end(heading, 64)} · {host}"
-            about = engine_pushes.FINISHED if need.why is NeedReason.DONE else engine_pushes.NEED
+            about = engine_pushes.FINISHED if need.why is AttentionReason.DONE else engine_pushes.NEED
             body = text.truncate_end(text.strip_markdown(summary), text.COMPOSED_BYTES)
-            yield engine_pushes.QueuedPush(
-                _push_deduplication_key(fleet, key, agent, need, now), about, title, body, now
-            )
+            yield engine_pushes.QueuedPush(_make_push_dedup_key(fleet, key, agent, need, now), about, title, body, now)
 
 
-def codex_dialog_push_keys(fleet: Fleet, now: float) -> Iterator[tuple[str, str, bool]]:
+def iter_codex_dialog_dedup_keys(fleet: Fleet, now: float) -> Iterator[tuple[str, str, bool]]:
     """Yield (push key, request key, whether the push is due) for each dialog that Codex's app server reports.
 
     Both keys prevent duplicate pushes. The push key depends on when the dialog opened. Codex does not report that time,
@@ -82,43 +80,46 @@ def codex_dialog_push_keys(fleet: Fleet, now: float) -> Iterator[tuple[str, str,
         agent = rules.find_agent(fleet, key)
         if (
             agent
-            and (need := rules.get_attention_need(fleet, agent, now))
+            and (need := rules.get_attention_item(fleet, agent, now))
             and need.since
-            and need.why is NeedReason.BLOCKED
+            and need.why is AttentionReason.BLOCKED
         ):
-            for request in rules.pending_requests(fleet, agent)[:1]:
+            for request in rules.pending_requests_without_dialogs(fleet, agent)[:1]:
                 if request.door == SERVER:
                     lasting_key = f"{engine_pushes.NEED}:request:{request.id}"
                     is_due = fleet.away or now - request.since >= DIALOG_DELAY_SECS
-                    yield _push_deduplication_key(fleet, key, agent, need, now), lasting_key, is_due
+                    yield _make_push_dedup_key(fleet, key, agent, need, now), lasting_key, is_due
 
 
-def _push_deduplication_key(fleet: Fleet, agent_key: str, agent: Agent, need: Need, now: float) -> str:
+def _make_push_dedup_key(fleet: Fleet, agent_key: str, agent: Agent, need: AttentionItem, now: float) -> str:
     # A screen or title has no timestamp, so its dialog counts as the same need until it is seen to close.
-    if need.why is NeedReason.BLOCKED and rules.get_state_with_source(fleet, agent, now).source in {SCREEN, TITLE}:
-        return _open_dialog_push_key(agent_key)
-    return (
-        f"{engine_pushes.FINISHED if need.why is NeedReason.DONE else engine_pushes.NEED}:{agent_key}:{need.since:.3f}"
-    )
+    if need.why is AttentionReason.BLOCKED and rules.get_state_with_source(fleet, agent, now).source in {SCREEN, TITLE}:
+        return _make_dedup_key_for_open_dialog(agent_key)
+    kind = engine_pushes.FINISHED if need.why is AttentionReason.DONE else engine_pushes.NEED
+    return f"{kind}:{agent_key}:{need.since:.3f}"
 
 
 def is_showing_dialog(fleet: Fleet, agent: Agent) -> bool:
     """Return whether the agent runs in a terminal that sot-tui manages, and is showing a dialog."""
     evidence = rules.collect_state_evidence(fleet, agent)
-    return evidence.in_row and not evidence.ended and (evidence.best_report.is_blocked or evidence.screen.is_blocked)
+    return (
+        evidence.in_row
+        and not evidence.ended
+        and (evidence.best_status_report.is_blocked or evidence.screen.is_blocked)
+    )
 
 
-def sessions_with_phone_buttons(fleet: Fleet) -> list[str]:
+def list_sessions_answerable_by_phone(fleet: Fleet) -> list[str]:
     """Return the ids of the sessions whose dialogs are pushed with buttons, if buttons are enabled."""
     agents = ((session.id, rules.find_agent(fleet, key)) for key, session in fleet.sessions.items())
     return [session_id for session_id, agent in agents if agent and _is_answerable_from_phone(fleet, agent)]
 
 
 def _is_answerable_from_phone(fleet: Fleet, agent: Agent) -> bool:
-    return bool(rules.pending_requests(fleet, agent)) or is_showing_dialog(fleet, agent)
+    return bool(rules.pending_requests_without_dialogs(fleet, agent)) or is_showing_dialog(fleet, agent)
 
 
-def closed_dialog_push_keys(fleet: Fleet) -> set[str]:
+def find_dedup_keys_of_closed_dialogs(fleet: Fleet) -> set[str]:
     """Return the push keys of the dialogs that are known to be closed."""
     inspected = (
         row
@@ -126,18 +127,18 @@ def closed_dialog_push_keys(fleet: Fleet) -> set[str]:
         if row.ended or row.screen.source or row.running == "" or row.report.source == REPORT
     )
     return {
-        _open_dialog_push_key(rules.terminal_list_key(row.id))
+        _make_dedup_key_for_open_dialog(rules.terminal_list_key(row.id))
         for row in inspected
         if not (row.screen.is_blocked or row.report.is_blocked)
     }
 
 
-def _open_dialog_push_key(key: str) -> str:
+def _make_dedup_key_for_open_dialog(key: str) -> str:
     return f"{engine_pushes.NEED}:{key}:open"
 
 
 def _should_push_without_hook(
-    fleet: Fleet, agent: Agent, need: Need, now: float, hooks_push: Callable[[str], bool]
+    fleet: Fleet, agent: Agent, need: AttentionItem, now: float, hooks_push: Callable[[str], bool]
 ) -> bool:
     evidence, row, since = (
         rules.collect_state_evidence(fleet, agent),
@@ -152,17 +153,25 @@ def _should_push_without_hook(
     has_hooks = bool(table.push_hooks) and (bool(session.id and not session.elsewhere) or agent.state is not None)
     if session.row and rules.is_standalone_session(agent):
         return False  # its row is not listed yet, or belongs to another engine
-    if need.why is NeedReason.DONE:
-        if any(since - part.since < COMMAND_SECS for part in evidence.best_report.parts):
+    if need.why is AttentionReason.DONE:
+        if any(since - part.since < COMMAND_SECS for part in evidence.best_status_report.parts):
             return True
         is_agent = bool(session.id or evidence.report.app) and table.key != event.PI  # Pi's extension may push
         return is_agent and is_old_enough and not (has_hooks and hooks_push("Stop"))
-    if need.why is NeedReason.BLOCKED and (evidence.best_report.is_blocked or evidence.screen.is_blocked):
+    if need.why is AttentionReason.BLOCKED and (evidence.best_status_report.is_blocked or evidence.screen.is_blocked):
         is_before_hooks = evidence.screen.kind in {"trust", "api-key", "login"}
         return is_old_enough and (is_before_hooks or not (has_hooks and hooks_push("Notification")))
-    if need.why is NeedReason.ERROR:  # Codex reports a failure before it writes the error message
+    if need.why is AttentionReason.ERROR:  # Codex reports a failure before it writes the error message
         return (
-            bool(evidence.best_report.says or (evidence.session_report.state == ERROR and evidence.session_report.says))
+            bool(
+                evidence.best_status_report.says
+                or (evidence.session_report.state == ERROR and evidence.session_report.says)
+            )
             or now - since >= DIALOG_DELAY_SECS
         )
-    return need.why in {NeedReason.CRASHED, NeedReason.INTERRUPTED, NeedReason.UNDELIVERED, NeedReason.FEEDBACK}
+    return need.why in {
+        AttentionReason.CRASHED,
+        AttentionReason.INTERRUPTED,
+        AttentionReason.UNDELIVERED,
+        AttentionReason.FEEDBACK,
+    }

@@ -20,7 +20,7 @@ _keymap = Keymap()
 """The keys in effect. A process shows one dashboard, and messages that name a key are built all over it."""
 
 
-def use_keymap(keymap: Keymap) -> None:
+def set_active_keymap(keymap: Keymap) -> None:
     """Put a keymap into effect for key presses, hints and messages."""
     global _keymap  # noqa: PLW0603  (see `_keymap`)
     _keymap = keymap
@@ -32,7 +32,9 @@ def translate_key_event(event: Key, pressed: str, context: KeyContext, *, in_tex
     Screens bind only the default keys. Return `event` itself if the key `pressed` needs no translation, or None if the
     screen should not get it.
     """
-    key = _keymap.translate(pressed, context, in_text_field=in_text_field) if _keymap.changes else pressed
+    key = (
+        _keymap.translate_to_default_key(pressed, context, in_text_field=in_text_field) if _keymap.changes else pressed
+    )
     if key is None or key == pressed:
         return event if key else None
     textual_names = {
@@ -45,34 +47,34 @@ def translate_key_event(event: Key, pressed: str, context: KeyContext, *, in_tex
     return translated
 
 
-def action_string(action: UserAction) -> str:
+def to_textual_action_string(action: UserAction) -> str:
     """Return the Textual action string. Screen actions go through `action_act`, which may refuse them."""
     if action.where in TYPING:
         return f"typed('{action.name}')"
     return action.name if action.where in _NEVER_REFUSED else f"act('{action.name}')"
 
 
-def qualified_action_string(action: UserAction) -> str:
+def to_namespaced_action_string(action: UserAction) -> str:
     """Return the Textual action string, prefixed with `app.` or `screen.` so that any widget can run it."""
-    return f"{'app' if action.where is KeyContext.EVERYWHERE else 'screen'}.{action_string(action)}"
+    return f"{'app' if action.where is KeyContext.EVERYWHERE else 'screen'}.{to_textual_action_string(action)}"
 
 
 def make_bindings(context: KeyContext, scope: str = "") -> list[Binding]:
     return [
         Binding(keys, scope + target, action.label or action.help, show=False)
         for action in actions_for_context(context)
-        for keys, target in _key_action_pairs(action)
+        for keys, target in _list_key_and_action_pairs(action)
     ]
 
 
-def _key_action_pairs(action: UserAction) -> list[tuple[str, str]]:
+def _list_key_and_action_pairs(action: UserAction) -> list[tuple[str, str]]:
     """Return the (keys, Textual action string) pairs to bind for an action."""
     if action.takes_key:
-        return [(key, action_string_for_key(action, key)) for key in action.keys]
-    return [(",".join(action.keys), action_string(action))]
+        return [(key, to_action_string_with_key_argument(action, key)) for key in action.keys]
+    return [(",".join(action.keys), to_textual_action_string(action))]
 
 
-def action_string_for_key(action: UserAction, key: str) -> str:
+def to_action_string_with_key_argument(action: UserAction, key: str) -> str:
     return f"act('{action.name}', '{key}')"
 
 
@@ -120,18 +122,18 @@ def find_action_name(character: str, context: KeyContext) -> str | None:
     return next((action.name for action in list_active_actions(context) if key in _keymap.get_keys(action)), None)
 
 
-def key_for(name: str, context: KeyContext = KeyContext.AGENTS) -> str:
+def key_label_for(name: str, context: KeyContext = KeyContext.AGENTS) -> str:
     """Return how to run an action, for a message: its first key or, if it has none, its entry in the palette."""
     keys = _keymap.get_keys(find_action(context, name))
-    return format_key(keys[0]) if keys else f'{key_for("command_palette", KeyContext.EVERYWHERE)} "{name}"'
+    return format_key(keys[0]) if keys else f'{key_label_for("command_palette", KeyContext.EVERYWHERE)} "{name}"'
 
 
-def key_for_answer(default_key: str, context: KeyContext = KeyContext.AGENTS) -> str:
+def describe_key_for_answer(default_key: str, context: KeyContext = KeyContext.AGENTS) -> str:
     """Return the display name of the key that gives an answer, after any rebinding by the user.
 
     `default_key` is the answer's digit, or `enter` for submitting.
     """
     if not default_key.isdecimal():
-        return key_for("open", context)
+        return key_label_for("open", context)
     keys = _keymap.get_keys(find_action(context, "answer"))
     return format_key(keys[int(default_key)]) if int(default_key) < len(keys) else default_key

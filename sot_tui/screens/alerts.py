@@ -12,19 +12,19 @@ from typing import TYPE_CHECKING
 
 from textual.notifications import Notification
 
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.engine.client import EventTopic
 from sot_tui.fleet import labels, overview, state as rules
-from sot_tui.fleet.state import NeedReason
+from sot_tui.fleet.state import AttentionReason
 from sot_tui.fleet.values import RegistryReadStatus
-from sot_tui.screens.actions import key_for
+from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.event_reader import EventLogReader
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
     from sot_tui.engine.client import EventLogEntry
-    from sot_tui.fleet.state import Need
+    from sot_tui.fleet.state import AttentionItem
     from sot_tui.fleet.values import Fleet
     from sot_tui.screens.window_state import WindowState
 
@@ -56,9 +56,9 @@ class WaitingAgentDetector:
     """Detects when an agent starts to need the user, by comparing each state of the agents with the previous one."""
 
     def __init__(self) -> None:
-        self._known: frozenset[tuple[str, NeedReason]] | None = None
+        self._known: frozenset[tuple[str, AttentionReason]] | None = None
 
-    def take_new_needs(self, fleet: Fleet, now: float) -> tuple[Need, ...]:
+    def take_newly_waiting_agents(self, fleet: Fleet, now: float) -> tuple[AttentionItem, ...]:
         """Return the agents that have started to need the user since the last call.
 
         The first complete list of agents only sets the baseline.
@@ -68,17 +68,17 @@ class WaitingAgentDetector:
         is_complete = fleet.registry.reading is RegistryReadStatus.PRESENT and fleet.mail.keys() >= fleet.agents.keys()
         if not is_complete:
             return ()
-        needs, known = rules.collect_attention_needs(fleet, now), self._known
+        needs, known = rules.collect_attention_items(fleet, now), self._known
         self._known = frozenset(map(_alert_dedup_key, needs))
         return () if known is None else tuple(need for need in needs if _alert_dedup_key(need) not in known)
 
 
-def _alert_dedup_key(need: Need) -> tuple[str, NeedReason]:
+def _alert_dedup_key(need: AttentionItem) -> tuple[str, AttentionReason]:
     """Return a key that identifies why an agent needs the user. Agents stopped by one usage limit share a key."""
-    return "" if need.why is NeedReason.LIMITED else need.handle, need.why
+    return "" if need.why is AttentionReason.LIMITED else need.handle, need.why
 
 
-class ShownPushes:
+class ShownPushTracker:
     """Remembers which push notifications this window has shown, even across a change of engine."""
 
     def __init__(self, opened_at: float) -> None:
@@ -99,17 +99,17 @@ class ShownPushes:
         return new_pushes
 
 
-def format_notification(fleet: Fleet, need: Need, now: float, heading: str = "") -> str:
+def format_notification(fleet: Fleet, need: AttentionItem, now: float, heading: str = "") -> str:
     """Return the notification text for an agent that needs the user: its name, the reason and its summary."""
     agent = rules.find_agent(fleet, need.handle)
     summary = (
         rules.display_status(fleet, agent, now).summary
-        if agent is not None and need.why not in {NeedReason.MAIL, NeedReason.DEAF}
+        if agent is not None and need.why not in {AttentionReason.MAIL, AttentionReason.DEAF}
         else ""
     )
     heading = heading or (labels.build_label(fleet, agent).heading if agent else "")
     prefix = heading and f"{heading}: "
-    return sanitize(
+    return sanitize_line(
         f"{prefix}{overview.describe_why_user_is_needed(need.why)}{f' · {summary}' if summary else ''}",
         MAX_NOTIFICATION_CHARS,
     )
@@ -121,20 +121,20 @@ class MachineAlerts:
     def __init__(self, machine: WindowState) -> None:
         self.machine = machine
         self._needs = WaitingAgentDetector()
-        self._pushes = ShownPushes(machine.now())
+        self._pushes = ShownPushTracker(machine.now())
         self._event_reader = EventLogReader(machine.client)
         self._event_count = 0
 
-    def take_need_notifications(self) -> list[str]:
+    def take_waiting_agent_notifications(self) -> list[str]:
         machine, texts = self.machine, []
-        for need in self._needs.take_new_needs(machine.fleet, machine.now()):
+        for need in self._needs.take_newly_waiting_agents(machine.fleet, machine.now()):
             entry = machine.find_entry(need.handle)
             if entry is None or entry.key in machine.all_agents.entries:
                 heading = entry.label.heading if entry else machine.machine
                 texts.append(format_notification(machine.fleet, need, machine.now(), heading))
         return texts
 
-    def take_event_log_change(self) -> bool:
+    def poll_event_log_for_change(self) -> bool:
         """Return whether the event log has changed since the last call."""
         previous, self._event_count = self._event_count, self.machine.fleet.events
         return previous != self._event_count
@@ -151,7 +151,7 @@ class MachineAlerts:
         return toasts, any(event.what is EventTopic.NOTICE for event in events)
 
 
-def notification_sequence(osc: str, text: str, environ: Mapping[str, str]) -> str:
+def build_notification_escape_sequence(osc: str, text: str, environ: Mapping[str, str]) -> str:
     """Return the escape sequence for a terminal notification (OSC 9 or 777), wrapped for tmux if needed."""
     if osc == OFF:
         return ""
@@ -167,7 +167,7 @@ def wrap_for_tmux(escape: str, environ: Mapping[str, str]) -> str:
 
 def format_push_toasts(events: Iterable[EventLogEntry]) -> list[tuple[str, bool]]:
     """Return a (text, succeeded) pair for each toast. Many push notifications are merged into one summary."""
-    pushes = [(sanitize(event.text), event.good) for event in events]
+    pushes = [(sanitize_line(event.text), event.good) for event in events]
     if len(pushes) <= MAX_TOASTS:
         return pushes
     failed = sum(not good for _, good in pushes)
@@ -175,7 +175,7 @@ def format_push_toasts(events: Iterable[EventLogEntry]) -> list[tuple[str, bool]
         (
             f"{len(pushes)} pushes"
             + (f", {failed} of them failed" if failed else "")
-            + f"; {key_for('events')} shows them",
+            + f"; {key_label_for('events')} shows them",
             not failed,
         )
     ]

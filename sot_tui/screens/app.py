@@ -24,13 +24,13 @@ from textual.worker import Worker, WorkerFailed, WorkerState
 
 from sot_tui.base import config as settings
 from sot_tui.base.config import SettingSource
-from sot_tui.base.text import is_utf8_locale, sanitize
-from sot_tui.comm.home import current_home
+from sot_tui.base.text import is_utf8_locale, sanitize_line
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.window.connection import EngineConnection
 from sot_tui.fleet.user_marks import MarksFile
 from sot_tui.keys.keymap import Keymap
 from sot_tui.screens import actions, alerts, clipboard, opener, show, terminal_tab, themes
-from sot_tui.screens.actions import KeyContext, key_for, make_bindings
+from sot_tui.screens.actions import KeyContext, key_label_for, make_bindings
 from sot_tui.screens.base_screen import OPENING, BaseScreen, format_worker_error
 from sot_tui.screens.glyphs import AsciiFilter
 from sot_tui.screens.key_queue import KeyQueue, PostponableUpdate
@@ -41,7 +41,7 @@ from sot_tui.screens.output.frame_encoder import ScreenUpdate
 from sot_tui.screens.quiet_terminal import redirect_diagnostics
 from sot_tui.screens.terminal import key_values
 from sot_tui.screens.terminal.cells import UnderlineStyleFilter
-from sot_tui.screens.terminal_driver import TerminalDriver, key_for_agent
+from sot_tui.screens.terminal_driver import TerminalDriver, get_original_key_press
 from sot_tui.screens.window_state import WindowState
 
 if TYPE_CHECKING:
@@ -112,7 +112,7 @@ class SotApp(App[None]):
         # `sot-tui web` names its own driver in the environment.
         driver = None if os.environ.get("TEXTUAL_DRIVER") else TerminalDriver
         super().__init__(driver_class=driver, ansi_color=True if no_colour else None)
-        actions.use_keymap(Keymap())
+        actions.set_active_keymap(Keymap())
         self.settings: LiveSettings | None = None
         """Set only in the real dashboard."""
         if signs is not None:
@@ -123,8 +123,10 @@ class SotApp(App[None]):
             client, editor, on_outcome=self._refresh_status_lines, on_marks=self.post_fleet_changed
         )
         self.window_state.open = opener.ScreenOpener(self, self.window_state)
-        self._keys = KeyQueue(self, self._deliver_input, lambda: self.nav.router.tasks_delaying_keys())  # noqa: PLW0108  (no nav yet)
-        self._fleet_update = PostponableUpdate(lambda: self.post_message(FleetChanged()), self._should_keys_go_first)
+        self._keys = KeyQueue(self, self._deliver_input_event, lambda: self.nav.router.get_tasks_blocking_next_key())  # noqa: PLW0108  (no nav yet)
+        self._fleet_update = PostponableUpdate(
+            lambda: self.post_message(FleetChanged()), self._should_delay_redraw_for_keys
+        )
         self._key_delivered_at = float("-inf")
         self._drafts_loaded_as: EngineRole | None = None
         """The role that this dashboard had when it last loaded the drafts."""
@@ -155,7 +157,7 @@ class SotApp(App[None]):
         self.stylesheet.set_variables(self.get_css_variables())
 
     def _report_unknown_theme(self, theme: str) -> None:
-        key = key_for("change_theme", KeyContext.EVERYWHERE)
+        key = key_label_for("change_theme", KeyContext.EVERYWHERE)
         self.window_state.show_error(f"There is no theme {theme!r}, so {self.theme} is used. Press {key} to choose one")
 
     def apply_changed_settings(self, config: Config) -> None:
@@ -169,8 +171,8 @@ class SotApp(App[None]):
                 self._report_unknown_theme(theme)
             elif not self.no_color:
                 self.theme = theme
-        for screen in self._open_screens():
-            screen.keys_changed()
+        for screen in self._list_open_screens():
+            screen.redraw_after_keymap_change()
 
     def get_css_variables(self) -> dict[str, str]:
         """Return the theme's variables. Skip the work for Textual's initial theme, which is never drawn."""
@@ -193,14 +195,14 @@ class SotApp(App[None]):
     # -- events --------------------------------------------------------------------------------------------------------
 
     def on_mount(self) -> None:
-        self._unsubscribe = self.window_state.client.listen(self.post_fleet_changed)
-        self.set_interval(1.0, self._tick)
+        self._unsubscribe = self.window_state.client.subscribe_to_changes(self.post_fleet_changed)
+        self.set_interval(1.0, self._refresh_time_dependent_displays)
         self._update_window_title()
         self._load_drafts()
 
     def on_ready(self) -> None:
         """Load the style sheets that the first frame did not need."""
-        self.stylesheet.read_all([*opener.deferred_stylesheets()])
+        self.stylesheet.read_all([*opener.list_deferred_stylesheets()])
         self.set_timer(_UNPAINTED_SECS, self.shown.set)
 
     def post_display_hook(self) -> None:
@@ -239,7 +241,7 @@ class SotApp(App[None]):
             self._unsubscribe()
         self._keys.close()
         self._fleet_update.cancel()
-        await self.window_state.save_pending()
+        await self.window_state.save_before_exit()
 
     def _load_drafts(self) -> None:
         """Load the unsent drafts at startup, and again when this dashboard's role (such as read-only) changes."""
@@ -256,7 +258,7 @@ class SotApp(App[None]):
     def post_fleet_changed(self) -> None:
         self._fleet_update.request()
 
-    def _should_keys_go_first(self) -> bool:
+    def _should_delay_redraw_for_keys(self) -> bool:
         """Return whether redrawing the agents should wait, because the list is long and a key is being handled.
 
         Return False if that key is itself waiting for a task, such as a screen that is opening.
@@ -265,7 +267,7 @@ class SotApp(App[None]):
             (not self._keys.is_empty or monotonic() - self._key_delivered_at < _KEY_PRIORITY_SECS)
             and sum(len(machine.fleet.agents) for machine in self.window_state.machines.values()) > _LONG_LIST
             and bool(self.screen_stack)
-            and not self.nav.router.tasks_delaying_keys()
+            and not self.nav.router.get_tasks_blocking_next_key()
         )
 
     async def on_event(self, event: Event) -> None:
@@ -276,24 +278,24 @@ class SotApp(App[None]):
             await super().on_event(event)
         elif self.screen_stack:  # else it was typed while the dashboard closed
             at_once = isinstance(event, MouseEvent) or (
-                self.nav.keys_go_to_agent and not self.nav.router.tasks_delaying_keys()
+                self.nav.is_typing_into_agent_terminal and not self.nav.router.get_tasks_blocking_next_key()
             )
             if at_once and self._keys.is_empty:
-                await self._deliver_input(event)
+                await self._deliver_input_event(event)
             else:
                 self._keys.put(event)
 
-    async def _deliver_input(self, event: Event) -> None:
+    async def _deliver_input_event(self, event: Event) -> None:
         """Deliver an input event to the terminal being typed into, or else to Textual's normal handling."""
         self._awake = _ACTIVE_TICKS
         if isinstance(self._driver, TerminalDriver):
-            self.window_state.screen_lag = self._driver.output.lag(event.time)
+            self.window_state.screen_lag = self._driver.output.display_lag_seconds(event.time)
         if isinstance(event, MouseDown):  # its action can run before the event has bubbled up to the screen
             self.window_state.typed_at = self.window_state.clicked_at = event.time
         elif isinstance(event, Key | Paste):
             self.window_state.typed_at, self.app_focus = event.time, True
             self._key_delivered_at = monotonic()
-            key = event.text if isinstance(event, Paste) else key_for_agent(event)
+            key = event.text if isinstance(event, Paste) else get_original_key_press(event)
             if self.nav.router.route_key(key):
                 return
             if isinstance(event, Key) and isinstance(screen := self.screen, BaseScreen):
@@ -301,7 +303,7 @@ class SotApp(App[None]):
                 translated = actions.translate_key_event(
                     event,
                     key_values.to_key_name(key) if key and not isinstance(key, str) else event.key,
-                    screen.typing_context() or screen.active_context,
+                    screen.get_text_field_key_context() or screen.active_context,
                     in_text_field=screen.is_in_text_field,
                 )
                 if translated is None:
@@ -325,11 +327,11 @@ class SotApp(App[None]):
         self._update_window_title()
         self._announce_waiting_agents()
         self._check_for_pushes()
-        for screen in self._open_screens():
-            screen.fleet_changed()
+        for screen in self._list_open_screens():
+            screen.refresh_from_agent_snapshot()
             screen.update_status_lines()
 
-    def _tick(self) -> None:
+    def _refresh_time_dependent_displays(self) -> None:
         """Redraw what depends on time, once a second. State changes show at once; ages can wait (decision 0055)."""
         self._ticks += 1
         self._awake -= 1
@@ -346,8 +348,8 @@ class SotApp(App[None]):
     def _refresh_screens(self) -> None:
         self._update_window_title()
         self._announce_waiting_agents()
-        for screen in self._open_screens():
-            screen.time_passed()
+        for screen in self._list_open_screens():
+            screen.refresh_on_clock_tick()
             screen.update_status_lines()
 
     def _update_window_title(self) -> None:
@@ -367,13 +369,17 @@ class SotApp(App[None]):
         """Send the configured terminal notification or bell when an agent starts to need the user. Not in a browser."""
         if not isinstance(self._driver, TerminalDriver) or (self._osc == alerts.OFF and not self._bell):
             return
-        notices = [text for source in self._alert_sources() for text in source.take_need_notifications()]
+        notices = [
+            text
+            for source in self._get_alert_detectors_of_machines()
+            for text in source.take_waiting_agent_notifications()
+        ]
         for notice in notices:
-            self._write_to_terminal(alerts.notification_sequence(self._osc, notice, os.environ))
+            self._write_to_terminal(alerts.build_notification_escape_sequence(self._osc, notice, os.environ))
         if notices and self._bell:
             self._write_to_terminal(alerts.BELL)
 
-    def _alert_sources(self) -> list[alerts.MachineAlerts]:
+    def _get_alert_detectors_of_machines(self) -> list[alerts.MachineAlerts]:
         """Return the alert detector of each connected machine, creating one when a machine is first connected.
 
         Agents that are already waiting at that moment get no alert.
@@ -386,8 +392,8 @@ class SotApp(App[None]):
 
     def _check_for_pushes(self) -> None:
         """Show toasts for new push notifications if an event log has changed."""
-        for source in self._alert_sources():
-            if source.take_event_log_change():
+        for source in self._get_alert_detectors_of_machines():
+            if source.poll_event_log_for_change():
                 name, drafts = source.machine.machine, self.window_state.drafts
                 if drafts.list_unsent():  # another window may have sent one of them
                     self.run_worker(drafts.load(reload=True, machine=name), group="drafts", exit_on_error=False)
@@ -400,7 +406,7 @@ class SotApp(App[None]):
         if may_have_new_drafts:
             self.run_worker(self._reload_drafts(source.machine.machine), group="drafts", exit_on_error=False)
         for text, good in toasts:
-            if isinstance(self.screen, BaseScreen) and self.screen.show_push_inline(text, good=good):
+            if isinstance(self.screen, BaseScreen) and self.screen.show_push_notification_inline(text, good=good):
                 continue
             self.show_toast(text, good=good)
 
@@ -420,10 +426,10 @@ class SotApp(App[None]):
 
     def _refresh_status_lines(self) -> None:
         self._awake = _ACTIVE_TICKS
-        for screen in self._open_screens():
+        for screen in self._list_open_screens():
             screen.update_status_lines()
 
-    def _open_screens(self) -> list[BaseScreen[object]]:
+    def _list_open_screens(self) -> list[BaseScreen[object]]:
         return [screen for screen in self.screen_stack if isinstance(screen, BaseScreen) and screen.is_mounted]
 
     def on_worker_state_changed(self, event: Worker.StateChanged) -> None:
@@ -438,7 +444,7 @@ class SotApp(App[None]):
 
     def action_show(self, what: str) -> None:
         """Show the messages, drafts or agents that a clicked count in the top bar refers to."""
-        self.nav.show_counted_items(what)
+        self.nav.show_items_behind_clicked_count(what)
 
     def action_change_theme(self) -> None:
         from sot_tui.screens.dialogs.theme import ThemePicker
@@ -456,7 +462,10 @@ class SotApp(App[None]):
 
     def action_help_quit(self) -> None:
         """On Ctrl+C, tell the user which key closes the dashboard."""
-        close, back = key_for("quit", KeyContext.EVERYWHERE), key_for("back", KeyContext.PROMPT)
+        close, back = (
+            key_label_for("quit", KeyContext.EVERYWHERE),
+            key_label_for("back", KeyContext.PROMPT),
+        )
         self.window_state.show_success(f"Press {close} to close the dashboard ({back} first, if you are typing)")
 
     def action_open_settings(self) -> None:
@@ -472,7 +481,10 @@ class SotApp(App[None]):
         if isinstance(screen, BaseScreen) and screen.WHERE is not KeyContext.HELP:
             self.push_screen(
                 HelpScreen(
-                    self.window_state, screen.active_context, screen.symbol_legend(), states=screen.shows_agent_states()
+                    self.window_state,
+                    screen.active_context,
+                    screen.get_symbol_legend(),
+                    states=screen.shows_agent_states(),
                 )
             )
 
@@ -492,7 +504,7 @@ def main(*, readonly: bool = False, on: str = "") -> int:
 
 
 async def _run_dashboard(*, readonly: bool, on: str) -> int:
-    home, settings_file = current_home(), settings.SettingsFile(os.environ)
+    home, settings_file = get_current_comm_home(), settings.SettingsFile(os.environ)
     config = settings_file.config
     connection = EngineConnection(home, os.environ, readonly=readonly)
     marks_file = MarksFile(home, os.environ)
@@ -522,10 +534,10 @@ async def _run_dashboard(*, readonly: bool, on: str) -> int:
         app.window_state, home, os.environ, app.post_fleet_changed, readonly=readonly
     )
     if on:
-        machines.show_only(on)
-    following = asyncio.create_task(machines.follow_machine_list(after=app.shown))
+        machines.show_only_one_machine(on)
+    following = asyncio.create_task(machines.keep_in_sync_with_machine_list(after=app.shown))
     starting = asyncio.create_task(_load_engine_and_screens(app, connection, home))
-    reloading = asyncio.create_task(app.settings.follow_file())
+    reloading = asyncio.create_task(app.settings.poll_settings_file_for_changes())
     watching = asyncio.create_task(_exit_when_terminal_closes(app))
     try:
         await app.run_async(mouse=config.get_bool("mouse"))
@@ -538,7 +550,7 @@ async def _run_dashboard(*, readonly: bool, on: str) -> int:
         await connection.close()
     if connection.parting_message:
         with suppress(OSError):  # the terminal may be gone
-            print(f"sot-tui: {sanitize(connection.parting_message)}", file=sys.stderr)  # noqa: T201  (after the screen)
+            print(f"sot-tui: {sanitize_line(connection.parting_message)}", file=sys.stderr)  # noqa: T201  (after the screen)
     if app.crash is not None:
         raise app.crash
     return app.return_code or 0

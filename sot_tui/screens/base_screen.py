@@ -23,7 +23,7 @@ from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.output.compositor import CroppingCompositor
 from sot_tui.screens.widgets.filter import FILTER_INPUT_ID, FilterLine
 from sot_tui.screens.widgets.lines import LineList
-from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine, StuckLockBanner, labelled_actions
+from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine, StuckLockBanner, list_actions_for_key_hints
 from sot_tui.screens.widgets.top_bar import TopBar
 
 if TYPE_CHECKING:
@@ -85,7 +85,7 @@ class BaseScreen(Screen[T]):
             raise TypeError(f"{name} is no {kind.__name__}")
         return widget
 
-    def set_text(self, name: str, content: Content) -> None:
+    def set_widget_text(self, name: str, content: Content) -> None:
         """Show content in the text widget with this id."""
         self.get_cached_child(name, show.SafeText).set_content(content)
 
@@ -94,7 +94,7 @@ class BaseScreen(Screen[T]):
         """Run a job in the background. An error in it is shown on the message line and does not end the app."""
         await job()
 
-    async def push_and_wait(self, screen: Screen[R]) -> R:
+    async def push_screen_and_await_result(self, screen: Screen[R]) -> R:
         """Open a screen from a worker, and return its result."""
         self.workers_awaiting_user.add(worker := get_current_worker())
         try:
@@ -134,7 +134,7 @@ class BaseScreen(Screen[T]):
     def list_has_focus(self) -> bool:
         return False
 
-    def show_push_inline(self, words: str, *, good: bool) -> bool:
+    def show_push_notification_inline(self, words: str, *, good: bool) -> bool:
         """Show a push notification in a screen-specific way. Return False to have it shown as a toast instead."""
         del words, good
         return False
@@ -155,12 +155,12 @@ class BaseScreen(Screen[T]):
 
     def check_action_allowed(self, name: str) -> bool:
         """Return whether an action is possible now. If it is not, show the reason on the message line."""
-        reason = self.refusal_reason(name)
+        reason = self.explain_why_action_unavailable(name)
         if reason:
             self.window_state.show_error(reason)
         return not reason
 
-    def refusal_reason(self, name: str) -> str:
+    def explain_why_action_unavailable(self, name: str) -> str:
         """Return one sentence on why an action is not possible now, or an empty string if it is."""
         fleet = self.window_state.fleet
         if actions.find_action(self.WHERE, name).writes and fleet.stance is not EngineRole.HOST:
@@ -193,7 +193,7 @@ class BaseScreen(Screen[T]):
         """Update the key hints, and the top bar's draft count: a screen that just closed may have left a draft."""
         if not self.stack_updates and len(self.app.screen_stack) == 1:
             event.refresh_styles = False  # first frame: every widget has just been styled
-        self.update_key_line()
+        self.update_key_hint_line()
         if top := self.query_one_optional(TopBar):
             top.update_text()
 
@@ -204,7 +204,7 @@ class BaseScreen(Screen[T]):
 
     # -- the help ------------------------------------------------------------------------------------------------------
 
-    def symbol_legend(self) -> tuple[tuple[str, str], ...]:
+    def get_symbol_legend(self) -> tuple[tuple[str, str], ...]:
         """Return the symbols used in this screen's list and their meanings, for the help."""
         return ()
 
@@ -217,15 +217,15 @@ class BaseScreen(Screen[T]):
     OFFERS: ClassVar[bool] = False
     """Whether the key line shows only the actions that are possible now. A dialog's key line is fixed."""
 
-    def typing_context(self) -> KeyContext | None:
+    def get_text_field_key_context(self) -> KeyContext | None:
         """Return the group of key bindings for the focused text field, or None if no field has focus."""
         return KeyContext.FILTER if self.focused is not None and self.focused.id == FILTER_INPUT_ID else None
 
-    def should_show_key(self, name: str) -> bool:
+    def should_show_key_hint(self, name: str) -> bool:
         """Return whether to show an action's key hint. By default, only actions that are possible now get one."""
-        return not self.refusal_reason(name)
+        return not self.explain_why_action_unavailable(name)
 
-    def update_key_line(self) -> None:
+    def update_key_hint_line(self) -> None:
         """Show the keys of the possible actions or, while the user types, the keys that end the input."""
         if not self.OFFERS or not self.is_open:
             return
@@ -233,34 +233,34 @@ class BaseScreen(Screen[T]):
             where = self.active_context
             shown = [
                 action
-                for action in labelled_actions(self.typing_context() or where)
-                if action.where is not where or self.should_show_key(action.name)
+                for action in list_actions_for_key_hints(self.get_text_field_key_context() or where)
+                if action.where is not where or self.should_show_key_hint(action.name)
             ]
             first = {name: rank for rank, name in enumerate(self.list_most_useful_actions())}
             shown.sort(key=lambda action: first.get(action.name, len(first)))
             line.show(
-                (action._replace(label=self.label_for_action(action)) for action in shown),
-                () if self.typing_context() else self.leading_keys(),
+                (action._replace(label=self.get_key_hint_label(action)) for action in shown),
+                () if self.get_text_field_key_context() else self.get_extra_leading_key_hints(),
             )
 
     def list_most_useful_actions(self) -> tuple[str, ...]:
         """Return the names of the actions whose hints come first now. The rest keep the action table's order."""
         return ()
 
-    def label_for_action(self, action: actions.UserAction) -> str:
+    def get_key_hint_label(self, action: actions.UserAction) -> str:
         """Return the current label of an action's key hint."""
         return action.label
 
-    def leading_keys(self) -> list[tuple[Content, str]]:
+    def get_extra_leading_key_hints(self) -> list[tuple[Content, str]]:
         """Return extra (content, action) items to show before the key hints."""
         return []
 
     def on_descendant_focus(self) -> None:
-        self.call_later(self.update_key_line)
+        self.call_later(self.update_key_hint_line)
 
     @on(LineList.Moved)
     def _update_key_hints_on_move(self) -> None:
-        self.update_key_line()
+        self.update_key_hint_line()
 
     def action_typed(self, name: str) -> None:
         """Accept or clear the list filter after a click on a key hint."""
@@ -270,17 +270,17 @@ class BaseScreen(Screen[T]):
 
     # -- updates -------------------------------------------------------------------------------------------------------
 
-    def fleet_changed(self) -> None:
+    def refresh_from_agent_snapshot(self) -> None:
         """Called when there is a newer snapshot of the agents. Subclasses redraw the parts that changed."""
 
-    def keys_changed(self) -> None:
+    def redraw_after_keymap_change(self) -> None:
         """Redraw the hints and texts that name a key, after the settings have changed."""
         for line in self.query(KeyLine):
             line.on_resize()
-        self.fleet_changed()
+        self.refresh_from_agent_snapshot()
         self.update_status_lines()
 
-    def time_passed(self) -> None:
+    def refresh_on_clock_tick(self) -> None:
         """Called periodically so that subclasses can update the ages they show."""
 
     def on_worker_state_changed(self, event: Worker.StateChanged) -> None:
@@ -298,7 +298,7 @@ class BaseScreen(Screen[T]):
         ):
             if line is not None:
                 line.update_text()
-        self.update_key_line()
+        self.update_key_hint_line()
 
 
 def format_worker_error(worker: Worker[object]) -> str:

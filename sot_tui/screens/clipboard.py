@@ -25,7 +25,7 @@ def copy_to_mac_clipboard(app: App[None], text: str) -> None:
 def _run_pbcopy(app: App[None], text: str) -> None:
     environ = {**os.environ, "LC_ALL": "en_US.UTF-8"}  # pbcopy decodes its input according to the locale
     try:
-        code = runner.run(("pbcopy",), PBCOPY_SECS, env=environ, stdin=text.encode("utf-8", "replace")).code
+        code = runner.run_program(("pbcopy",), PBCOPY_SECS, env=environ, stdin=text.encode("utf-8", "replace")).code
         reason = f"it exited with {code}" if code else None
     except OSError as error:
         reason = error.strerror

@@ -15,7 +15,7 @@ from textual.content import Content
 from sot_tui.engine.client import CommandOutcome
 from sot_tui.fleet import filters
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext, key_for
+from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import MEDIUM_FROM, BaseScreen
 from sot_tui.screens.event_reader import EventLogReader
 from sot_tui.screens.widgets.filter import FilterLine
@@ -65,7 +65,7 @@ class EventsScreen(BaseScreen[None]):
     def on_resize(self) -> None:
         self._show_events()
 
-    def fleet_changed(self) -> None:
+    def refresh_from_agent_snapshot(self) -> None:
         if self.is_open and self.window_state.fleet.events != self._count:
             self._fetch_events()
 
@@ -86,51 +86,58 @@ class EventsScreen(BaseScreen[None]):
 
     @on(FilterLine.Changed)
     def _show_events(self) -> None:
-        lines, at_end = self.get_cached_child("events", LineList), self._is_at_end()
-        terms = filters.parse_filter(self._filter.text, _FIELDS)
-        shown = tuple(key for key, event in self._events.items() if all(_matches_term(event, term) for term in terms))
+        lines, at_end = self.get_cached_child("events", LineList), self._is_last_event_selected()
+        terms = filters.parse_filter(self._filter_input.text, _FIELDS)
+        shown = tuple(
+            key for key, event in self._events.items() if all(_event_matches_filter_term(event, term) for term in terms)
+        )
         lines.show(shown)
         if at_end and shown:
             lines.select(shown[-1])
             lines.repaint()
-        filter_error = filters.unknown_field_warning(self._filter.text, _FIELDS)
+        filter_error = filters.describe_unknown_filter_field(self._filter_input.text, _FIELDS)
         count = Content.styled(
-            f"{len(shown)} of {len(self._events)} · {key_for('back', KeyContext.EVENTS)} shows all", "$second"
+            f"{len(shown)} of {len(self._events)} · {key_label_for('back', KeyContext.EVENTS)} shows all",
+            "$second",
         )
-        self._filter.show_count(show.safe_content(filter_error, "$error") if filter_error else count)
+        self._filter_input.show_count(show.make_sanitized_content(filter_error, "$error") if filter_error else count)
         where = f"also in {self._file}" if self._file else "not saved, because this dashboard is read-only"
         subtitle = f"{len(self._events)} line{'' if len(self._events) == 1 else 's'} · {where}"
         title = show.fill_markup_template(" [b]Events[/]  [$faint]$told[/]", told=subtitle)
-        self.set_text("events-title", title)
+        self.set_widget_text("events-title", title)
         self._show_detail()
 
     @on(LineList.Moved, "#events")
     def _show_detail(self) -> None:
         event = self._selected_event()
         no_matches = (
-            f"Nothing matches. Try any text, kind:mail or !not. Press {key_for('back', KeyContext.EVENTS)} to show all"
+            "Nothing matches. Try any text, kind:mail or !not. "
+            f"Press {key_label_for('back', KeyContext.EVENTS)} to show all"
         )
-        if event is None and self._events and self._filter.text:
-            self.set_text("events-detail", show.hanging_indent("  ", no_matches, self.size.width - 1, 2, _DETAIL_LINES))
+        if event is None and self._events and self._filter_input.text:
+            self.set_widget_text(
+                "events-detail",
+                show.format_with_hanging_indent("  ", no_matches, self.size.width - 1, 2, _DETAIL_LINES),
+            )
             return
         detail = (
             Content("")
             if event is None
-            else show.hanging_indent("  ", event.text, self.size.width - 1, 2, _DETAIL_LINES)
+            else show.format_with_hanging_indent("  ", event.text, self.size.width - 1, 2, _DETAIL_LINES)
         )
-        self.set_text("events-detail", detail)
+        self.set_widget_text("events-detail", detail)
 
     def _selected_event(self) -> EventLogEntry | None:
         selected = self.get_cached_child("events", LineList).selected
         return self._events.get(selected) if selected is not None else None
 
-    def _is_at_end(self) -> bool:
+    def _is_last_event_selected(self) -> bool:
         lines = self.get_cached_child("events", LineList)
         return lines.selected is None or lines.selected == (lines.keys[-1] if lines.keys else None)
 
-    def show_push_inline(self, words: str, *, good: bool) -> bool:
+    def show_push_notification_inline(self, words: str, *, good: bool) -> bool:
         """Show a push notification as a status message, unless it is the selected event. A toast would hide the log."""
-        if not self._is_at_end() or self._filter.text:
+        if not self._is_last_event_selected() or self._filter_input.text:
             self.window_state.show_command_result(CommandOutcome(good, words))
         return True
 
@@ -159,15 +166,15 @@ class EventsScreen(BaseScreen[None]):
     # -- user actions --------------------------------------------------------------------------------------------------
 
     @property
-    def _filter(self) -> FilterLine:
+    def _filter_input(self) -> FilterLine:
         return self.get_cached_child("filter", FilterLine)
 
-    def refusal_reason(self, name: str) -> str:
+    def explain_why_action_unavailable(self, name: str) -> str:
         nothing = name == "copy" and self._selected_event() is None
-        return super().refusal_reason(name) or ("No line is selected" if nothing else "")
+        return super().explain_why_action_unavailable(name) or ("No line is selected" if nothing else "")
 
     def action_filter(self) -> None:
-        self._filter.open()
+        self._filter_input.open()
         self._show_events()
 
     def action_copy(self) -> None:
@@ -178,13 +185,13 @@ class EventsScreen(BaseScreen[None]):
                 CommandOutcome(good=True, sentence=show.format_clipboard_notice("the line"))
             )
 
-    def symbol_legend(self) -> tuple[tuple[str, str], ...]:
+    def get_symbol_legend(self) -> tuple[tuple[str, str], ...]:
         return (("!", "Something failed or was refused."),)
 
     def action_back(self) -> None:
         """Clear the filter if there is one, else close the screen."""
-        if self._filter.display:
-            self._filter.clear()
+        if self._filter_input.display:
+            self._filter_input.clear()
         else:
             self.dismiss()
 
@@ -193,7 +200,7 @@ MAX_EVENTS = 2000
 """The maximum number of events shown. The engine keeps the same number."""
 
 
-def _matches_term(event: EventLogEntry, term: filters.FilterTerm) -> bool:
+def _event_matches_filter_term(event: EventLogEntry, term: filters.FilterTerm) -> bool:
     if term.field == "kind":
         is_match = event.what.value.startswith(term.text)
     else:

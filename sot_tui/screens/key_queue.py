@@ -68,7 +68,10 @@ class KeyQueue:
     async def _wait_until_idle(self) -> None:
         app, idle_rounds, rounds, deadline = self._app, 0, 0, monotonic() + WAIT_SECS
         while idle_rounds < _IDLE_ROUNDS and app.screen_stack:
-            busy = {*self._blockers(), *filter(_is_busy, (app, *app.screen.walk_children(with_self=True)))}
+            busy = {
+                *self._blockers(),
+                *filter(_has_unprocessed_widget_messages, (app, *app.screen.walk_children(with_self=True))),
+            }
             if monotonic() >= deadline:
                 self._hung = busy
                 return
@@ -110,7 +113,7 @@ class PostponableUpdate:
             self._timer = None
 
 
-def _is_busy(pump: MessagePump) -> bool:
+def _has_unprocessed_widget_messages(pump: MessagePump) -> bool:
     """Return whether a widget has messages in progress. Textual (pinned) has no public API for this."""
     queue: Any = pump._message_queue  # noqa: SLF001
     return pump._task is not None and bool(queue.values or not queue.ready_event._waiters)  # noqa: SLF001

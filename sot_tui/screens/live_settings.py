@@ -43,17 +43,17 @@ class LiveSettings:
         """Apply the settings now. `on_change` is called after each later change, so the app can apply its part."""
         self._file, self._window_state, self._on_change, self._readonly = file, window_state, on_change, readonly
         self._at_start = file.config
-        self._apply(file.config)
+        self._apply_settings_to_window(file.config)
 
-    def _apply(self, config: Config) -> None:
+    def _apply_settings_to_window(self, config: Config) -> None:
         state = self._window_state
         state.editor, state.viewer = config.get_str("editor"), config.get_str("viewer")
         state.keys, error = reserved_keys.read_reserved_keys(config)
         keymap, warnings = load_keymap(config)
-        actions.use_keymap(keymap)
+        actions.set_active_keymap(keymap)
         state.key_warnings = (error, *warnings) if error else tuple(warnings)
 
-    async def follow_file(self) -> None:
+    async def poll_settings_file_for_changes(self) -> None:
         """Apply each change to the file, until cancelled."""
         while True:
             await asyncio.sleep(POLL_SECS)
@@ -65,7 +65,7 @@ class LiveSettings:
             return
         config, state = self._file.config, self._window_state
         if not config.unreadable:  # a typing error must not give the user's keys their default meanings
-            self._apply(config)
+            self._apply_settings_to_window(config)
         state.last_outcome = None
         if not config.warnings and not state.key_warnings:
             waiting = [name for name in _NEED_RESTART if config.values[name] != self._at_start.values[name]]
@@ -81,7 +81,7 @@ class LiveSettings:
             self._window_state.show_error(f"This window is read-only. The settings are in {path}")
             return
         try:
-            await asyncio.to_thread(_create_if_missing, path)
+            await asyncio.to_thread(_create_settings_file_if_missing, path)
         except OSError as failure:
             self._window_state.show_error(f"{path} could not be created: {failure.strerror}")
             return
@@ -91,7 +91,7 @@ class LiveSettings:
             self._window_state.show_error(f"{error}. The settings are in {path}")
 
 
-def _create_if_missing(path: str) -> None:
+def _create_settings_file_if_missing(path: str) -> None:
     os.makedirs(os.path.dirname(path), exist_ok=True)
     with suppress(FileExistsError), open(path, "x", encoding="utf-8") as file:
         file.write(_TEMPLATE)

@@ -18,7 +18,7 @@ from sot_tui.engine.client import InspectAllLocks
 from sot_tui.fleet import proc_locks
 from sot_tui.fleet.values import LockPhase
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext, key_for
+from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import MEDIUM_FROM, WIDE_FROM, BaseScreen
 from sot_tui.screens.widgets.lines import LineList, LineSpan
 from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine
@@ -84,12 +84,12 @@ class LocksScreen(BaseScreen[None]):
     def on_resize(self) -> None:
         self._show_locks()
 
-    def fleet_changed(self) -> None:
+    def refresh_from_agent_snapshot(self) -> None:
         """Read the locks again, because the registry lock may have changed."""
         if self.is_open:
             self._inspect_locks()
 
-    def time_passed(self) -> None:
+    def refresh_on_clock_tick(self) -> None:
         """Read the locks again, because inbox locks produce no change events."""
         if self.is_open:
             self._inspect_locks()
@@ -109,8 +109,8 @@ class LocksScreen(BaseScreen[None]):
     def _show_locks(self) -> None:
         fleet = self.window_state.fleet
         title = show.fill_markup_template(" [b]Locks[/]  [$faint]$home[/]", home=fleet.home)
-        self.set_text("locks-title", title)
-        self.set_text("locks-columns", Content.styled(self._format_header(), "$faint"))
+        self.set_widget_text("locks-title", title)
+        self.set_widget_text("locks-columns", Content.styled(self._format_header(), "$faint"))
         locks = self._locks
         note = self.get_cached_child("locks-note", show.SafeText)
         if locks is None:
@@ -120,12 +120,12 @@ class LocksScreen(BaseScreen[None]):
         lines = self.get_cached_child("locks", LineList)
         lines.show(tuple(self._rows))
         paragraphs = [
-            show.hanging_indent("  ", line, self.size.width - 1, 2, _MAX_DETAIL_LINES)
+            show.format_with_hanging_indent("  ", line, self.size.width - 1, 2, _MAX_DETAIL_LINES)
             for line in _build_lock_notes(locks)
         ]
         note.set_content(Content("\n").join(paragraphs).stylize_before("$faint"))
         self._show_detail()
-        self.update_key_line()
+        self.update_key_hint_line()
 
     @on(LineList.Moved, "#locks")
     def _show_detail(self) -> None:
@@ -133,13 +133,13 @@ class LocksScreen(BaseScreen[None]):
         row = self._rows.get(selected) if selected is not None else None
         if row is None:
             return
-        self.set_text("locks-detail-title", show.titled_divider_line(show.sanitize(row.name), self.size.width))
+        self.set_widget_text("locks-detail-title", show.titled_divider_line(show.sanitize(row.name), self.size.width))
         room = self.size.width - 1
         paragraphs = [
-            show.hanging_indent(f"  {label}", text, room, _LABEL_CELLS + 2, _MAX_DETAIL_LINES)
+            show.format_with_hanging_indent(f"  {label}", text, room, _LABEL_CELLS + 2, _MAX_DETAIL_LINES)
             for label, text in row.detail
         ]
-        self.set_text("locks-detail-body", Content("\n").join(paragraphs))
+        self.set_widget_text("locks-detail-body", Content("\n").join(paragraphs))
 
     def _column_widths(self) -> tuple[int, int, int]:
         """Return the widths of the name, holder and waiters columns. A width of 0 hides the column."""
@@ -182,20 +182,20 @@ class LocksScreen(BaseScreen[None]):
         if self.check_action_allowed("clear_lock"):
             self.action_clear_lock()
 
-    def refusal_reason(self, name: str) -> str:
+    def explain_why_action_unavailable(self, name: str) -> str:
         """Return why an action is refused. Recovering is refused for an inbox lock: it applies only to the registry."""
         if name == "clear_lock" and (self.get_cached_child("locks", LineList).selected or _REGISTRY).startswith(_INBOX):
             return "An inbox lock needs no clearing: it is released when its holder ends"
-        return super().refusal_reason(name)
+        return super().explain_why_action_unavailable(name)
 
-    def should_show_key(self, name: str) -> bool:
+    def should_show_key_hint(self, name: str) -> bool:
         """Show the hint for clearing the lock only if this machine can prove that its holder is dead.
 
         The key works without the hint, and its dialog then says who can clear the lock.
         """
-        return super().should_show_key(name) and (name != "clear_lock" or self.window_state.fleet.lock.dead)
+        return super().should_show_key_hint(name) and (name != "clear_lock" or self.window_state.fleet.lock.dead)
 
-    def symbol_legend(self) -> tuple[tuple[str, str], ...]:
+    def get_symbol_legend(self) -> tuple[tuple[str, str], ...]:
         return (
             ("●", "The address book is not locked."),
             ("◐", "Locked for a moment, as for every write."),
@@ -206,15 +206,15 @@ class LocksScreen(BaseScreen[None]):
 
 def _build_entries(locks: AllLockStates, now: float) -> dict[str, LockListEntry]:
     """Return the list entries by key: the registry lock, markers of attempts to clear it, and held inbox locks."""
-    rows = {_REGISTRY: _registry_lock_entry(locks.registry, now)}
+    rows = {_REGISTRY: _build_registry_lock_entry(locks.registry, now)}
     for number, marker in enumerate(locks.markers.chain):
-        rows[f"{_MARKER} {number}"] = _lock_marker_entry(marker)
+        rows[f"{_MARKER} {number}"] = _build_lock_marker_entry(marker)
     for hold in locks.inboxes.held:
-        rows[f"{_INBOX} {hold.handle}"] = _inbox_lock_entry(hold, locks.inboxes.observed_seconds(hold))
+        rows[f"{_INBOX} {hold.handle}"] = _build_inbox_lock_entry(hold, locks.inboxes.seconds_with_same_holders(hold))
     return rows
 
 
-def _registry_lock_entry(lock: LockState, now: float) -> LockListEntry:
+def _build_registry_lock_entry(lock: LockState, now: float) -> LockListEntry:
     if lock.phase in {LockPhase.FREE, LockPhase.UNKNOWN}:
         free = lock.phase is LockPhase.FREE
         holder_text = "nobody" if free else lock.phase.value
@@ -232,8 +232,11 @@ def _registry_lock_entry(lock: LockState, now: float) -> LockListEntry:
     detail = (
         ("holder", holder),
         ("proof", lock.verdict),
-        ("next", f"Press {key_for('clear_lock', KeyContext.LOCKS)} to clear it" if lock.dead else lock.recovery),
-        ("held for" if lock.status_word == "held" else "unread for", age),
+        (
+            "next",
+            f"Press {key_label_for('clear_lock', KeyContext.LOCKS)} to clear it" if lock.dead else lock.recovery,
+        ),
+        ("held for" if lock.status_label == "held" else "unread for", age),
         ("waiting", _NO_TRACE),
         ("record", lock.record or "unreadable"),
     )
@@ -241,7 +244,7 @@ def _registry_lock_entry(lock: LockState, now: float) -> LockListEntry:
     return LockListEntry("!" if lock.is_stuck else "◐", part, "address book", holder, age, "unknown", detail)
 
 
-def _lock_marker_entry(marker: ReclaimMarker) -> LockListEntry:
+def _build_lock_marker_entry(marker: ReclaimMarker) -> LockListEntry:
     by = f"{marker.by.name} pid {marker.by.pid} start {marker.by.start}" if marker.by else "an unknown process"
     detail = (
         ("of", f"{marker.of.name} pid {marker.of.pid} start {marker.of.start}, which it found dead"),
@@ -252,7 +255,7 @@ def _lock_marker_entry(marker: ReclaimMarker) -> LockListEntry:
     return LockListEntry("└", "dim", "clearing marker", f"made by {by}", "", "", detail)
 
 
-def _inbox_lock_entry(hold: InboxLockHolders, seen_s: float) -> LockListEntry:
+def _build_inbox_lock_entry(hold: InboxLockHolders, seen_s: float) -> LockListEntry:
     holders = ", ".join(map(_format_process, hold.holders)) or "not shown"
     waits = ", ".join(map(_format_process, hold.waiters))
     detail = (

@@ -24,7 +24,7 @@ _FOLDER = Path(__file__).parent
 FIRST_STYLESHEETS = (_FOLDER / "app.tcss", _FOLDER / "list/nav.tcss")
 
 
-def deferred_stylesheets() -> list[Path]:
+def list_deferred_stylesheets() -> list[Path]:
     """Return the style sheets that the first frame does not need.
 
     Widget sheets come before screen sheets, so that a screen's rules override a widget's.

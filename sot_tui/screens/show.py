@@ -18,7 +18,7 @@ from textual.content import Content
 from textual.widgets import Static
 
 from sot_tui.base import clock
-from sot_tui.base.text import sanitize as sanitize_line, sanitize_lines
+from sot_tui.base.text import sanitize_line, sanitize_lines
 from sot_tui.fleet.values import State
 
 if TYPE_CHECKING:
@@ -89,7 +89,7 @@ def sanitize_for_editing(text: str) -> str:
     return "\t".join(sanitize_lines(part, len(part) + 1) for part in text.split("\t"))
 
 
-def preview_line(text: str) -> str:
+def extract_preview_line(text: str) -> str:
     """Return a message's preview: its first line that is neither a quote nor a quote's attribution."""
     lines = [line for line in text.split("\n") if line.strip()]
     unquoted = [
@@ -148,7 +148,7 @@ def align_right(text: str, cells: int) -> str:
     return " " * missing + text if missing >= 0 else fit_to_width(text, cells)
 
 
-def hanging_indent(
+def format_with_hanging_indent(
     label: str, text: str, cells: int, label_cells: int, lines: int = 1, style: str = "$faint"
 ) -> Content:
     """Return a label followed by untrusted text with a hanging indent, in at most `lines` lines of `cells` cells."""
@@ -226,7 +226,7 @@ def cell_width(text: str) -> int:
     return cell_len(text)
 
 
-def safe_content(text: str, style: str = "") -> Content:
+def make_sanitized_content(text: str, style: str = "") -> Content:
     """Return one line of untrusted text as `Content`, without parsing markup."""
     return Content.styled(sanitize(text), style) if style else Content(sanitize(text))
 

@@ -32,7 +32,7 @@ from textual._xterm_parser import XTermParser
 from textual.drivers.linux_driver import LinuxDriver
 
 from sot_tui.screens.output.escape_writer import RESET_STYLE
-from sot_tui.screens.output.frame_encoder import FrameEncoder, terminal_erases_in_colour
+from sot_tui.screens.output.frame_encoder import FrameEncoder, has_background_colour_erase
 from sot_tui.screens.terminal import key_values
 from sot_tui.screens.terminal_tab import TerminalTab
 
@@ -94,7 +94,7 @@ class TerminalOutput:
         self._writing_since: float | None = None
         self._last_stall = (0.0, 0.0)
 
-    def lag(self, at: float) -> float:
+    def display_lag_seconds(self, at: float) -> float:
         """Return how many seconds the display was behind when a key arrived at the monotonic time `at`."""
         since, (stall_start, stall_end) = self._writing_since, self._last_stall
         if stall_start < at < stall_end + _STALL_S:
@@ -127,7 +127,7 @@ class _RemappedKeyEvent(events.Key):
 _RemappedKeyEvent.handler_name = events.Key.handler_name
 
 
-def key_for_agent(event: events.Key) -> KeyPress | None:
+def get_original_key_press(event: events.Key) -> KeyPress | None:
     """Return the key that was really pressed, or None if it cannot be sent to an agent."""
     return (
         event.pressed if isinstance(event, _RemappedKeyEvent) else key_values.parse_key_name(event.key, event.character)
@@ -144,7 +144,7 @@ class KeyParser(XTermParser):
     def _sequence_to_key_events(self, sequence: str, alt: bool = False) -> Iterable[events.Key]:
         self.side_margins_reported |= sequence in _SIDE_MARGINS_REPLIES
         named = super()._sequence_to_key_events(sequence, alt)
-        key = key_values.parse_sequence("\x1b" * alt + sequence, complete=alt) if alt or len(sequence) > 1 else None
+        key = key_values.parse_key_sequence("\x1b" * alt + sequence, complete=alt) if alt or len(sequence) > 1 else None
         if key is None:
             return named
         if not self.exact and len(sequence) == 2:  # else Textual waits for more, and may turn the ESC into `^`
@@ -152,7 +152,7 @@ class KeyParser(XTermParser):
         event = None if self.exact else next(iter(named), None)
         if event is None:
             return [events.Key(key_values.to_key_name(key), None)]
-        return [event if key_for_agent(event) == key else _RemappedKeyEvent(event, key)]
+        return [event if get_original_key_press(event) == key else _RemappedKeyEvent(event, key)]
 
     def shorten_escape_timeout(self) -> None:
         """Shorten the wait for the bytes that may follow a lone ESC."""
@@ -172,7 +172,7 @@ class KeyParser(XTermParser):
 def _cursor_report_to_key(message: Message) -> Message:
     """Turn a cursor position report into Shift+F3 while the user types to an agent. Both have the same bytes."""
     if isinstance(message, events.CursorPosition) and message.y == 0 and message.x > 0:
-        key = key_values.parse_sequence(f"\x1b[1;{message.x + 1}R")
+        key = key_values.parse_key_sequence(f"\x1b[1;{message.x + 1}R")
         if key is not None:
             return events.Key(key_values.to_key_name(key), None)
     return message
@@ -204,7 +204,7 @@ class TerminalDriver(LinuxDriver):
         assert stream is not None  # noqa: S101  (`cli` has checked that it is a terminal)
         self.output = TerminalOutput(stream.fileno(), stream.encoding, self._on_drained)
         self._file = self.output  # type: ignore[assignment]  # the writer thread needs no more of a file
-        self._encoder = FrameEncoder(erases_in_colour=terminal_erases_in_colour(os.environ))
+        self._encoder = FrameEncoder(erases_in_colour=has_background_colour_erase(os.environ))
         self.tab = TerminalTab(self.write, os.environ)
         self._drawn_screen = 0
         """The `id` of the Textual screen in the last frame."""
@@ -257,9 +257,9 @@ class TerminalDriver(LinuxDriver):
         The work is left to the event loop, because a signal handler can interrupt any code.
         """
         with suppress(RuntimeError):  # the loop is closed
-            self._loop.call_soon_threadsafe(self._retake_terminal)
+            self._loop.call_soon_threadsafe(self._restore_terminal_after_resume)
 
-    def _retake_terminal(self) -> None:
+    def _restore_terminal_after_resume(self) -> None:
         if not (self._auto_restart and self._app.is_running):
             return  # an editor has the terminal, or the app has ended
         if _is_background_job(self.fileno):
@@ -272,7 +272,7 @@ class TerminalDriver(LinuxDriver):
     def _poll_for_foreground(self) -> None:
         if self._foreground_poll is not None:
             self._foreground_poll.cancel()
-        self._foreground_poll = self._loop.call_later(_FOREGROUND_POLL_S, self._retake_terminal)
+        self._foreground_poll = self._loop.call_later(_FOREGROUND_POLL_S, self._restore_terminal_after_resume)
 
     def _request_terminal_sync_mode_support(self) -> None:
         """Ask the terminal whether it supports synchronized output, and left and right margins.

@@ -11,13 +11,13 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents import report
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.fleet import overview
 from sot_tui.fleet.overview import ListSection
-from sot_tui.fleet.state import NeedReason
+from sot_tui.fleet.state import AttentionReason
 from sot_tui.fleet.values import RegistryReadStatus
 from sot_tui.screens.alerts import MAX_NOTIFICATION_CHARS, wrap_for_tmux
-from sot_tui.screens.machines.outage import describe_unseen_machines
+from sot_tui.screens.machines.outage import describe_machines_of_unknown_state
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -49,7 +49,7 @@ def build_tab_content(window_state: WindowState) -> TabContent:
     """Summarize the agents and messages of all machines as a title and a status."""
     agents, connections = window_state.all_agents, window_state.connections
     fleet = window_state.machines.get(window_state.only_machine, window_state).fleet
-    unseen_machines = describe_unseen_machines(window_state)
+    unseen_machines = describe_machines_of_unknown_state(window_state)
     messages = sum(machine.unseen_messages for machine in window_state.machines.values())
     sees_all_agents = (
         not unseen_machines
@@ -57,7 +57,7 @@ def build_tab_content(window_state: WindowState) -> TabContent:
         and (connections is None or connections.is_loaded)
     )
     return TabContent(
-        sanitize(overview.format_window_title(fleet, agents, unseen_machines, messages)),
+        sanitize_line(overview.format_window_title(fleet, agents, unseen_machines, messages)),
         choose_program_status(agents, sees_all_agents=sees_all_agents),
     )
 
@@ -71,11 +71,11 @@ def choose_program_status(agents: Overview, *, sees_all_agents: bool) -> Program
     first = next(iter(agents.entries.values()), None)  # the list is sorted by urgency
     if first is not None and first.why is not None:
         message = overview.describe_why_user_is_needed(first.why)
-        if first.why is not NeedReason.MAIL:
+        if first.why is not AttentionReason.MAIL:
             message = f"{overview.format_need_you_count(agents.needs)} · {first.label.heading}: {message}"
         failed = first.why in overview.STOPPED_REASONS
-        state = report.BLOCKED if first.why is NeedReason.BLOCKED else report.ERROR if failed else report.DONE
-        return ProgramStatus(state, sanitize(message, MAX_NOTIFICATION_CHARS))
+        state = report.BLOCKED if first.why is AttentionReason.BLOCKED else report.ERROR if failed else report.DONE
+        return ProgramStatus(state, sanitize_line(message, MAX_NOTIFICATION_CHARS))
     if working := sum(entry.sort_key[0] is ListSection.WORKING for entry in agents.entries.values()):
         return ProgramStatus(report.WORKING, f"{working} working")
     return ProgramStatus(report.IDLE, overview.format_need_you_count(0)) if sees_all_agents else NO_STATUS

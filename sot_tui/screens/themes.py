@@ -164,7 +164,7 @@ def state_colours(theme: Theme) -> dict[str, str]:
     if palette is None:
         return {name: f"ansi_{_ANSI_NAMES.get(name.removeprefix('state-'), 'default')}" for name in _NAMES}
     custom = {
-        name: colours.make_readable(Color.parse(variants[not theme.dark]), palette.background).hex
+        name: colours.ensure_readable_contrast(Color.parse(variants[not theme.dark]), palette.background).hex
         for name, variants in _CUSTOM_COLOURS.items()
     }
     return custom | {

@@ -16,11 +16,11 @@ from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import CommandOutcome
 from sot_tui.fleet import labels, overview, state as rules
-from sot_tui.fleet.machine_keys import qualify_key, split_key
+from sot_tui.fleet.machine_keys import prefix_key_with_machine, split_machine_and_key
 from sot_tui.fleet.overview import Overview
 from sot_tui.fleet.user_marks import CONVERSATION, MarksFile, UserMarks
 from sot_tui.fleet.values import EngineRole, State
-from sot_tui.screens.actions import key_for
+from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.list.overview_cache import OverviewCache
 from sot_tui.screens.merging.progress_text import format_queue_status
 from sot_tui.screens.messages.drafts import DraftStore
@@ -143,7 +143,7 @@ class WindowState(_PerMachineState):
     def remove_machine(self, name: str) -> None:
         """Take a machine's agents off the list. A screen that is still open keeps its state."""
         self._removed_machines[name] = self.machines.pop(name)
-        self.marked -= {key for key in self.marked if split_key(key)[0] == name}
+        self.marked -= {key for key in self.marked if split_machine_and_key(key)[0] == name}
 
     def _reachable_clients(self) -> dict[str, EngineClient]:
         return {name: state.client for name, state in self.machines.items() if not (name and state.outage)}
@@ -153,18 +153,18 @@ class WindowState(_PerMachineState):
         """The `WindowState` of the machine that runs the dashboard."""
         return self.machines[""]
 
-    def for_entry(self, entry: AgentListEntry | None) -> WindowState:
+    def machine_state_for_entry(self, entry: AgentListEntry | None) -> WindowState:
         """Return the `WindowState` of the machine that a listed agent runs on; for None, the window's main machine."""
         name = entry.machine if entry else self.only_machine
         return self.machines.get(name) or self._removed_machines[name]
 
-    def resolve_key(self, key: str) -> tuple[WindowState | None, str]:
+    def resolve_machine_and_key(self, key: str) -> tuple[WindowState | None, str]:
         """Split an agent list key into its machine's `WindowState` and the key without the machine prefix.
 
         The state is None if that machine has been removed. When called on a remote machine's state, it resolves every
         key to that machine: the key may have come from that machine, which is not trusted to refer to others.
         """
-        machine, own_key = split_key(key)
+        machine, own_key = split_machine_and_key(key)
         if self.machine:
             return self, own_key if machine == self.machine else key
         return self.machines.get(machine), own_key
@@ -173,19 +173,19 @@ class WindowState(_PerMachineState):
         """Return a dialog's title, preceded by the machine's name if this state belongs to a remote machine."""
         return f"On {self.machine}: {title}" if self.machine else title
 
-    def qualify_key(self, key: str) -> str:
+    def prefix_key_with_machine(self, key: str) -> str:
         """Prefix one of this machine's keys with the machine's name, as in the list of all machines' agents.
 
         Keys of the local machine, and keys that already have the prefix, are returned unchanged.
         """
-        return qualify_key(self.machine, self.resolve_key(key)[1]) if self.machine else key
+        return prefix_key_with_machine(self.machine, self.resolve_machine_and_key(key)[1]) if self.machine else key
 
     @property
     def fleet(self) -> Fleet:
         return self.client.fleet
 
     @property
-    def was_clicked(self) -> bool:
+    def was_last_input_a_click(self) -> bool:
         """Whether the latest input was a click rather than a key press."""
         return self.clicked_at == self.typed_at
 
@@ -196,7 +196,7 @@ class WindowState(_PerMachineState):
         """
         return self.outage.since_there if self.outage else self.client.now()
 
-    def clock(self) -> float:
+    def local_machine_time(self) -> float:
         """Return the time on the machine that runs the dashboard."""
         return self.local.client.now()
 
@@ -214,7 +214,9 @@ class WindowState(_PerMachineState):
         parts = [state.overview for state in self.machines.values()]
         previous, combined = self._combined
         if len(previous) != len(parts) or any(map(operator.is_not, previous, parts)):
-            others = ((state.fleet, state.overview, round(self.clock() - state.client.now())) for state in remote)
+            others = (
+                (state.fleet, state.overview, round(self.local_machine_time() - state.client.now())) for state in remote
+            )
             own = Overview({}, 0) if self.only_machine else parts[0]
             self._combined = _, combined = parts, overview.combine_overviews(own, others)
         return combined
@@ -233,7 +235,7 @@ class WindowState(_PerMachineState):
     @property
     def setup_hint_text(self) -> str:
         """The first-start setup hints, joined into one line."""
-        hints = ", ".join(f"{key_for(action)} {purpose}" for action, purpose in self.setup_hints.values())
+        hints = ", ".join(f"{key_label_for(action)} {purpose}" for action, purpose in self.setup_hints.values())
         return hints and f"Press {hints}"
 
     def format_names(self, keys: Iterable[str]) -> str:
@@ -242,7 +244,7 @@ class WindowState(_PerMachineState):
 
     def find_entry(self, key: str | None) -> AgentListEntry | None:
         """Return the list entry with this key or identity, or None if it is gone."""
-        state, own_key = self.resolve_key(key or "")
+        state, own_key = self.resolve_machine_and_key(key or "")
         if state is None or not own_key:
             return None
         entries = state.overview.entries
@@ -253,11 +255,11 @@ class WindowState(_PerMachineState):
 
     def update_marks(self, key: str, **values: object) -> None:
         """Change the user's marks on an agent, such as its pin, and save them unless this window is read-only."""
-        key = self.qualify_key(key)
+        key = self.prefix_key_with_machine(key)
         if entry := self.find_entry(key):
-            fleet = self.for_entry(entry).fleet
+            fleet = self.machine_state_for_entry(entry).fleet
             key = labels.find_marks_key(fleet, entry.agent, self.marks, entry.machine)
-            conversation = qualify_key(entry.machine, rules.outside_conversation_key(fleet, entry.agent))
+            conversation = prefix_key_with_machine(entry.machine, rules.outside_conversation_key(fleet, entry.agent))
             if conversation not in {"", key} and any(values.values()):
                 values[CONVERSATION] = conversation
         self.marks = self.marks.with_values(key, values)
@@ -288,7 +290,7 @@ class WindowState(_PerMachineState):
             self.marks = stored
             self.on_marks()
 
-    async def save_pending(self) -> None:
+    async def save_before_exit(self) -> None:
         """Save pending prompts, drafts and marks before the dashboard exits."""
         await self.prompts.wait_for_pending()
         await self.drafts.save_all()
@@ -297,17 +299,17 @@ class WindowState(_PerMachineState):
 
     def open_draft(self, fresh: Draft) -> Draft:
         """Return the existing draft with the same machine and `slot` as `fresh`; if none, add and return `fresh`."""
-        fresh.slot = qualify_key(self.machine, fresh.slot or "new") if self.machine else fresh.slot
-        return self.drafts.open(fresh)
+        fresh.slot = prefix_key_with_machine(self.machine, fresh.slot or "new") if self.machine else fresh.slot
+        return self.drafts.get_or_add_draft(fresh)
 
     def record_answer(self, key: str) -> None:
         """Record that the user has just answered an agent. Ignored unless the agent is blocked."""
-        state, handle = self.resolve_key(key)
+        state, handle = self.resolve_machine_and_key(key)
         if state and (agent := state.fleet.agents.get(handle)):
             verdict = rules.get_state_with_source(state.fleet, agent, state.now())
             if verdict.state is State.BLOCKED:
                 state.answered[handle] = (verdict, state.now())
-                self.on_answered(state.qualify_key(handle))
+                self.on_answered(state.prefix_key_with_machine(handle))
 
     def answered_at(self, handle: str) -> float | None:
         """Return when the user answered an agent, or None if they have not or the agent's status has changed since."""
@@ -323,7 +325,7 @@ class WindowState(_PerMachineState):
     def show_command_result(self, outcome: CommandOutcome) -> None:
         """Show a command's result as the status message of the open screen."""
         if outcome.sentence:
-            self.last_outcome, self.last_outcome_at = outcome, self.clock()
+            self.last_outcome, self.last_outcome_at = outcome, self.local_machine_time()
             if self.on_outcome is not None:
                 self.on_outcome()
 
@@ -335,7 +337,7 @@ class WindowState(_PerMachineState):
         """Show `success_text` if the outcome is good, and otherwise the outcome's own message."""
         self.show_command_result(CommandOutcome(good=True, sentence=success_text) if outcome.good else outcome)
 
-    async def wait_until_listed(self, row: str) -> bool:
+    async def wait_until_terminal_listed(self, row: str) -> bool:
         """Wait until a newly started agent terminal (row) is in the list, so that the next key press goes to it."""
         return await self.wait_until(lambda: row in self.fleet.rows)
 
@@ -356,12 +358,14 @@ class WindowState(_PerMachineState):
 
         `ignored` is a command result that the calling screen does not want to show.
         """
-        is_recent = self.last_outcome is not None and 0 <= self.clock() - self.last_outcome_at < MESSAGE_SECS
+        is_recent = (
+            self.last_outcome is not None and 0 <= self.local_machine_time() - self.last_outcome_at < MESSAGE_SECS
+        )
         if is_recent and self.last_outcome is not ignored:
             return self.last_outcome
         if self.fleet.faults:
             *others, failure = self.fleet.faults
-            more = f" · {len(others)} more: {key_for('events')} lists them" if others else ""
+            more = f" · {len(others)} more: {key_label_for('events')} lists them" if others else ""
             advice = _SERVICE_ADVICE.get(failure.duty, "")
             return CommandOutcome(
                 good=False, sentence=f"{failure.duty}: {failure.sentence}{f' · {advice}' if advice else ''}{more}"

@@ -64,7 +64,7 @@ class AncestryAnalysis(NamedTuple):
     """The agents below the first capsule, nearest first. A node wrapper and its native child count as one."""
     verdict: CapsuleCheckResult
 
-    def refusal_reason(self, row: str) -> str | None:
+    def identity_refusal_reason(self, row: str) -> str | None:
         """Return why the process may not use an address, or None. `row` is the terminal that it claims, or empty."""
         if self.verdict is CapsuleCheckResult.UNREAD:
             return (
@@ -100,8 +100,8 @@ def analyze_ancestry(walk: AncestorChain, row: str) -> AncestryAnalysis:
         if name == "node":
             if not process.args_complete:
                 return AncestryAnalysis(tuple(agents), CapsuleCheckResult.UNREAD)
-            agent, agent_args = _parse_node_agent(process.args)
-            name = "" if child is not None and _is_native_child(child, agent, agent_args) else agent
+            agent, agent_args = _parse_agent_from_node_args(process.args)
+            name = "" if child is not None and _is_agent_binary_of_node_wrapper(child, agent, agent_args) else agent
         if name in AGENTS:
             if not (
                 agents
@@ -129,7 +129,9 @@ def _is_same_codex_instance(server: AncestorProcess, terminal: AncestorProcess, 
     socket = codex.socket_from_argv(server.args)
     if socket and socket == codex.socket_from_argv(terminal.args):
         return True
-    server_args = _parse_node_agent(server.args)[1] if _program_name(server.args[0]) == "node" else server.args[1:]
+    server_args = (
+        _parse_agent_from_node_args(server.args)[1] if _program_name(server.args[0]) == "node" else server.args[1:]
+    )
     while server_args and server_args[0] in codex.SETTINGS:
         server_args = server_args[2:]
     return is_parent and (server_args[:1] == (codex.SERVER,) or codex.SHARED in server_args)
@@ -140,7 +142,7 @@ def _program_name(path: str) -> str:
     return path.replace("\\", "/").rpartition("/")[2].lower().removeprefix("-").removesuffix(".exe")
 
 
-def _parse_node_agent(args: tuple[str, ...]) -> tuple[str, tuple[str, ...]]:
+def _parse_agent_from_node_args(args: tuple[str, ...]) -> tuple[str, tuple[str, ...]]:
     """Return the agent that a node command line runs (empty if none) and the arguments passed to that agent."""
     for index, argument in enumerate(args[1:], 2):
         path = "/" + argument.replace("\\", "/")
@@ -153,7 +155,7 @@ def _parse_node_agent(args: tuple[str, ...]) -> tuple[str, tuple[str, ...]]:
     return "", ()
 
 
-def _is_native_child(child: AncestorProcess, agent: str, agent_args: tuple[str, ...]) -> bool:
+def _is_agent_binary_of_node_wrapper(child: AncestorProcess, agent: str, agent_args: tuple[str, ...]) -> bool:
     """Return whether `child` is the native agent binary that its node parent launched with the same arguments."""
     return bool(
         child.args_complete and child.args and _program_name(child.args[0]) == agent and child.args[1:] == agent_args
@@ -195,7 +197,7 @@ def read_process_and_ancestors(home: CommHome, pid: int) -> AncestorChain:
     return AncestorChain((process, *ancestors.chain), ancestors.complete)
 
 
-def non_user_reason(home: CommHome, pid: int) -> str:
+def explain_why_process_is_not_user(home: CommHome, pid: int) -> str:
     """Return why the process `pid` may not act as the user; empty if it may.
 
     A process that descends from an agent, or runs in an agent terminal, acts for that session and not for the user.
@@ -210,7 +212,7 @@ def non_user_reason(home: CommHome, pid: int) -> str:
         return "its ancestors cannot be read in full"
     if any(map(_is_capsule, walk.chain)):
         return "it runs in a terminal that sot-tui started"
-    if not all(process.args_complete for process in walk.chain) and processes.has_hidden_ancestor(pid):
+    if not all(process.args_complete for process in walk.chain) and processes.has_uninspectable_ancestor(pid):
         return "its ancestors cannot be read in full"
     # Catches a process that outlived its row, or detached from a capsule that does not adopt orphans.
     variables = processes.read_env_vars(pid, [processes.ROW_VARIABLE])

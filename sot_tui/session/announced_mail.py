@@ -33,7 +33,7 @@ def has_unannounced_mail(home: CommHome, session: str, count: inbox.UnreadCount)
     return bool(count.unread) and not (announced.isdecimal() and count.newest <= int(announced) <= count.total)
 
 
-def count_if_unannounced(home: CommHome, handle: str, session: str) -> inbox.UnreadCount | None:
+def count_inbox_if_mail_unannounced(home: CommHome, handle: str, session: str) -> inbox.UnreadCount | None:
     """Return the inbox's length if it has unannounced mail; None if it has none or the inbox is busy."""
     count = inbox.count_unread(home, handle, wait_s=_WAIT_SECS)
     return count if isinstance(count, inbox.UnreadCount) and has_unannounced_mail(home, session, count) else None
@@ -55,7 +55,7 @@ def claim_mail_notice(home: CommHome, session: str, count: inbox.UnreadCount) ->
         return False
 
 
-def copy_notice_state(home: CommHome, previous_session: str, session: str) -> None:
+def copy_announced_mail_record(home: CommHome, previous_session: str, session: str) -> None:
     """Copy the record of announced mail from a previous session to its successor."""
     if announced := scratch.read(home, notice_file_name(previous_session)):
         scratch.write(home, notice_file_name(session), announced)

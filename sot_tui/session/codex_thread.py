@@ -50,7 +50,7 @@ def apply_thread_identity(
         return
     for name in (*_INHERITED_VARIABLES, catalog.DEFAULT.session_variable):
         environ.pop(name, None)
-    slot = f"{terminal_self_files.threads_folder(environ)}/{thread}.txt"
+    slot = f"{terminal_self_files.codex_thread_self_files_folder(environ)}/{thread}.txt"
     if is_valid_conversation_id(thread) and (
         joins or os.path.exists(slot) or _is_shared_self_file_taken(home, environ)
     ):
@@ -61,19 +61,19 @@ def apply_thread_identity(
 def _is_shared_self_file_taken(home: CommHome, environ: Mapping[str, str]) -> bool:
     """Return whether the shared identity (self) file belongs to another agent, not to a user who joined by hand."""
     project = identity.find_project(home, environ, identity.working_folder())
-    slot = identity.shared_self_file_path(home, environ, names.declared_host(environ, home.procs), project)
+    slot = identity.shared_self_file_path(home, environ, names.get_configured_host_name(environ, home.procs), project)
     handle = identity.read_self_file_handle(home, slot)
-    return names.is_file_safe_handle(handle) and handle_links.is_used_by_other_agent(home, environ, handle)
+    return names.is_file_safe_handle(handle) and handle_links.is_handle_used_by_other_agent(home, environ, handle)
 
 
-def prepare_verb_environment(home: CommHome, environ: MutableMapping[str, str], verb: str) -> None:
+def prepare_subcommand_environment(home: CommHome, environ: MutableMapping[str, str], verb: str) -> None:
     """Set up `environ` for a sot-tui subcommand (verb) that Codex runs."""
     apply_thread_identity(home, environ, environ[codex.TABLE.session_variable], joins=verb in {"join", "session-start"})
     if verb in UNSANDBOXED_VERBS and _has_sandbox_rules(environ):
         environ[NO_PROGRAMS_VARIABLE] = "1"
 
 
-def codex_sandbox_advice(home: CommHome, environ: Mapping[str, str], verb: str) -> list[str]:
+def build_codex_sandbox_advice(home: CommHome, environ: Mapping[str, str], verb: str) -> list[str]:
     """Return advice for stderr if Codex's sandbox is about to block a subcommand that could run outside it."""
     if verb not in UNSANDBOXED_VERBS or os.access(
         home.path if os.path.exists(home.path) else os.path.dirname(home.path), os.W_OK
@@ -85,7 +85,7 @@ def codex_sandbox_advice(home: CommHome, environ: Mapping[str, str], verb: str) 
         else f"ask the user to run `{codex.SANDBOX_STEP}`"
     )
     if verb == "poll" and environ.get("SOT_WORKSPACE_ID") and not _has_sandbox_rules(environ):
-        advice = f"run `{poll_command.absolute_poll_command(environ)}` outside it, alone on its line"
+        advice = f"run `{poll_command.build_absolute_poll_command(environ)}` outside it, alone on its line"
     return [f"sot-tui: {home.path} is read-only here; if the Codex sandbox is the cause, {advice}"]
 
 

@@ -18,9 +18,9 @@ if TYPE_CHECKING:
     from typing import Any
 
     from sot_tui.base.clock import Timestamp
-    from sot_tui.comm.facts import StatusVerb
+    from sot_tui.comm.facts import StatusSubcommand
     from sot_tui.comm.home import CommHome
-    from sot_tui.comm.registry_lock import RegistryTimeout
+    from sot_tui.comm.registry_lock import RegistryLockTimeout
     from sot_tui.session.identity import SessionIdentity
 
     EntryEditor = Callable[[dict[str, Any], Timestamp], dict[str, Any] | None]
@@ -40,7 +40,7 @@ class UpdateDiscarded(NamedTuple):
 class StatusUpdate(NamedTuple):
     """One change to a session's status: its kind (verb), its text and, for a prompt, who started the turn."""
 
-    verb: StatusVerb
+    verb: StatusSubcommand
     text: str | None = None
     origin: str = ""
 
@@ -55,7 +55,7 @@ def get_own_entry(context: SessionIdentity) -> dict[str, Any] | None:
 
 
 def apply_status_updates(
-    home: CommHome, handle: str, row: str | None, updates: Sequence[StatusUpdate], wait: RegistryTimeout
+    home: CommHome, handle: str, row: str | None, updates: Sequence[StatusUpdate], wait: RegistryLockTimeout
 ) -> EntryUpdated | UpdateDiscarded | RegistryWriteFailed:
     """Apply status updates to the registry entry of `handle` in a single write.
 
@@ -65,14 +65,14 @@ def apply_status_updates(
 
     def edit(entry: dict[str, Any], now: Timestamp) -> dict[str, Any]:
         for verb, text, origin in updates:
-            entry = facts.apply_status(entry, verb, text, origin, now)
+            entry = facts.apply_status_to_registry_entry(entry, verb, text, origin, now)
         return entry
 
-    return edit_entry(home, handle, row, edit, wait)
+    return edit_registry_entry(home, handle, row, edit, wait)
 
 
-def edit_entry(
-    home: CommHome, handle: str, row: str | None, edit: EntryEditor, wait: RegistryTimeout
+def edit_registry_entry(
+    home: CommHome, handle: str, row: str | None, edit: EntryEditor, wait: RegistryLockTimeout
 ) -> EntryUpdated | UpdateDiscarded | RegistryWriteFailed:
     """Edit the registry entry of the address `handle` under the lock. For `row`, see `apply_status_updates`."""
     discarded = ""
@@ -94,7 +94,7 @@ def edit_entry(
         snapshot.agents[handle] = updated
         return True
 
-    written = registry.update(home, change, wait)
+    written = registry.update_registry(home, change, wait)
     if isinstance(written, RegistryWriteFailed):
         return written
     return UpdateDiscarded(discarded) if discarded else EntryUpdated()

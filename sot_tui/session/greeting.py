@@ -8,8 +8,8 @@ that an ordinary session never gets an address that it did not ask for.
 from __future__ import annotations
 
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.comm.facts import StatusVerb
-from sot_tui.comm.registry_lock import RegistryTimeout
+from sot_tui.comm.facts import StatusSubcommand
+from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.session import entry_updates, identity, joining, scratch, start as session_start, turns
 from sot_tui.session.entry_updates import StatusUpdate
 
@@ -54,7 +54,7 @@ def join_and_greet(home: CommHome, context: SessionIdentity, environ: Mapping[st
     if not joined:
         return ""
     entry_updates.apply_status_updates(
-        home, context.name, context.row, [StatusUpdate(StatusVerb.JOIN)], RegistryTimeout.RULED
+        home, context.name, context.row, [StatusUpdate(StatusSubcommand.JOIN)], RegistryLockTimeout.RULED
     )
     return _format_greeting(context, context.name)
 
@@ -65,7 +65,7 @@ def _start_session_with_retries(
     """Start the session. While the registry is locked, retry as long as another full lock timeout fits in the time."""
     # Written first, because the agent may kill this hook while it waits.
     scratch.write(home, scratch.pending_join_marker_name(context.row), environ.get("SOT_COMM_NAME", ""))
-    last_attempt_at = home.clock.monotonic() + START_SECS - RegistryTimeout.RULED.seconds
+    last_attempt_at = home.clock.monotonic() + START_SECS - RegistryLockTimeout.RULED.seconds
     started = session_start.start_session(home, environ, cwd)
     for _ in range(_MAX_JOIN_ATTEMPTS - 1):
         if not started.locked_out or home.clock.monotonic() > last_attempt_at:
@@ -85,7 +85,9 @@ def retry_pending_join(home: CommHome, environ: Mapping[str, str], cwd: str, row
     if entry_updates.get_own_entry(context) is not None:  # joining again would erase the facts of the current turn
         scratch.remove(home, scratch.pending_join_marker_name(row))
         return ()
-    request = joining.JoinRequest(scratch.read(home, scratch.pending_join_marker_name(row)), wait=RegistryTimeout.TOUCH)
+    request = joining.JoinRequest(
+        scratch.read(home, scratch.pending_join_marker_name(row)), wait=RegistryLockTimeout.TOUCH
+    )
     return joining.join(home, environ, cwd, request).notes
 
 

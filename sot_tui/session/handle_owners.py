@@ -34,22 +34,24 @@ class AddressOwnership:
         self._home, self._environ, self.project = home, environ, project
         claims = (
             self_files.parse_self_file(data)
-            for path, data in _read_matching_files(home, home.self_folder, ".txt")
+            for path, data in _read_matching_files(home, home.identity_folder, ".txt")
             if path != own_slot
         )
         self._self_file_claims = [(claim.handle, claim.root) for claim in claims if claim.root.startswith("/")]
         self._row_claims = list(_read_row_handles(home, environ))
         self._inbox_names: list[str] = []
         with suppress(OSError):
-            self._inbox_names = [name.removesuffix(".jsonl") for name in home.disk.listdir(home.inboxes)]
+            self._inbox_names = [name.removesuffix(".jsonl") for name in home.disk.listdir(home.inbox_folder)]
 
-    def other_owning_project(self, snapshot: Registry, handle: str) -> str:
+    def find_other_owning_project(self, snapshot: Registry, handle: str) -> str:
         """Return the root of another project that owns `handle`; empty if there is none."""
-        if other := self.find_inbox_sharer(snapshot, handle):
-            return next(iter(self._owner_roots(snapshot, other)), UNKNOWN_PROJECT)
-        return next((root for root in self._owner_roots(snapshot, handle) if root != self.project.root), "")
+        if other := self.find_handle_sharing_inbox(snapshot, handle):
+            return next(iter(self._list_owning_project_roots(snapshot, other)), UNKNOWN_PROJECT)
+        return next(
+            (root for root in self._list_owning_project_roots(snapshot, handle) if root != self.project.root), ""
+        )
 
-    def find_inbox_sharer(self, snapshot: Registry, handle: str) -> str | None:
+    def find_handle_sharing_inbox(self, snapshot: Registry, handle: str) -> str | None:
         """Return an address in use whose inbox file a new `handle` would share, or None if there is none.
 
         That happens on a case-insensitive disk, if the two differ only in letter case. An address is in use if it is
@@ -62,8 +64,9 @@ class AddressOwnership:
         return next(
             (
                 other
-                for other in letter_case.find_inbox_sharers(self._home, handle, known)
-                if other in snapshot.agents or set(self._owner_roots(snapshot, other)) - {self.project.root}
+                for other in letter_case.find_handles_sharing_inbox(self._home, handle, known)
+                if other in snapshot.agents
+                or set(self._list_owning_project_roots(snapshot, other)) - {self.project.root}
             ),
             None,
         )
@@ -76,7 +79,7 @@ class AddressOwnership:
         derived = [names.derive_handle(self.project.folder, raw_host, tier) for tier in names.TIERS]
 
         def is_new(handle: str) -> bool:
-            return self_files.last_owner_root(self._home, self._environ, snapshot, handle) != self.project.root
+            return self_files.find_last_owning_project(self._home, self._environ, snapshot, handle) != self.project.root
 
         return sorted(derived, key=is_new)
 
@@ -86,16 +89,16 @@ class AddressOwnership:
             (
                 tier
                 for tier in self.candidate_handles(snapshot, raw_host)
-                if tier not in exclude and not self.other_owning_project(snapshot, tier)
+                if tier not in exclude and not self.find_other_owning_project(snapshot, tier)
             ),
             "",
         )
 
-    def _owner_roots(self, snapshot: Registry, handle: str) -> list[str]:
+    def _list_owning_project_roots(self, snapshot: Registry, handle: str) -> list[str]:
         if (entry := snapshot.entry(handle)) is not None:
             return [get_str(entry, "root") or UNKNOWN_PROJECT]
         roots = [root for name, root in self._row_claims if name == handle]
-        last_owner = self_files.last_owner_root(self._home, self._environ, snapshot, handle)
+        last_owner = self_files.find_last_owning_project(self._home, self._environ, snapshot, handle)
         if last_owner != self.project.root:  # otherwise, other projects' self files predate this project's join
             roots += [root for name, root in self._self_file_claims if name == handle]
         return [*roots, last_owner] if last_owner and has_mail(self._home, handle) else roots
@@ -104,14 +107,14 @@ class AddressOwnership:
 def has_mail(home: CommHome, handle: str) -> bool:
     """Return whether an address's inbox is non-empty, or cannot be checked."""
     try:
-        return home.disk.stat(home.inbox(handle)).st_size > 0
+        return home.disk.stat(home.inbox_path(handle)).st_size > 0
     except OSError as error:
         return not isinstance(error, FileNotFoundError)
 
 
 def _read_row_handles(home: CommHome, environ: Mapping[str, str]) -> Iterator[tuple[str, str]]:
     """Yield (address, project root) from the config file of each agent terminal, running or ended. Needs no daemon."""
-    folder = f"{paths.config_folder(environ)}/workspaces-{names.declared_host(environ, home.procs)}"
+    folder = f"{paths.config_folder(environ)}/workspaces-{names.get_configured_host_name(environ, home.procs)}"
     for _, data in _read_matching_files(home, folder, ".toml"):
         with suppress(ValueError):
             row_config = config.parse_toml(text_encoding.decode_text(data))

@@ -25,7 +25,7 @@ def resolve_handle_spelling(home: CommHome, snapshot: Registry | RegistryReadFai
     if not isinstance(snapshot, Registry) or name in snapshot.agents:
         return name
     try:  # compare with the folder listing, because some file systems ignore case
-        was_used = os.path.basename(home.inbox(name)) in home.disk.listdir(home.inboxes)
+        was_used = os.path.basename(home.inbox_path(name)) in home.disk.listdir(home.inbox_folder)
     except OSError as error:
         was_used = not isinstance(error, FileNotFoundError)
     return name if was_used else user_input.parse_handle(text, snapshot.agents)

@@ -22,7 +22,12 @@ from sot_tui.comm import names, registry
 from sot_tui.comm.home import ensure_comm_home
 from sot_tui.comm.registry import Registry, RegistryReadFailed
 from sot_tui.session import ancestry, terminal_self_files
-from sot_tui.session.self_files import MAX_SELF_FILE_BYTES, is_damaged, last_owner_root, parse_self_file
+from sot_tui.session.self_files import (
+    MAX_SELF_FILE_BYTES,
+    find_last_owning_project,
+    is_self_file_damaged,
+    parse_self_file,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -135,8 +140,8 @@ def resolve_identity(
     Raises UnreadableError if the message folder cannot be created or the identity file cannot be read, UsageError for
     an invalid environment variable, and RefusedError if the machine has no name.
     """
-    host = names.declared_host(environ, home.procs)
-    raw_host = names.raw_host_name(environ, home.procs)
+    host = names.get_configured_host_name(environ, home.procs)
+    raw_host = names.get_case_preserved_host_name(environ, home.procs)
     project = pin.project if pin else find_project(home, environ, cwd)
     slot = (
         SelfFile(pin.self_file, "", shared=False, pinned=True)
@@ -145,7 +150,7 @@ def resolve_identity(
     )
     context = SessionIdentity(host, raw_host, environ.get("SOT_WORKSPACE_ID", ""), slot.row, project, slot)
     analysis = ancestry.analyze_ancestry(ancestry.read_ancestors(home, home.procs.pid()), slot.row)
-    if refusal := analysis.refusal_reason(slot.row):
+    if refusal := analysis.identity_refusal_reason(slot.row):
         return context._replace(refusal=refusal)
     try:
         ensure_comm_home(home)
@@ -206,7 +211,7 @@ def send_refusal_reason(context: SessionIdentity) -> str | None:
 
 def write_self_file(home: CommHome, path: str, handle: str, project: Project) -> None:
     """Atomically write a session's identity (self) file with its three lines: handle, repo and root."""
-    temp_path = f"{path}.tmp.{home.procs.pid()}.{home.procs.next_serial()}"
+    temp_path = f"{path}.tmp.{home.procs.pid()}.{home.procs.next_temp_file_number()}"
     home.disk.replace(temp_path, path, f"{handle}\nrepo={project.repo}\nroot={project.root}\n".encode())
 
 
@@ -227,7 +232,7 @@ def find_project(home: CommHome, environ: Mapping[str, str], cwd: str) -> Projec
     The work tree is found by searching upwards for `.git` within one file system, without running git. Outside a work
     tree the name comes from `$PWD`, so a symlink keeps its own name. The root and handle use the real path.
     """
-    real = real_paths.resolve_as_stored(cwd)
+    real = real_paths.realpath_with_on_disk_case(cwd)
     top = _find_work_tree(home, real)
     if top is not None:
         return make_project(top)
@@ -300,7 +305,7 @@ def _locate_self_file(home: CommHome, environ: Mapping[str, str], cwd: str, host
     if row and not names.is_file_safe_handle(row):
         raise UsageError(f"SOT_WORKSPACE_ID={row!r} is no row id")
     if row:
-        return SelfFile(f"{home.self_folder}/{host}__{row}.txt", row, shared=False, pinned=False)
+        return SelfFile(f"{home.identity_folder}/{host}__{row}.txt", row, shared=False, pinned=False)
     terminal_file = terminal_self_files.find_private_self_file(home, environ, host, project.root)
     return SelfFile(
         terminal_file or shared_self_file_path(home, environ, host, project),
@@ -315,7 +320,7 @@ def shared_self_file_path(home: CommHome, environ: Mapping[str, str], host: str,
 
     If another project has taken that file over, return the path of this project's private identity file instead.
     """
-    shared = f"{home.self_folder}/{host}__{NO_ROW}.txt"
+    shared = f"{home.identity_folder}/{host}__{NO_ROW}.txt"
     project_file = terminal_self_files.project_self_file(home, environ, host, project.root)
     is_displaced = (
         os.path.exists(project_file) and parse_self_file(_read_self_file(home, shared) or b"").root != project.root
@@ -343,12 +348,12 @@ def _load_self_file(home: CommHome, slot: SelfFile, raw_host: str, project: Proj
     """
     data = _read_self_file(home, slot.path)
     if data is not None:
-        return _with_self_file_contents(slot, data)
-    legacy_path = f"{home.self_folder}/{raw_host}__{slot.row or NO_ROW}.txt"
+        return _populate_self_file_from_bytes(slot, data)
+    legacy_path = f"{home.identity_folder}/{raw_host}__{slot.row or NO_ROW}.txt"
     if slot.pinned or legacy_path == slot.path or "/" in raw_host:
         return slot
     data = _read_self_file(home, legacy_path)
-    if data is None or (parsed := _with_self_file_contents(slot, data)).root != project.root:
+    if data is None or (parsed := _populate_self_file_from_bytes(slot, data)).root != project.root:
         return slot
     return parsed._replace(legacy_path=legacy_path)
 
@@ -369,11 +374,11 @@ def _read_self_file(home: CommHome, path: str) -> bytes | None:
 def read_self_file_handle(home: CommHome, path: str) -> str:
     """Return the address stored in an identity (self) file; empty if there is none. Raises UnreadableError."""
     data = _read_self_file(home, path) or b""
-    return "" if is_damaged(data) else parse_self_file(data).handle
+    return "" if is_self_file_damaged(data) else parse_self_file(data).handle
 
 
-def _with_self_file_contents(slot: SelfFile, data: bytes) -> SelfFile:
-    if is_damaged(data):
+def _populate_self_file_from_bytes(slot: SelfFile, data: bytes) -> SelfFile:
+    if is_self_file_damaged(data):
         return slot._replace(present=True, damaged=True)
     claim = parse_self_file(data)
     return slot._replace(present=True, handle=claim.handle, repo=claim.repo, root=claim.root)
@@ -393,14 +398,14 @@ def _resolve_handle(
         return context
     if not names.is_file_safe_handle(slot.handle):
         return _add_stderr_note(context, f"self-file {slot.path} names no valid handle — discarding")
-    context = context._replace(registry_snapshot=registry.read(home))
+    context = context._replace(registry_snapshot=registry.read_registry(home))
     reason = _project_mismatch_reason(slot, context.project, context.registry_snapshot)
     if reason:
         return _add_stderr_note(context, reason)
     owner = (
         ""
         if isinstance(context.registry_snapshot, RegistryReadFailed)
-        else last_owner_root(home, environ, context.registry_snapshot, slot.handle)
+        else find_last_owning_project(home, environ, context.registry_snapshot, slot.handle)
     )
     is_lost = owner not in {"", context.project.root}
     if not slot.root and not is_lost:

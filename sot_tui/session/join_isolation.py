@@ -28,7 +28,7 @@ _MAX_SESSIONS = 100
 
 
 @contextmanager
-def join_environment(
+def prepare_join_environment(
     home: CommHome, environ: Mapping[str, str], cwd: str, name: str = ""
 ) -> Iterator[Mapping[str, str]]:
     """Yield the environment variables to register with, which may select an identity file and an address.
@@ -42,12 +42,14 @@ def join_environment(
         with suppress(OSError, SotError):
             if _uses_default_self_file(environ) and _join_needs_isolation(home, environ, cwd):
                 stack.enter_context(
-                    terminal_self_files.join_lock(home, environ, names.declared_host(environ, home.procs))
+                    terminal_self_files.hold_join_lock(
+                        home, environ, names.get_configured_host_name(environ, home.procs)
+                    )
                 )
                 context = identity.resolve_identity(home, environ, cwd)
                 prepared = _isolate_identity(home, environ, context, name or environ.get("SOT_COMM_NAME", ""))
         yield prepared
-        if context and _is_attached_to_terminal() and not terminal_self_files.is_under_agent(home, environ):
+        if context and _is_attached_to_terminal() and not terminal_self_files.has_agent_ancestor(home, environ):
             with suppress(OSError, SotError):
                 if handle := identity.resolve_identity(home, prepared, cwd).name:
                     terminal_self_files.record_terminal_join(home, environ, context.host, handle)
@@ -61,9 +63,9 @@ def is_using_other_agents_handle(home: CommHome, environ: Mapping[str, str], con
     is_other_agents = (
         bool(context.name)
         and context.self_file.shared
-        and handle_links.is_used_by_other_agent(home, environ, context.name)
+        and handle_links.is_handle_used_by_other_agent(home, environ, context.name)
     )
-    return is_other_agents and terminal_self_files.is_under_agent(home, environ)
+    return is_other_agents and terminal_self_files.has_agent_ancestor(home, environ)
 
 
 def find_free_handle(home: CommHome, environ: Mapping[str, str], context: SessionIdentity) -> str:
@@ -71,17 +73,20 @@ def find_free_handle(home: CommHome, environ: Mapping[str, str], context: Sessio
 
     It is never one that an agent terminal (row) would get by default.
     """
-    snapshot = registry.read(home)
+    snapshot = registry.read_registry(home)
     if not isinstance(snapshot, registry.Registry):
         return ""
     owners = AddressOwnership(home, environ, context.project, context.self_file.path)
-    project, host = names.sanitize_name(context.project.repo, names.BASE_LIMIT), names.host_suffix(context.handle_host)
+    project, host = (
+        names.sanitize_name(context.project.repo, names.BASE_LIMIT),
+        names.build_handle_host_suffix(context.handle_host),
+    )
     numbered = (f"{project}-term{number if number > 1 else ''}-{host}" for number in range(1, _MAX_SESSIONS + 1))
     for name in filter(names.is_file_safe_handle, (environ.get("SOT_COMM_NAME", ""), *numbered)):
         is_row_handle = bool((snapshot.entry(name) or {}).get("workspace_id"))
         if (
             not is_row_handle
-            and not owners.other_owning_project(snapshot, name)
+            and not owners.find_other_owning_project(snapshot, name)
             and not _is_handle_in_use(home, environ, context, name)
         ):
             return name
@@ -92,7 +97,7 @@ def _uses_default_self_file(environ: Mapping[str, str]) -> bool:
     """Return whether the identity (self) file is the default one, not set by the user or an agent terminal (row)."""
     pinned = environ.get("SOT_COMM_SELF_FILE", "")
     if pinned:
-        return os.path.dirname(pinned) == terminal_self_files.threads_folder(environ)
+        return os.path.dirname(pinned) == terminal_self_files.codex_thread_self_files_folder(environ)
     return not environ.get("SOT_WORKSPACE_ID")
 
 
@@ -109,7 +114,7 @@ def _join_needs_isolation(home: CommHome, environ: Mapping[str, str], cwd: str) 
     context = identity.resolve_identity(home, environ, cwd)
     if context.refusal:
         return False
-    if _is_attached_to_terminal() or terminal_self_files.is_under_agent(home, environ):
+    if _is_attached_to_terminal() or terminal_self_files.has_agent_ancestor(home, environ):
         return True
     return _is_handle_in_use(home, environ, context, context.self_file.handle)
 
@@ -117,7 +122,7 @@ def _join_needs_isolation(home: CommHome, environ: Mapping[str, str], cwd: str) 
 def _isolate_identity(
     home: CommHome, environ: Mapping[str, str], context: SessionIdentity, name: str
 ) -> Mapping[str, str]:
-    slot, snapshot = context.self_file, registry.read(home)
+    slot, snapshot = context.self_file, registry.read_registry(home)
     if not isinstance(snapshot, registry.Registry):
         return environ
     if slot.shared and slot.root and slot.belongs_to_other_project(context.project):
@@ -138,10 +143,10 @@ def _isolate_identity(
 
 def _is_handle_in_use(home: CommHome, environ: Mapping[str, str], context: SessionIdentity, handle: str) -> bool:
     """Return whether an address (handle) belongs to another running agent, or to another open terminal."""
-    if not names.is_file_safe_handle(handle) or handle_links.is_used_by_this_session(home, environ, handle):
+    if not names.is_file_safe_handle(handle) or handle_links.is_handle_used_by_this_session(home, environ, handle):
         return False
-    if handle_links.is_used_by_other_agent(home, environ, handle) or handle_links.is_used_by_other_thread(
+    if handle_links.is_handle_used_by_other_agent(
         home, environ, handle
-    ):
+    ) or handle_links.is_handle_used_by_other_codex_thread(home, environ, handle):
         return True
     return terminal_self_files.is_joined_in_other_terminal(home, environ, context.host, handle)

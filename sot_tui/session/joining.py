@@ -16,10 +16,10 @@ from sot_tui.base.clock import format_timestamp, parse_timestamp
 from sot_tui.base.errors import ExitCode, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import facts, letter_case, names, registry
-from sot_tui.comm.facts import StatusVerb
+from sot_tui.comm.facts import StatusSubcommand
 from sot_tui.comm.home import PROTOCOL_VERSION
 from sot_tui.comm.registry import Registry, RegistryWriteFailed
-from sot_tui.comm.registry_lock import RegistryTimeout
+from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.session import handle_spelling, identity, operators, row_claims, scratch, self_files, turns
 from sot_tui.session.handle_owners import UNKNOWN_PROJECT, AddressOwnership
 from sot_tui.session.identity import SessionIdentity, TerminalMembership
@@ -40,7 +40,7 @@ class JoinRequest(NamedTuple):
     expertise: Sequence[str] = ()
     repin: bool = False
     """Whether to overwrite a self file that another project has claimed."""
-    wait: RegistryTimeout = RegistryTimeout.RULED
+    wait: RegistryLockTimeout = RegistryLockTimeout.RULED
     interactive: bool = False
     """Whether a user is reading the output. Programs get only the protocol's lines, without advice (decision 0040)."""
 
@@ -100,7 +100,7 @@ def join(
     )
     request, context = request._replace(name=name), context._replace(notes=(*warnings, *context.notes))
     if reason := context.refusal or (
-        not pin and operators.operator_refusal_reason(home, request.name or context.name, home.procs.pid())
+        not pin and operators.explain_operator_handle_refusal(home, request.name or context.name, home.procs.pid())
     ):
         return JoinFailure((f"comm-join.sh: REFUSING to bind: {reason}",), ExitCode.FAILED)
     if context.row.endswith(SIDE_SHELL_SUFFIX):
@@ -142,17 +142,19 @@ def _register_handle(
         entry = _build_registry_entry(context, request, format_timestamp(home.clock.now()))
         turn = turns.get_running_turn(home, context.self_file, scratch.session_key(environ))
         if turn:  # the turn's prompt was not recorded, or only in the entry that this join replaces
-            entry = facts.apply_status(entry, StatusVerb.PROMPT, None, turn.origin, entry["joined"])
+            entry = facts.apply_status_to_registry_entry(
+                entry, StatusSubcommand.PROMPT, None, turn.origin, entry["joined"]
+            )
         snapshot.agents[choice.handle] = entry
         return True
 
-    if not request.name and not context.name and isinstance(registry.read(home), registry.RegistryReadFailed):
+    if not request.name and not context.name and isinstance(registry.read_registry(home), registry.RegistryReadFailed):
         line = "comm: the registry could not be read, so no handle was derived; nothing was written"
         return JoinFailure((*earlier_notes, line), ExitCode.FAILED)
     if not context.row:  # query the daemon first, so that the registry lock is not held while waiting for it
         clearance = row_claims.ask_daemon_about_handles(home, environ, context, _candidate_handles(context, request))
         earlier_notes = (*earlier_notes, *clearance.notes)
-    written = registry.update(home, take, request.wait)
+    written = registry.update_registry(home, take, request.wait)
     if isinstance(written, RegistryWriteFailed):
         return JoinFailure((*earlier_notes, written.message), ExitCode.FAILED, written.is_lock_failure)
     notes = (*earlier_notes, *choice.notes)
@@ -181,7 +183,7 @@ def _find_displaced_handle(
     home: CommHome, environ: Mapping[str, str], joined: JoinSuccess, snapshot: Registry, *, watched: bool
 ) -> str:
     """Return the address that a session in another plain terminal loses to this registration; empty if none."""
-    if handle_links.is_used_by_other_agent(home, environ, joined.handle):
+    if handle_links.is_handle_used_by_other_agent(home, environ, joined.handle):
         return joined.handle
     slot = joined.context.self_file
     entry = snapshot.entry(slot.handle) if slot.shared and names.is_file_safe_handle(slot.handle) else None
@@ -192,12 +194,12 @@ def _find_displaced_handle(
             parse_timestamp(entry.get("joined")) or 0
         ):
             return ""  # that session followed the advice and has its own self file
-    return slot.handle if watched or handle_links.is_used_by_other_agent(home, environ, slot.handle) else ""
+    return slot.handle if watched or handle_links.is_handle_used_by_other_agent(home, environ, slot.handle) else ""
 
 
 def _private_self_file_path(home: CommHome, handle: str) -> str:
     # Hashed, because `__` in a self file's name would imply a row.
-    return f"{home.self_folder}/own-{names.short_name_hash(handle)}.txt"
+    return f"{home.identity_folder}/own-{names.short_name_hash(handle)}.txt"
 
 
 def _format_lost_handle_warning(home: CommHome, displaced: str, suggested: str) -> tuple[str, ...]:
@@ -247,13 +249,13 @@ def _candidate_handles(context: SessionIdentity, request: JoinRequest) -> Iterat
     if request.name:
         yield request.name
         return
-    if previous := _self_file_handle(context):
+    if previous := _get_handle_from_self_file(context):
         yield previous
     for tier in names.TIERS:
         yield names.derive_handle(context.project.folder, context.handle_host, tier)
 
 
-def _self_file_handle(context: SessionIdentity) -> str:
+def _get_handle_from_self_file(context: SessionIdentity) -> str:
     """Return the address in this project's identity (self) file, even if another terminal or project now holds it."""
     return context.name or (context.self_file.handle if context.held_by_row or context.taken_by_project else "")
 
@@ -271,16 +273,16 @@ def _choose_handle(state: _HandleChoiceInputs, context: SessionIdentity, request
     """Choose the address to register: the requested one, the session's stored one, or a default one."""
     snapshot, _, clearance, _ = state
     if request.name:
-        if other := state.owners.find_inbox_sharer(snapshot, request.name):
+        if other := state.owners.find_handle_sharing_inbox(snapshot, request.name):
             reason = letter_case.format_shared_inbox_error(request.name, other)
             return _HandleChoice("", (f"comm-join.sh: REFUSING to join: {reason}; choose another name",))
         row = _find_terminal_holding_address(snapshot, request.name, context, clearance)
         return (
             _HandleChoice("", (_format_address_in_use_error(request.name, row),))
             if row
-            else _HandleChoice(request.name, _handle_takeover_warning(state, request.name))
+            else _HandleChoice(request.name, _format_takeover_warning(state, request.name))
         )
-    previous = _self_file_handle(context)
+    previous = _get_handle_from_self_file(context)
     if not previous:
         return _choose_derived_handle(state, context)
     # A handle known only from the self file is not pinned, so it is skipped like a derived one (HLD-11).
@@ -290,8 +292,8 @@ def _choose_handle(state: _HandleChoiceInputs, context: SessionIdentity, request
         )
     elif (
         _belongs_to_other_project(snapshot, previous, context)
-        or (context.taken_by_project and state.owners.other_owning_project(snapshot, previous))
-        or state.owners.find_inbox_sharer(snapshot, previous)
+        or (context.taken_by_project and state.owners.find_other_owning_project(snapshot, previous))
+        or state.owners.find_handle_sharing_inbox(snapshot, previous)
     ):
         skip = _describe_handle_collision(state, previous)
     else:
@@ -300,10 +302,12 @@ def _choose_handle(state: _HandleChoiceInputs, context: SessionIdentity, request
     return skip.to_choice(derived.handle) if derived.handle else derived
 
 
-def _handle_takeover_warning(state: _HandleChoiceInputs, handle: str) -> tuple[str, ...]:
+def _format_takeover_warning(state: _HandleChoiceInputs, handle: str) -> tuple[str, ...]:
     """Return a warning if an explicitly requested handle is taken over from another project (NAM-10)."""
-    other = state.owners.other_owning_project(state.snapshot, handle)
-    if not other or (other == UNKNOWN_PROJECT and not registry.is_live(state.snapshot.entry(handle), state.now)):
+    other = state.owners.find_other_owning_project(state.snapshot, handle)
+    if not other or (
+        other == UNKNOWN_PROJECT and not registry.is_entry_recently_seen(state.snapshot.entry(handle), state.now)
+    ):
         return ()
     return (f"comm-join.sh: WARNING — @{handle} was held by {other}; from now on its mail is read here, and not there",)
 
@@ -320,7 +324,7 @@ def _choose_derived_handle(state: _HandleChoiceInputs, context: SessionIdentity)
         row = _find_terminal_holding_address(state.snapshot, handle, context, state.clearance)
         if row:
             first_skip = first_skip or _SkippedAddressNote(f"comm: @{handle} is held by a row; {_FROM_OUTSIDE}")
-        elif state.owners.other_owning_project(state.snapshot, handle):
+        elif state.owners.find_other_owning_project(state.snapshot, handle):
             first_skip = first_skip or _describe_handle_collision(state, handle)
         else:
             return first_skip.to_choice(handle) if first_skip else _HandleChoice(handle)
@@ -352,8 +356,8 @@ class _SkippedAddressNote(NamedTuple):
 
 
 def _describe_handle_collision(state: _HandleChoiceInputs, handle: str) -> _SkippedAddressNote:
-    holder = state.owners.other_owning_project(state.snapshot, handle)
-    live = handle if registry.is_live(state.snapshot.entry(handle), state.now) else ""
+    holder = state.owners.find_other_owning_project(state.snapshot, handle)
+    live = handle if registry.is_entry_recently_seen(state.snapshot.entry(handle), state.now) else ""
     return _SkippedAddressNote(f"comm: '@{handle}' is already held by {holder} — joining as '@", "' instead", live)
 
 
@@ -407,7 +411,7 @@ def _create_inbox_and_self_file(
     home: CommHome, context: SessionIdentity, handle: str, snapshot: Registry, notes: tuple[str, ...]
 ) -> JoinSuccess | JoinFailure:
     """Create the inbox and identity (self) file for an address that has just been registered."""
-    slot, inbox = context.self_file, home.inbox(handle)
+    slot, inbox = context.self_file, home.inbox_path(handle)
     try:
         home.disk.close(home.disk.open(inbox, os.O_WRONLY | os.O_CREAT | os.O_APPEND))
         identity.write_self_file(home, slot.path, handle, context.project)
@@ -474,7 +478,7 @@ def leave(home: CommHome, context: SessionIdentity) -> LeaveSuccess | LeaveFailu
             return False
         return snapshot.agents.pop(context.name, None) is not None
 
-    written = registry.update(home, drop, RegistryTimeout.RULED)
+    written = registry.update_registry(home, drop, RegistryLockTimeout.RULED)
     if isinstance(written, RegistryWriteFailed):
         return LeaveFailure(written.message)
     try:
@@ -503,15 +507,15 @@ def remove_entry(
         existed = handle in snapshot.agents
         return not row and snapshot.agents.pop(handle, None) is not None
 
-    snapshot = registry.read(home)
+    snapshot = registry.read_registry(home)
     if isinstance(snapshot, registry.RegistryReadFailed):
         return LeaveFailure(_NOTHING_REMOVED)
-    if reason := operators.operator_refusal_reason(home, handle, home.procs.pid()):
+    if reason := operators.explain_operator_handle_refusal(home, handle, home.procs.pid()):
         return LeaveFailure(f"comm-leave.sh: REFUSING: {reason}")
     _record_handle_owner(home, environ, snapshot, handle)
     if identity.find_terminal_membership(snapshot, handle, context.row)[0] is TerminalMembership.OTHER:
         clearance = row_claims.ask_daemon_about_handles(home, environ, context, (handle,))
-    written = registry.update(home, drop, RegistryTimeout.RULED)
+    written = registry.update_registry(home, drop, RegistryLockTimeout.RULED)
     if isinstance(written, RegistryWriteFailed):
         return LeaveFailure(written.message, clearance.notes)
     if row:

@@ -24,11 +24,11 @@ def is_operator_handle(home: CommHome, handle: str) -> bool:
     try:
         slots = [
             name
-            for name in home.disk.listdir(home.self_folder)
+            for name in home.disk.listdir(home.identity_folder)
             if name.startswith(PREFIX) and name.endswith(".txt") and "__" not in name
         ]
         claims = [
-            parse_self_file(read_first_bytes(home.disk, f"{home.self_folder}/{name}", MAX_SELF_FILE_BYTES))
+            parse_self_file(read_first_bytes(home.disk, f"{home.identity_folder}/{name}", MAX_SELF_FILE_BYTES))
             for name in slots
         ]
     except FileNotFoundError:
@@ -40,12 +40,12 @@ def is_operator_handle(home: CommHome, handle: str) -> bool:
     return any(claim.handle.lower() == handle.lower() for claim in claims)
 
 
-def operator_refusal_reason(home: CommHome, handle: str, pid: int) -> str:
+def explain_operator_handle_refusal(home: CommHome, handle: str, pid: int) -> str:
     """Return why process `pid` may not use a human user's address.
 
     The result is empty if it may, or if the address does not belong to a human user.
     """
-    reason = ancestry.non_user_reason(home, pid) if handle and is_operator_handle(home, handle) else ""
+    reason = ancestry.explain_why_process_is_not_user(home, pid) if handle and is_operator_handle(home, handle) else ""
     return (
         reason
         and f"@{handle} is a person's handle, and not for this process: {reason}; nothing was read, sent or stamped"

@@ -29,7 +29,7 @@ def is_run_by_agent(home: CommHome, environ: Mapping[str, str]) -> bool:
     return False
 
 
-def next_poll_page(
+def build_next_poll_page(
     home: CommHome, environ: Mapping[str, str], handle: str, start: int, entries: Sequence[bytes], page_size: int
 ) -> MessageOutputPage:
     """Return the next page of `entries`, which begin at inbox line `start`.
@@ -38,7 +38,7 @@ def next_poll_page(
     """
     position, _, offset = scratch.read(home, _position_file_name(handle)).rpartition(" ")
     is_continuation = (
-        position == _read_position_key(environ, start, entries[0]) and offset.isascii() and offset.isdecimal()
+        position == _make_read_position_key(environ, start, entries[0]) and offset.isascii() and offset.isdecimal()
     )
     return poll_pages.build_next_page(
         entries, int(offset[:12]) if is_continuation and int(offset[:12]) < len(entries[0]) else 0, page_size
@@ -62,7 +62,7 @@ def save_read_position(
     if not page.offset:
         scratch.remove(home, _position_file_name(handle))
         return True
-    position = _read_position_key(environ, start + page.entries, entries[page.entries])
+    position = _make_read_position_key(environ, start + page.entries, entries[page.entries])
     return scratch.write(home, _position_file_name(handle), f"{position} {page.offset}")
 
 
@@ -70,8 +70,8 @@ def _position_file_name(handle: str) -> str:
     return f"poll-part-{handle}.tick"
 
 
-def _read_position_key(environ: Mapping[str, str], line: int, entry: bytes) -> str:
-    return f"{_session_key(environ)} {line} {cursor.line_hash(entry)}"
+def _make_read_position_key(environ: Mapping[str, str], line: int, entry: bytes) -> str:
+    return f"{_session_key(environ)} {line} {cursor.compute_line_checksum(entry)}"
 
 
 def _session_key(environ: Mapping[str, str]) -> str:

@@ -28,7 +28,7 @@ ORIGIN = "comm-probe"
 """The sender that the daemon records for input typed into a probe."""
 
 
-def run_probe(
+def run_in_probe_shell(
     home: CommHome, environ: Mapping[str, str], context: SessionIdentity, name: str, line: str, endpoint: str = ""
 ) -> TerminalCommandSuccess | TerminalCommandFailure:
     """Find or create the scratch shell (probe) `name`, wait until it is ready, and type `line` into it if given.
@@ -36,29 +36,29 @@ def run_probe(
     Raises UsageError if a timeout environment variable is invalid.
     """
     timeout = read_env_seconds(environ, spawning.START_TIMEOUT_VARIABLE, spawning.DEFAULT_START_SECS)
-    refused = spawning.missing_identity_error("comm-probe.sh", context)
+    refused = spawning.explain_missing_identity("comm-probe.sh", context)
     if refused:
         return TerminalCommandFailure(refused)
-    handle = f"probe-{name}-{names.host_suffix(context.handle_host)}"
+    handle = f"probe-{name}-{names.build_handle_host_suffix(context.handle_host)}"
     if not names.is_file_safe_handle(handle):
         return TerminalCommandFailure(f"comm-probe.sh: {names.format_invalid_handle_error(handle)}")
     daemon = rows.find_daemon(home, environ, context, endpoint)
     if isinstance(daemon, TerminalRequestFailure):
-        return _probe_failure(daemon)
+        return _make_probe_failure(daemon)
     row = _find_or_create_probe_terminal(home, daemon, handle)
     not_ready = row if isinstance(row, TerminalRequestFailure) else rows.wait_until_ready(daemon, row, timeout)
     if isinstance(row, TerminalRequestFailure) or not_ready is not None:
-        return _probe_failure(not_ready or TerminalRequestFailure(""), daemon.notes)
-    message = f"Probe row {row} (@{handle}) at {probe_folder(home, handle)}."
+        return _make_probe_failure(not_ready or TerminalRequestFailure(""), daemon.notes)
+    message = f"Probe row {row} (@{handle}) at {probe_shell_folder(home, handle)}."
     if not line:
         return TerminalCommandSuccess(message, daemon.notes)
-    typed = rows.type_line(daemon, row, line, ORIGIN)
+    typed = rows.type_line_into_terminal(daemon, row, line, ORIGIN)
     if isinstance(typed, TerminalRequestFailure):
-        return _probe_failure(typed, daemon.notes)
+        return _make_probe_failure(typed, daemon.notes)
     return TerminalCommandSuccess(f"{message} Typed; Enter: {typed or 'unknown'}.", daemon.notes)
 
 
-def probe_folder(home: CommHome, handle: str) -> str:
+def probe_shell_folder(home: CommHome, handle: str) -> str:
     """Return the folder in which a scratch shell (probe) runs."""
     return f"{home.path}/probe/{handle}"
 
@@ -68,7 +68,7 @@ def _find_or_create_probe_terminal(home: CommHome, daemon: DaemonTarget, handle:
     existing_rows = rows.list_rows(daemon)
     if isinstance(existing_rows, TerminalRequestFailure):
         return existing_rows._replace(outcome_unknown=False)
-    folder = probe_folder(home, handle)
+    folder = probe_shell_folder(home, handle)
     real = os.path.realpath(folder)
     row_id = next((row.id for row in existing_rows if os.path.realpath(row.root) == real), "")
     if row_id:
@@ -91,6 +91,6 @@ def _find_or_create_probe_terminal(home: CommHome, daemon: DaemonTarget, handle:
     return rows.create_row(daemon, request)
 
 
-def _probe_failure(failure: TerminalRequestFailure, notes: tuple[str, ...] = ()) -> TerminalCommandFailure:
+def _make_probe_failure(failure: TerminalRequestFailure, notes: tuple[str, ...] = ()) -> TerminalCommandFailure:
     consequence = "what came of it is not known" if failure.outcome_unknown else "nothing was typed"
     return TerminalCommandFailure(f"FAILED: {failure.reason}; {consequence}", notes)

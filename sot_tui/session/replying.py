@@ -43,7 +43,9 @@ def send_reply(
         if effective_reply is None or effective_reply.kind not in final_kinds:
             effective_reply, sent = (
                 reply,
-                routes.send(home, question.to, repo, question.asker, reply.format_body(question), environ=environ),
+                routes.send_message(
+                    home, question.to, repo, question.asker, reply.format_body(question), environ=environ
+                ),
             )
             if isinstance(sent, routes.SendFailure):
                 raise RefusedError(f"{sent.message}; question {question.id} stays open")

@@ -60,7 +60,7 @@ class _OutgoingMessage(NamedTuple):
     broadcast: bool
 
 
-def send(
+def send_message(
     home: CommHome,
     sender: str,
     repo: str,
@@ -77,10 +77,10 @@ def send(
     Raises UsageError if an environment variable for the lock timeout or liveness is invalid.
     """
     if not names.is_file_safe_handle(to):
-        return _send_failure(to, names.format_invalid_handle_error(to))
-    snapshot = registry.read(home)
+        return _make_send_failure(to, names.format_invalid_handle_error(to))
+    snapshot = registry.read_registry(home)
     if isinstance(snapshot, registry.RegistryReadFailed):
-        return _send_failure(
+        return _make_send_failure(
             to, f"the registry could not be read, so identity @{sender} is unverified; nothing was sent"
         )
     entry = snapshot.entry(to)
@@ -88,16 +88,16 @@ def send(
     message = _OutgoingMessage(sender, to, msg, broadcast)
     if not isinstance(host, str) or not host:
         return _send_via_daemon(home, environ, message, listed=False)
-    if not registry.is_live(entry, home.clock.now()):
-        return _send_failure(to, f"no live session holds @{to}")
-    manager = mounts.lock_manager_for_append(home)
+    if not registry.is_entry_recently_seen(entry, home.clock.now()):
+        return _make_send_failure(to, f"no live session holds @{to}")
+    manager = mounts.get_lock_manager_if_append_allowed(home)
     if manager is None:
         return _send_via_daemon(home, environ, message, listed=True)
     line = frames.encode_frame(sender, "" if broadcast else to, repo, msg, format_timestamp(home.clock.now()))
     outcome = inbox.append_lines(home, to, line, manager)
     note = inbox.format_partial_line_note(to, outcome)
     if isinstance(outcome, inbox.AppendFailed):
-        return _send_failure(to, outcome.reason, note)
+        return _make_send_failure(to, outcome.reason, note)
     return SendSuccess(f"filed -> @{to}", note)
 
 
@@ -111,19 +111,19 @@ def _send_via_daemon(
     """
     from sot_tui.wire import client as wire, endpoints  # noqa: PLC0415  (most messages need no daemon)
 
-    host = names.declared_host(environ, home.procs)
+    host = names.get_configured_host_name(environ, home.procs)
     lookup = (endpoints.find_local_daemon_or_hub if listed else endpoints.find_hub)(home, environ, host)
     note = "\n".join(lookup.warnings)
     if not lookup.endpoint:
-        return _send_failure(message.to, NO_LOCK_HERE if listed else NO_DAEMON, note)
-    caller = wire.client_identity(environ, host, message.sender, home.path)
+        return _make_send_failure(message.to, NO_LOCK_HERE if listed else NO_DAEMON, note)
+    caller = wire.build_client_identity(environ, host, message.sender, home.path)
     request = {"from": message.sender, "to": message.to, "text": message.text, "broadcast": message.broadcast}
     timeout = inbox_lock.timeout_from_env(inbox_lock.WRITE_TIMEOUT_VARIABLE, environ) + ANSWER_SECS
     answer = wire.send_request(home.clock, lookup.endpoint, caller, "comm.file", request, timeout)
-    if reason := wire.response_error(answer):
-        return _send_failure(message.to, reason, note)
+    if reason := wire.describe_response_error(answer):
+        return _make_send_failure(message.to, reason, note)
     return SendSuccess(f"filed -> @{message.to}", note, by_daemon=True)
 
 
-def _send_failure(to: str, reason: str, note: str = "") -> SendFailure:
+def _make_send_failure(to: str, reason: str, note: str = "") -> SendFailure:
     return SendFailure(f"FAILED -> @{to}: {reason}", note)

@@ -56,17 +56,17 @@ def ask_daemon_about_handles(
     lookup = endpoints.find_local_daemon(home, environ)
     if not lookup.endpoint:
         return DaemonAddressAnswers({}, lookup.warnings)
-    caller = wire.client_identity(environ, context.host, context.name, home.path)
-    snapshot = registry.read(home)
+    caller = wire.build_client_identity(environ, context.host, context.name, home.path)
+    snapshot = registry.read_registry(home)
     rulings: dict[str, AddressAvailability] = {}
     for handle in dict.fromkeys(handles):
         request = {"workspace_id": "", "handle": handle}
         answer = wire.send_request(
-            home.clock, lookup.endpoint, caller, "agent.join", request, wire.response_timeout(environ)
+            home.clock, lookup.endpoint, caller, "agent.join", request, wire.read_response_timeout(environ)
         )
         if isinstance(answer, wire.NoResponse):
             break
-        if answer.code == "held_by_row":
+        if answer.error_code == "held_by_row":
             row_ids = (get_str(answer.payload, key) for key in ("held_by_row", "row", "workspace_id"))
             rulings[handle] = AddressAvailability(held=True, row=next(filter(None, row_ids), ""), prior_binding=None)
         elif answer.payload.get("ok") is True and not answer.error:
@@ -89,7 +89,7 @@ def find_terminal_holding_address(
     if (
         ruling is None
         or ruling.prior_binding != _registration_fingerprint(snapshot, handle)
-        or not registry.belongs_to_host(snapshot.entry(handle) or {}, context.host)
+        or not registry.entry_belongs_to_host(snapshot.entry(handle) or {}, context.host)
     ):
         return row
     return ""
@@ -102,10 +102,10 @@ def report_handle_to_daemon(home: CommHome, environ: Mapping[str, str], context:
     lookup = endpoints.find_local_daemon(home, environ)
     if not lookup.endpoint:
         return "\n".join((*lookup.warnings, f"{warning}no daemon endpoint could be resolved; {consequence}"))
-    caller = wire.client_identity(environ, context.host, handle, home.path)
+    caller = wire.build_client_identity(environ, context.host, handle, home.path)
     request = {"workspace_id": context.row, "handle": handle}
     answer = wire.send_request(
-        home.clock, lookup.endpoint, caller, "agent.join", request, wire.response_timeout(environ)
+        home.clock, lookup.endpoint, caller, "agent.join", request, wire.read_response_timeout(environ)
     )
     if isinstance(answer, wire.NoResponse):
         return f"{warning}{answer.reason}; {consequence}"

@@ -76,8 +76,8 @@ def find_daemon(
     lookup = endpoints.find_local_daemon(home, environ, explicit)
     if not lookup.endpoint:
         return TerminalRequestFailure("; ".join((*lookup.warnings, NO_DAEMON)))
-    asker = wire.client_identity(environ, context.host, context.name, home.path)
-    return DaemonTarget(home, lookup.endpoint, asker, wire.response_timeout(environ), lookup.warnings)
+    asker = wire.build_client_identity(environ, context.host, context.name, home.path)
+    return DaemonTarget(home, lookup.endpoint, asker, wire.read_response_timeout(environ), lookup.warnings)
 
 
 def query_daemon_host(daemon: DaemonTarget) -> str | TerminalRequestFailure:
@@ -104,7 +104,7 @@ class RemoteProject(NamedTuple):
     comm_home: str
 
 
-def describe_project(daemon: DaemonTarget, folder: str) -> RemoteProject | TerminalRequestFailure | None:
+def query_project_for_folder(daemon: DaemonTarget, folder: str) -> RemoteProject | TerminalRequestFailure | None:
     """Ask a daemon which project a folder belongs to. Return None if the daemon does not support this request."""
     response = _send_daemon_request(daemon, "tui.project", {"folder": folder})
     if isinstance(response, TerminalRequestFailure):
@@ -174,7 +174,7 @@ def wait_until_ready(daemon: DaemonTarget, row: str, timeout: float) -> Terminal
         clock.sleep(min(POLL_SECS, remaining))
 
 
-def type_line(daemon: DaemonTarget, row: str, line: str, origin: str) -> str | TerminalRequestFailure:
+def type_line_into_terminal(daemon: DaemonTarget, row: str, line: str, origin: str) -> str | TerminalRequestFailure:
     """Type a line into an agent terminal (row) and press Enter. Returns whether the daemon says Enter was sent."""
     import base64  # noqa: PLC0415  (only needed here)
 
@@ -186,7 +186,7 @@ def type_line(daemon: DaemonTarget, row: str, line: str, origin: str) -> str | T
     return (
         get_str(response, "enter")
         if response.get("ok") is True
-        else TerminalRequestFailure(wire.unexpected_response_message(response), outcome_unknown=True)
+        else TerminalRequestFailure(wire.describe_unexpected_response(response), outcome_unknown=True)
     )
 
 
@@ -199,7 +199,7 @@ def send_prompt(daemon: DaemonTarget, row: str, text: str, prompt_id: str) -> Te
         return response
     outcome = response.get("outcome")
     if not isinstance(outcome, dict):
-        return TerminalRequestFailure(wire.unexpected_response_message(response), outcome_unknown=True)
+        return TerminalRequestFailure(wire.describe_unexpected_response(response), outcome_unknown=True)
     return None if outcome.get("good") is True else TerminalRequestFailure(get_str(outcome, "sentence"))
 
 
@@ -209,7 +209,7 @@ def _request_terminal_change(daemon: DaemonTarget, op: str, request: Mapping[str
     if isinstance(response, TerminalRequestFailure):
         return response
     return get_str(response, "workspace_id") or TerminalRequestFailure(
-        wire.unexpected_response_message(response), outcome_unknown=True
+        wire.describe_unexpected_response(response), outcome_unknown=True
     )
 
 

@@ -93,7 +93,9 @@ class StagedScratchFile(NamedTuple):
 def stage_file(home: CommHome, name: str, text: str) -> StagedScratchFile | None:
     """Write a temp file that `commit_staged_file` can rename into place; None if the write fails."""
     target = f"{home.state_folder}/{name}"
-    staged = StagedScratchFile(f"{home.state_folder}/.{name}.{home.procs.pid()}.{home.procs.next_serial()}", target)
+    staged = StagedScratchFile(
+        f"{home.state_folder}/.{name}.{home.procs.pid()}.{home.procs.next_temp_file_number()}", target
+    )
     if _write_file(home, staged.path, os.O_TRUNC, text):
         return staged
     discard_staged_file(home, staged)

@@ -69,7 +69,7 @@ def parse_self_file(data: bytes) -> SelfFileContents:
     return SelfFileContents(handle, fields.get("repo", ""), fields.get("root", ""))
 
 
-def is_damaged(data: bytes) -> bool:
+def is_self_file_damaged(data: bytes) -> bool:
     """Return whether an identity (self) file lacks its project root, yet is not in a legacy format.
 
     The legacy formats are an address (handle) alone, or a handle with `repo=`.
@@ -79,7 +79,7 @@ def is_damaged(data: bytes) -> bool:
     return not claim.root.startswith("/") and lines > (2 if claim.repo else 1)
 
 
-def last_owner_root(home: CommHome, environ: Mapping[str, str], snapshot: Registry, handle: str) -> str:
+def find_last_owning_project(home: CommHome, environ: Mapping[str, str], snapshot: Registry, handle: str) -> str:
     """Return the root of the project that last joined as `handle`; empty if unknown.
 
     It comes from the registry, or else from the file that `record_owning_project` wrote.
@@ -93,7 +93,7 @@ def read_owning_project(home: CommHome, environ: Mapping[str, str], handle: str)
     """Return the project root that `record_owning_project` stored for an address in this message folder, or ""."""
     try:
         recorded_home, _, root = home.disk.read_up_to(
-            _handle_owner_file(environ, handle), MAX_SELF_FILE_BYTES
+            _owner_record_path(environ, handle), MAX_SELF_FILE_BYTES
         ).partition(b"\0")
     except OSError:
         return ""
@@ -106,7 +106,7 @@ def read_owning_project(home: CommHome, environ: Mapping[str, str], handle: str)
 
 def record_owning_project(home: CommHome, environ: Mapping[str, str], handle: str, root: str) -> None:
     """Record which project owns an address (handle). Write errors are ignored."""
-    path = _handle_owner_file(environ, handle)
+    path = _owner_record_path(environ, handle)
     with suppress(OSError):
         paths.make_folder(home.disk, os.path.dirname(path))
         home.disk.replace(
@@ -114,19 +114,19 @@ def record_owning_project(home: CommHome, environ: Mapping[str, str], handle: st
         )
 
 
-def _handle_owner_file(environ: Mapping[str, str], handle: str) -> str:
+def _owner_record_path(environ: Mapping[str, str], handle: str) -> str:
     return f"{paths.tui_state_folder(environ)}/owners/{handle}.root"
 
 
 def audit_self_files(home: CommHome) -> list[SelfFileAudit]:
     """Check that each identity (self) file names the right project, in name order. Raises OSError on a read error."""
     try:
-        files = sorted(home.disk.listdir(home.self_folder))
+        files = sorted(home.disk.listdir(home.identity_folder))
     except FileNotFoundError:
         return []
     slots = [file for file in files if file.endswith(".txt")]
     return [
-        _audit_self_file(file, home.disk.read_up_to(f"{home.self_folder}/{file}", MAX_SELF_FILE_BYTES))
+        _audit_self_file(file, home.disk.read_up_to(f"{home.identity_folder}/{file}", MAX_SELF_FILE_BYTES))
         for file in slots
     ]
 

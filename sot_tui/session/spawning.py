@@ -17,9 +17,9 @@ from sot_tui.base import real_paths, user_input
 from sot_tui.base.clock import format_timestamp, read_env_seconds
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.comm import letter_case, names, registry
-from sot_tui.comm.registry_lock import RegistryTimeout
+from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.session import first_task, identity, rows, self_files, start_defaults, user_check
 from sot_tui.session.handle_owners import AddressOwnership, has_mail
 from sot_tui.session.rows import DaemonTarget, ListedTerminal, TerminalRequestFailure
@@ -85,13 +85,13 @@ def spawn(
     if isinstance(located, TerminalCommandFailure):
         return located
     project, request = located.project, request._replace(folder=located.subfolder)
-    snapshot = registry.read(home)
+    snapshot = registry.read_registry(home)
     if isinstance(snapshot, registry.RegistryReadFailed):
         return TerminalCommandFailure("FAILED: the registry could not be read; nothing was spawned")
     daemon = rows.find_daemon(home, environ, context, request.endpoint)
     if isinstance(daemon, TerminalRequestFailure):
-        return _spawn_failure(daemon)
-    non_user_reason = user_check.user_refusal_reason(home, environ, home.procs.pid())
+        return _make_spawn_failure(daemon)
+    non_user_reason = user_check.explain_why_caller_is_not_user(home, environ, home.procs.pid())
     with_arguments = _resolve_agent_arguments(daemon, environ, project, request, from_user=not non_user_reason)
     if isinstance(with_arguments, TerminalCommandFailure):
         return with_arguments
@@ -113,7 +113,7 @@ def spawn(
         ):
             break
     if isinstance(row_id, TerminalRequestFailure):
-        return _spawn_failure(row_id, daemon.notes)
+        return _make_spawn_failure(row_id, daemon.notes)
     notes = (
         *daemon.notes,
         *(preregister_agent_address(home, plan, row_id, request.agent) if located.shares_registry else ()),
@@ -170,20 +170,20 @@ def _resolve_agent_arguments(
     """Validate the agent's extra arguments. If the user gave none, use the remembered ones and add a note."""
     if request.arguments is None and from_user and not request.endpoint and request.agent != catalog.SHELL.key:
         try:
-            remembered = start_defaults.read(daemon.home, environ, project.root).arguments.get(request.agent)
+            remembered = start_defaults.read_defaults(daemon.home, environ, project.root).arguments.get(request.agent)
         except SotError as error:
-            return _spawn_failure(
+            return _make_spawn_failure(
                 TerminalRequestFailure(f"{error.message} (or end the command with -- for no arguments)")
             )
         if remembered:
-            note = f"note: using the remembered arguments {sanitize(' '.join(remembered))} (a bare -- clears them)"
+            note = f"note: using the remembered arguments {sanitize_line(' '.join(remembered))} (a bare -- clears them)"
             request, daemon = request._replace(arguments=remembered), daemon._replace(notes=(*daemon.notes, note))
     if reason := arguments.find_argument_error(
         catalog.get_agent_definition(request.agent), request.arguments or (), from_user=from_user
     ):
-        return _spawn_failure(TerminalRequestFailure(reason))
+        return _make_spawn_failure(TerminalRequestFailure(reason))
     if request.arguments and not rows.supports_agent_arguments(daemon):
-        return _spawn_failure(
+        return _make_spawn_failure(
             TerminalRequestFailure("the running daemon is too old to pass arguments to an agent; restart it")
         )
     return request, daemon
@@ -215,14 +215,14 @@ def despawn(
 
     If nothing matches, `listed_row` is called for the id of the terminal that the dashboard lists under that name.
     """
-    refused = _terminal_permission_error("comm-despawn.sh", context)
+    refused = _explain_terminal_control_refusal("comm-despawn.sh", context)
     if refused:
         return TerminalCommandFailure(refused)
-    if isinstance(registry.read(home), registry.RegistryReadFailed):
+    if isinstance(registry.read_registry(home), registry.RegistryReadFailed):
         return TerminalCommandFailure("FAILED: the registry could not be read; nothing was despawned")
     daemon = rows.find_daemon(home, environ, context, endpoint)
     if isinstance(daemon, TerminalRequestFailure):
-        return _despawn_failure(daemon)
+        return _make_despawn_failure(daemon)
     existing_rows = rows.list_rows(daemon)
     row = _find_target_terminal(existing_rows, target) if isinstance(existing_rows, list) else existing_rows
     if isinstance(row, TerminalRequestFailure) and isinstance(existing_rows, list) and (row_id := listed_row()):
@@ -230,18 +230,20 @@ def despawn(
     ended = row if isinstance(row, TerminalRequestFailure) else rows.destroy_row(daemon, row.id)
     if isinstance(row, TerminalRequestFailure) or isinstance(ended, TerminalRequestFailure):
         assert isinstance(ended, TerminalRequestFailure)  # noqa: S101  (for the type checker)
-        return _despawn_failure(ended, daemon.notes)
+        return _make_despawn_failure(ended, daemon.notes)
     description = f"@{row.handle} (row {row.id})" if row.handle else f"row {row.id}"
     # Remove anything that the daemon's own pruning left behind.
-    written = registry.update(
-        home, lambda snapshot: registry.remove_row_entries(snapshot, row.id, row.handle, None), RegistryTimeout.RULED
+    written = registry.update_registry(
+        home,
+        lambda snapshot: registry.remove_row_entries(snapshot, row.id, row.handle, None),
+        RegistryLockTimeout.RULED,
     )
     if isinstance(written, registry.RegistryWriteFailed):
         return TerminalCommandFailure(f"{description} has ended, but its entry stays. {written.message}", daemon.notes)
     return TerminalCommandSuccess(f"Despawned {description}.", daemon.notes)
 
 
-def missing_identity_error(script: str, context: SessionIdentity) -> str:
+def explain_missing_identity(script: str, context: SessionIdentity) -> str:
     """Return an error message if this process has no identity, and so may not control agent terminals; else ""."""
     if context.refusal:
         return f"{script}: {context.refusal}"
@@ -250,13 +252,13 @@ def missing_identity_error(script: str, context: SessionIdentity) -> str:
     return f"{script}: your sot-comm identity did not resolve, so no row is touched. Join first: sot-tui join"
 
 
-def _terminal_permission_error(script: str, context: SessionIdentity) -> str:
+def _explain_terminal_control_refusal(script: str, context: SessionIdentity) -> str:
     """Return why this process may not start or stop agent terminals; empty if it may. Plain shells need no address."""
     needs_handle = context.row and not context.row.endswith(rows.SIDE_SHELL_SUFFIX)
-    return missing_identity_error(script, context) if context.refusal or needs_handle else ""
+    return explain_missing_identity(script, context) if context.refusal or needs_handle else ""
 
 
-def terminal_label_error(label: str, repo: str) -> str:
+def explain_invalid_terminal_label(label: str, repo: str) -> str:
     """Return why `label` is invalid for an agent terminal (row) of `repo`; empty if it is valid.
 
     An empty label means the repository's name. A label named after a task would not sort with the repository's other
@@ -267,11 +269,11 @@ def terminal_label_error(label: str, repo: str) -> str:
     return f"REFUSING the label '{label}': a row is named after its repository ('{repo}'), never after its task"
 
 
-def handle_reuse_error(snapshot: Registry, owners: AddressOwnership, handle: str) -> str:
+def explain_unavailable_handle(snapshot: Registry, owners: AddressOwnership, handle: str) -> str:
     """Return why a new agent may not use the address `handle`; empty if it may. A registered one is never reused."""
     if not handle:
         return "REFUSING: every derived handle is held by another project; nothing was spawned"
-    if other := owners.find_inbox_sharer(snapshot, handle):
+    if other := owners.find_handle_sharing_inbox(snapshot, handle):
         return f"REFUSING: {letter_case.format_shared_inbox_error(handle, other)}; nothing was spawned"
     if snapshot.entry(handle) is None:
         return ""
@@ -294,9 +296,9 @@ class SpawnPlan(NamedTuple):
     replaces_ended: bool = False
 
 
-def subfolder_or_empty(project: Project, folder: str) -> str:
+def resolve_folder_unless_project_root(project: Project, folder: str) -> str:
     """Return the real path of `folder`; empty if it is the project's root."""
-    real = real_paths.resolve_as_stored(folder) if folder else ""
+    real = real_paths.realpath_with_on_disk_case(folder) if folder else ""
     return "" if real == project.folder else real
 
 
@@ -314,7 +316,7 @@ def _locate_project(
     home: CommHome, environ: Mapping[str, str], context: SessionIdentity, request: SpawnRequest
 ) -> _LocatedProject | TerminalCommandFailure:
     """Validate a spawn request and find its project, before anything is changed."""
-    refused = _terminal_permission_error("comm-spawn.sh", context)
+    refused = _explain_terminal_control_refusal("comm-spawn.sh", context)
     if refused:
         return TerminalCommandFailure(refused)
     daemon = rows.find_daemon(home, environ, context, request.endpoint)
@@ -324,7 +326,7 @@ def _locate_project(
         located = _locate_local_project(home, request.folder)
     if isinstance(located, TerminalCommandFailure):
         return located
-    error = terminal_label_error(request.label, located.project.repo)
+    error = explain_invalid_terminal_label(request.label, located.project.repo)
     return TerminalCommandFailure(f"comm-spawn.sh: {error}; say the task with --task") if error else located
 
 
@@ -333,7 +335,7 @@ def _locate_local_project(home: CommHome, typed: str) -> _LocatedProject | Termi
     if not os.path.isdir(folder):
         return TerminalCommandFailure(f"comm-spawn.sh: {typed} is not a folder; nothing was spawned")
     project = identity.find_project(home, {}, folder)
-    return _LocatedProject(project, subfolder_or_empty(project, typed))
+    return _LocatedProject(project, resolve_folder_unless_project_root(project, typed))
 
 
 def _locate_remote_project(
@@ -341,12 +343,15 @@ def _locate_remote_project(
 ) -> _LocatedProject | TerminalCommandFailure:
     """Ask the daemon on another machine to validate a folder and find its project. The local disk is not consulted."""
     folder = typed if typed.startswith("~") else os.path.abspath(typed)
-    described = rows.describe_project(daemon, folder)
+    described = rows.query_project_for_folder(daemon, folder)
     if isinstance(described, TerminalRequestFailure):
-        return _spawn_failure(described._replace(outcome_unknown=False))
+        return _make_spawn_failure(described._replace(outcome_unknown=False))
     if described is None:  # a daemon that cannot be asked still judges the folder when it creates the row
         described = rows.RemoteProject(folder, os.path.basename(folder), "", daemon.home.path)
-    is_linked = links.hub_link_endpoint(topology.read(environ, daemon.home.disk), context.host.lower()) is not None
+    is_linked = (
+        links.find_hub_link_endpoint(topology.read_topology(environ, daemon.home.disk), context.host.lower())
+        is not None
+    )
     shares_registry = not is_linked and described.comm_home == daemon.home.path and os.path.isdir(described.root)
     project = identity.Project(described.root, described.root, described.repo)
     return _LocatedProject(project, described.subfolder, shares_registry)
@@ -364,10 +369,10 @@ def _choose_address_and_label(
     project = owners.project
     host = rows.query_daemon_host(daemon)
     if isinstance(host, TerminalRequestFailure):
-        return _spawn_failure(host._replace(outcome_unknown=False))
+        return _make_spawn_failure(host._replace(outcome_unknown=False))
     existing_rows = rows.list_rows(daemon)
     if isinstance(existing_rows, TerminalRequestFailure):
-        return _spawn_failure(existing_rows._replace(outcome_unknown=False))
+        return _make_spawn_failure(existing_rows._replace(outcome_unknown=False))
     existing = next((row for row in existing_rows if project.folder in {row.root, os.path.realpath(row.root)}), None)
     if existing and existing.phase not in rows.ENDED_PHASES:
         return TerminalCommandFailure(_format_duplicate_terminal_error(project, existing))
@@ -380,7 +385,7 @@ def _choose_address_and_label(
     handle = request.name or owners.first_free_handle(
         snapshot, raw_host, exclude={context.name, *ended, *(row.handle for row in existing_rows)}
     )
-    if error := handle_reuse_error(snapshot, owners, handle):
+    if error := explain_unavailable_handle(snapshot, owners, handle):
         hint = f"If it is an orphan: comm-leave.sh --name {handle}" if handle else "Give one with --name"
         return TerminalCommandFailure(f"comm-spawn.sh: {error}. {hint}")
     if any(row.handle == handle for row in existing_rows):
@@ -427,11 +432,11 @@ def preregister_agent_address(home: CommHome, plan: SpawnPlan, row: str, agent: 
     """
     if agent == "none":
         return ()
-    before = registry.read(home)
+    before = registry.read_registry(home)
     last_owner = (
         ""
         if isinstance(before, registry.RegistryReadFailed)
-        else self_files.last_owner_root(home, os.environ, before, plan.handle)
+        else self_files.find_last_owning_project(home, os.environ, before, plan.handle)
     )
     inherits = last_owner not in {"", plan.project.root} and has_mail(home, plan.handle)
     warnings = (
@@ -442,7 +447,7 @@ def preregister_agent_address(home: CommHome, plan: SpawnPlan, row: str, agent: 
     self_files.record_owning_project(home, os.environ, plan.handle, plan.project.root)
 
     def add(snapshot: Registry) -> bool:
-        if snapshot.entry(plan.handle) is not None or letter_case.find_inbox_sharers(
+        if snapshot.entry(plan.handle) is not None or letter_case.find_handles_sharing_inbox(
             home, plan.handle, snapshot.agents
         ):
             return False
@@ -458,11 +463,11 @@ def preregister_agent_address(home: CommHome, plan: SpawnPlan, row: str, agent: 
         }
         return True
 
-    written = registry.update(home, add, RegistryTimeout.RULED)
+    written = registry.update_registry(home, add, RegistryLockTimeout.RULED)
     return (*warnings, written.message) if isinstance(written, registry.RegistryWriteFailed) else warnings
 
 
-def _spawn_failure(failure: TerminalRequestFailure, notes: tuple[str, ...] = ()) -> TerminalCommandFailure:
+def _make_spawn_failure(failure: TerminalRequestFailure, notes: tuple[str, ...] = ()) -> TerminalCommandFailure:
     consequence = "whether a row was spawned is not known" if failure.outcome_unknown else "nothing was spawned"
     return TerminalCommandFailure(f"FAILED: {failure.reason}; {consequence}", notes)
 
@@ -488,6 +493,6 @@ def _find_target_terminal(existing_rows: list[ListedTerminal], target: str) -> L
     return TerminalRequestFailure(f"no agent started here is called {target}{hint}")
 
 
-def _despawn_failure(failure: TerminalRequestFailure, notes: tuple[str, ...] = ()) -> TerminalCommandFailure:
+def _make_despawn_failure(failure: TerminalRequestFailure, notes: tuple[str, ...] = ()) -> TerminalCommandFailure:
     consequence = "whether the row has ended is not known" if failure.outcome_unknown else "nothing was despawned"
     return TerminalCommandFailure(f"FAILED: {failure.reason}; {consequence}", notes)

@@ -40,7 +40,7 @@ def start_session(
     try:
         return _try_start_session(home, environ, cwd, expertise)
     except SotError as error:
-        return _start_failure((f"comm-session-start: {error.message}",))
+        return _make_failed_start_result((f"comm-session-start: {error.message}",))
 
 
 def _try_start_session(
@@ -49,14 +49,16 @@ def _try_start_session(
     context = identity.resolve_identity(home, environ, cwd)
     pinned = environ.get("SOT_COMM_NAME", "")
     if context.refusal:
-        return _start_failure((*context.notes, f"comm-session-start: {context.refusal}"))
+        return _make_failed_start_result((*context.notes, f"comm-session-start: {context.refusal}"))
     if not pinned and _is_self_file_taken(context):
-        return _start_failure((*context.notes, _format_self_file_taken_error(context)))
+        return _make_failed_start_result((*context.notes, _format_self_file_taken_error(context)))
     other_row = context.held_by_row if context.row else ""
     moved_notice = [f"@{context.self_file.handle} moved to row {other_row}; joining again"] if other_row else []
     outcome = joining.join(home, environ, cwd, JoinRequest(pinned, expertise))
     if isinstance(outcome, joining.JoinFailure):
-        return _start_failure(context.notes, (*moved_notice, *outcome.notes))._replace(locked_out=outcome.locked_out)
+        return _make_failed_start_result(context.notes, (*moved_notice, *outcome.notes))._replace(
+            locked_out=outcome.locked_out
+        )
     lines = (*moved_notice, *outcome.notes, *outcome.format_join_output())
     return SessionStartResult(
         outcome.handle,
@@ -88,5 +90,5 @@ def _format_bootstrap_line(handle: str, *, stranded: bool) -> str:
     return f"BOOTSTRAP-ARM handle={handle} identity={'MISMATCH' if stranded else 'ok'} WAKE: daemon"
 
 
-def _start_failure(notes: tuple[str, ...], lines: tuple[str, ...] = ()) -> SessionStartResult:
+def _make_failed_start_result(notes: tuple[str, ...], lines: tuple[str, ...] = ()) -> SessionStartResult:
     return SessionStartResult("", (*lines, "BOOTSTRAP-ARM handle=none identity=FAIL WAKE: n/a"), notes)

@@ -34,9 +34,9 @@ class StartDefaults(NamedTuple):
     """Keyed by agent."""
 
 
-def read(home: CommHome, environ: Mapping[str, str], root: str) -> StartDefaults:
+def read_defaults(home: CommHome, environ: Mapping[str, str], root: str) -> StartDefaults:
     """Return the start defaults of the project at `root`. Raises SotError if the file cannot be read."""
-    return _parse_project_defaults(_read_all_project_defaults(home, environ).get(_main_checkout(home, root)))
+    return _parse_project_defaults(_read_all_project_defaults(home, environ).get(_find_main_checkout(home, root)))
 
 
 def save_defaults(
@@ -46,10 +46,10 @@ def save_defaults(
     if agent == catalog.SHELL.key:
         return
     with _WRITE_LOCK:
-        projects, key = _read_all_project_defaults(home, environ), _main_checkout(home, root)
+        projects, key = _read_all_project_defaults(home, environ), _find_main_checkout(home, root)
         by_agent = _parse_project_defaults(projects.pop(key, None)).arguments
         if argv is not None:
-            by_agent[agent] = arguments.arguments_for_restart(catalog.get_agent_definition(agent), argv)
+            by_agent[agent] = arguments.select_arguments_for_restart(catalog.get_agent_definition(agent), argv)
         projects[key] = {"agent": agent, "arguments": {name: list(args) for name, args in by_agent.items()}}
         JsonFile(home.disk, _defaults_path(environ)).save({"projects": dict(list(projects.items())[-MAX_PROJECTS:])})
 
@@ -77,7 +77,7 @@ def _parse_project_defaults(entry: object) -> StartDefaults:
     return StartDefaults(jsonline.get_str(fields, "agent"), by_agent)
 
 
-def _main_checkout(home: CommHome, root: str) -> str:
+def _find_main_checkout(home: CommHome, root: str) -> str:
     """Return the main checkout if `root` is a worktree, otherwise `root` itself. Does not run git."""
     with suppress(OSError):
         link = os.fsdecode(home.disk.read_up_to(f"{root}/.git", 8192)).strip().removeprefix("gitdir: ")

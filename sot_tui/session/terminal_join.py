@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from sot_tui.session.identity import SessionIdentity
 
 
-def auto_join(home: CommHome, environ: Mapping[str, str], cwd: str) -> tuple[str, ...]:
+def join_if_unregistered(home: CommHome, environ: Mapping[str, str], cwd: str) -> tuple[str, ...]:
     """Give the session an address if it has none. Returns lines for stderr; raises SotError and OSError."""
     if environ.get("CLAUDE_CODE_SESSION_ATTENDED") != "1":
         return ()
@@ -29,18 +29,22 @@ def auto_join(home: CommHome, environ: Mapping[str, str], cwd: str) -> tuple[str
     if context.refusal or not context.self_file.shared or not slot or _has_address(home, environ, context):
         return ()
     # The lock keeps terminals that are restored at the same time from choosing the same name.
-    with terminal_self_files.join_lock(home, environ, context.host):
+    with terminal_self_files.hold_join_lock(home, environ, context.host):
         name = join_isolation.find_free_handle(home, environ, context)
         request = joining.JoinRequest(name, joining.parse_expertise(environ.get("SOT_COMM_EXPERTISE", "")))
         return joining.join(home, {**environ, "SOT_COMM_SELF_FILE": slot}, cwd, request).notes if name else ()
 
 
-def auto_leave(home: CommHome, environ: Mapping[str, str], cwd: str) -> None:
-    """Release the address that `auto_join` registered. Unread mail is kept for the project's next session."""
-    if terminal_self_files.find_private_self_file(home, environ, names.declared_host(environ, home.procs)):
+def release_auto_joined_address(home: CommHome, environ: Mapping[str, str], cwd: str) -> None:
+    """Release the address that `join_if_unregistered` registered. Unread mail stays for the project's next session."""
+    if terminal_self_files.find_private_self_file(home, environ, names.get_configured_host_name(environ, home.procs)):
         context = identity.resolve_identity(home, environ, cwd)
         is_own_slot = context.self_file.path == terminal_self_files.agent_self_file(home, environ, context.host)
-        if is_own_slot and not context.refusal and not handle_links.is_used_by_other_agent(home, environ, context.name):
+        if (
+            is_own_slot
+            and not context.refusal
+            and not handle_links.is_handle_used_by_other_agent(home, environ, context.name)
+        ):
             joining.leave(home, context)
 
 
@@ -65,4 +69,4 @@ def _has_address(home: CommHome, environ: Mapping[str, str], context: SessionIde
         isinstance(context.registry_snapshot, registry.Registry)
         and context.registry_snapshot.entry(context.name) is not None
     )
-    return is_joined and not handle_links.is_used_by_other_agent(home, environ, context.name)
+    return is_joined and not handle_links.is_handle_used_by_other_agent(home, environ, context.name)

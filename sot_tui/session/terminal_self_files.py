@@ -28,12 +28,12 @@ _AGENT_PID_VARIABLE = "CLAUDE_PID"
 """Claude Code sets this for its hooks and commands. Its value survives `/clear`."""
 
 
-def terminals_folder(environ: Mapping[str, str], host: str) -> str:
+def terminal_self_files_folder(environ: Mapping[str, str], host: str) -> str:
     """Return this machine's folder of private identity (self) files. Several machines may share a state root."""
     return f"{paths.tui_state_folder(environ)}/terminals/{names.sanitize_name(host, 64)}"
 
 
-def threads_folder(environ: Mapping[str, str]) -> str:
+def codex_thread_self_files_folder(environ: Mapping[str, str]) -> str:
     """Return the folder with the identity (self) files of the threads on Codex's shared server."""
     return f"{paths.tui_state_folder(environ)}/threads"
 
@@ -43,10 +43,10 @@ def agent_self_file(home: CommHome, environ: Mapping[str, str], host: str) -> st
     pid, variable = handle_links.find_ancestor_agent(home.procs.pid())
     claude = environ.get(_AGENT_PID_VARIABLE, "") if variable == catalog.DEFAULT.session_variable else ""
     name = _process_key(home, claude) or _process_key(home, str(pid))
-    return name and f"{terminals_folder(environ, host)}/{name}.txt"
+    return name and f"{terminal_self_files_folder(environ, host)}/{name}.txt"
 
 
-def is_under_agent(home: CommHome, environ: Mapping[str, str]) -> bool:
+def has_agent_ancestor(home: CommHome, environ: Mapping[str, str]) -> bool:
     """Return whether an agent runs this process.
 
     This is true even for an agent whose start time is unknown, for which `agent_self_file` returns no path.
@@ -57,12 +57,12 @@ def is_under_agent(home: CommHome, environ: Mapping[str, str]) -> bool:
 def terminal_self_file(home: CommHome, environ: Mapping[str, str], host: str, root: str) -> str:
     """Return the identity (self) file path for this terminal and a project; empty if the terminal is unknown."""
     name = _process_key(home, str(os.getsid(0)))
-    return name and f"{terminals_folder(environ, host)}/{name}-{_project_key(home, root)}.txt"
+    return name and f"{terminal_self_files_folder(environ, host)}/{name}-{_project_key(home, root)}.txt"
 
 
 def project_self_file(home: CommHome, environ: Mapping[str, str], host: str, root: str) -> str:
     """Return the path that stores a project's identity while another project is using the shared identity file."""
-    return f"{terminals_folder(environ, host)}/project-{_project_key(home, root)}.txt"
+    return f"{terminal_self_files_folder(environ, host)}/project-{_project_key(home, root)}.txt"
 
 
 def find_private_self_file(home: CommHome, environ: Mapping[str, str], host: str, root: str = "") -> str:
@@ -75,8 +75,8 @@ def find_private_self_file(home: CommHome, environ: Mapping[str, str], host: str
         return ""
     if os.path.basename(agent_file := agent_self_file(home, environ, host)) in files:
         return agent_file
-    terminal_file = _find_ancestor_file(home, files, f"-{_project_key(home, root)}.txt") if root else ""
-    return terminal_file and f"{terminals_folder(environ, host)}/{terminal_file}"
+    terminal_file = _find_file_named_after_ancestor(home, files, f"-{_project_key(home, root)}.txt") if root else ""
+    return terminal_file and f"{terminal_self_files_folder(environ, host)}/{terminal_file}"
 
 
 def record_terminal_join(home: CommHome, environ: Mapping[str, str], host: str, handle: str) -> None:
@@ -85,8 +85,10 @@ def record_terminal_join(home: CommHome, environ: Mapping[str, str], host: str, 
         suffix = _join_marker_suffix(home, handle)
         for earlier in _list_private_self_files(home, environ, host):
             if earlier.endswith(suffix):
-                home.disk.unlink(f"{terminals_folder(environ, host)}/{earlier}")
-        home.disk.close(home.disk.open(f"{terminals_folder(environ, host)}/{name}{suffix}", os.O_WRONLY | os.O_CREAT))
+                home.disk.unlink(f"{terminal_self_files_folder(environ, host)}/{earlier}")
+        home.disk.close(
+            home.disk.open(f"{terminal_self_files_folder(environ, host)}/{name}{suffix}", os.O_WRONLY | os.O_CREAT)
+        )
 
 
 def is_joined_in_other_terminal(home: CommHome, environ: Mapping[str, str], host: str, handle: str) -> bool:
@@ -97,26 +99,26 @@ def is_joined_in_other_terminal(home: CommHome, environ: Mapping[str, str], host
         for name in _list_private_self_files(home, environ, host)
         if name.endswith(suffix) and not _has_owner_process_exited(home, name)
     ]
-    return bool(marks) and not _find_ancestor_file(home, marks, suffix)
+    return bool(marks) and not _find_file_named_after_ancestor(home, marks, suffix)
 
 
 @contextmanager
-def join_lock(home: CommHome, environ: Mapping[str, str], host: str) -> Iterator[None]:
+def hold_join_lock(home: CommHome, environ: Mapping[str, str], host: str) -> Iterator[None]:
     """Hold the lock that serializes joins, first removing the files of exited processes. Raises OSError."""
-    paths.make_folder(home.disk, terminals_folder(environ, host))
-    lock = home.disk.open(f"{terminals_folder(environ, host)}/lock", os.O_RDWR | os.O_CREAT)
+    paths.make_folder(home.disk, terminal_self_files_folder(environ, host))
+    lock = home.disk.open(f"{terminal_self_files_folder(environ, host)}/lock", os.O_RDWR | os.O_CREAT)
     try:
         home.disk.lock(lock, fcntl.LOCK_EX)
         for name in _list_private_self_files(home, environ, host):
             if _has_owner_process_exited(home, name):
                 with suppress(OSError):
-                    home.disk.unlink(f"{terminals_folder(environ, host)}/{name}")
+                    home.disk.unlink(f"{terminal_self_files_folder(environ, host)}/{name}")
         yield
     finally:
         home.disk.close(lock)
 
 
-def _find_ancestor_file(home: CommHome, files: list[str], suffix: str) -> str:
+def _find_file_named_after_ancestor(home: CommHome, files: list[str], suffix: str) -> str:
     """Return the name in `files` that ends in `suffix` and belongs to this process's terminal or to an ancestor.
 
     Empty if there is none, or if this process runs under Codex's shared server.
@@ -133,13 +135,13 @@ def _list_private_self_files(home: CommHome, environ: Mapping[str, str], host: s
     """List the private identity files. Raises UnreadableError, so that a session never uses another's identity."""
     try:
         return (
-            list(home.disk.listdir(terminals_folder(environ, host)))
-            if os.path.isdir(terminals_folder(environ, host))
+            list(home.disk.listdir(terminal_self_files_folder(environ, host)))
+            if os.path.isdir(terminal_self_files_folder(environ, host))
             else []
         )
     except OSError as error:
         raise UnreadableError(
-            f"{terminals_folder(environ, host)} could not be read, "
+            f"{terminal_self_files_folder(environ, host)} could not be read, "
             f"so this session's identity is unknown: {describe_error(error)}"
         ) from error
 

@@ -70,7 +70,7 @@ def _verify_pane_has_session(session: Session) -> None:
 
 def _run_tmux(session: Session, *args: str) -> str:
     try:
-        result = runner.run(["tmux", "-S", session.tmux_socket, *args], TIMEOUT_SECS)
+        result = runner.run_program(["tmux", "-S", session.tmux_socket, *args], TIMEOUT_SECS)
     except TimeoutError as error:
         raise TmuxError("tmux does not answer") from error
     except OSError as error:

@@ -26,7 +26,7 @@ AGENT_VARIABLES = frozenset(
 _INIT_PROGRAMS = frozenset({"systemd", "init", "launchd", "tini", "dumb-init", "docker-init", "catatonit"})
 
 
-def user_refusal_reason(home: CommHome, environ: Mapping[str, str], pid: int) -> str:
+def explain_why_caller_is_not_user(home: CommHome, environ: Mapping[str, str], pid: int) -> str:
     """Return why the process `pid` does not count as the user and may not answer an agent; empty if it does."""
     chain = [process.args for process in ancestry.read_process_and_ancestors(home, pid).chain]
     custom = custom_agents.load_agent_definitions(home.disk, environ)
@@ -40,7 +40,9 @@ def user_refusal_reason(home: CommHome, environ: Mapping[str, str], pid: int) ->
     if variables := processes.read_env_vars(pid, AGENT_VARIABLES):  # `non_user_reason` refuses if it is unknown
         return f"it has {min(variables)} in its environment, as the commands of agents and their terminals do"
     # Checked last, so that a parent that exits in between is caught by one of the two checks.
-    return ancestry.non_user_reason(home, pid) or ("its parent has left it behind" if _is_orphaned_process(pid) else "")
+    return ancestry.explain_why_process_is_not_user(home, pid) or (
+        "its parent has left it behind" if _is_orphaned_process(pid) else ""
+    )
 
 
 def _is_agent_command(argv: Sequence[str], table: AgentDefinition) -> bool:

@@ -10,7 +10,7 @@ import os
 from contextlib import suppress
 
 from sot_tui.agents import catalog
-from sot_tui.agents.doors.own_server import private_server_command_prefix
+from sot_tui.agents.doors.own_server import build_private_server_argv_prefix
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -49,9 +49,9 @@ class LiveAgentTest:
         findings, what = [], f"answers to {self._table.key}"
         try:
             self._start_session()
-            need = self._wait_for(self._poll_permission_request, "it asked for no permission")
+            need = self._poll_until(self._poll_permission_request, "it asked for no permission")
             self._engine.run_command("answer_need", id=need["id"], text="The test is over. Just say OK.")
-            line = self._wait_for(self._fetch_agent_state_if_idle, "its turn did not end after the answer")
+            line = self._poll_until(self._fetch_agent_state_if_idle, "its turn did not end after the answer")
             findings.append(
                 DoctorFinding(FindingLevel.OK, what, f"a permission request was answered through its {need['door']}")
             )
@@ -59,8 +59,8 @@ class LiveAgentTest:
             self._engine.send_request(
                 "comm.file", to=line["handle"], text="This is a test. Do nothing.", **{"from": "doctor"}
             )
-            self._wait_for(lambda: scratch.read(self._home, mark_path), "it was not notified of the message")
-            self._wait_for(
+            self._poll_until(lambda: scratch.read(self._home, mark_path), "it was not notified of the message")
+            self._poll_until(
                 lambda: self._fetch_test_agent_state()["since"] != line["since"], "it did not react to the message"
             )
             findings.append(DoctorFinding(FindingLevel.OK, what, "it reacted to a message without any typing"))
@@ -88,7 +88,7 @@ class LiveAgentTest:
         argv = [table.program, *table.trial, PROMPT]
         if table.server:
             argv = [
-                *private_server_command_prefix(table.key, paths.answer_socket_path(self._folder + "-server")),
+                *build_private_server_argv_prefix(table.key, paths.answer_socket_path(self._folder + "-server")),
                 *argv,
             ]
             paths.make_folder(self._home.disk, os.path.dirname(paths.answer_socket_path(self._folder + "-server")))
@@ -100,7 +100,7 @@ class LiveAgentTest:
 
     def _poll_permission_request(self) -> Mapping[str, Any] | None:
         now = self._home.clock.monotonic()
-        for need in self._engine.fetch_needs()["needs"]:
+        for need in self._engine.fetch_attention_items()["needs"]:
             if need["row"] != self._row:
                 continue
             if need["door"] not in {None, KEYS}:
@@ -130,7 +130,7 @@ class LiveAgentTest:
         line = self._fetch_test_agent_state()
         return line if line["state"] in {"idle", "done"} and (line["age_s"] or 0) >= 2 else None
 
-    def _wait_for(self, probe: Callable[[], Any], failure: str) -> Any:
+    def _poll_until(self, probe: Callable[[], Any], failure: str) -> Any:
         deadline = self._home.clock.monotonic() + STEP_SECS
         while not (result := probe()):
             if self._home.clock.monotonic() > deadline:

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 def find_targets_without_hooks(home: CommHome, environ: Mapping[str, str], *, notify: bool) -> list[InstallTarget]:
     """Return the agents' settings folders that lack sot-tui's hooks. `notify` also requires the notification hooks."""
-    targets = install_targets.existing_install_targets(environ)
+    targets = install_targets.list_existing_targets(environ)
     return [target for target in targets if install_targets.lacks_hooks(home, target, notify=notify)]
 
 
@@ -38,7 +38,7 @@ def add_missing_step(home: CommHome, environ: Mapping[str, str], session: Sessio
     if install_targets.lacks_hooks(home, target, notify=False):
         is_covered = any(
             os.path.realpath(known.folder) == os.path.realpath(target.folder)
-            for known in install_targets.existing_install_targets(environ)
+            for known in install_targets.list_existing_targets(environ)
         )
         return session._replace(missing_step=SET_UP) if is_covered else session
     # A session's hooks create its mail signal file when it starts.
@@ -46,19 +46,19 @@ def add_missing_step(home: CommHome, environ: Mapping[str, str], session: Sessio
 
 
 def needs_push_setup(home: CommHome, environ: Mapping[str, str]) -> bool:
-    return not (why_push_setup_is_unavailable(environ) or settings.read_push_target(home, environ))
+    return not (explain_unavailable_push_setup(environ) or settings.read_push_target(home, environ))
 
 
-def why_push_setup_is_unavailable(environ: Mapping[str, str]) -> str:
+def explain_unavailable_push_setup(environ: Mapping[str, str]) -> str:
     """Return why saving an ntfy URL for push notifications would have no effect here; empty if it would work."""
-    if settings.is_disabled(environ):
+    if settings.are_pushes_disabled(environ):
         return "Pushes are turned off here by STEWARD_NTFY_DISABLED"
-    name = settings.topic_override_env_var(environ)
+    name = settings.find_env_var_overriding_topic(environ)
     if name == "SOT_WORKSPACE_ID":
         return "Set up pushes from a dashboard outside an agent's terminal"
     return name and f"Pushes are already set up by {name}. To try them, run sot-tui notify test"
 
 
-def is_push_address(text: str) -> bool:
+def is_ntfy_topic_url(text: str) -> bool:
     """Return whether a string is an ntfy address with a topic, such as `https://server/topic`."""
     return bool(re.fullmatch(r"https?://[^\s/]+/\S+", text))

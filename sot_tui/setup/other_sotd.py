@@ -27,17 +27,17 @@ def find_other_sotd(environ: Mapping[str, str]) -> OtherSotd | None:
     """Return the first `sotd` on PATH that belongs to no installation of sot-tui."""
     folders = [folder for folder in environ.get("PATH", os.defpath).split(os.pathsep) if folder.startswith("/")]
     programs = [path for folder in folders if os.path.isfile(path := f"{folder}/sotd") and os.access(path, os.X_OK)]
-    return next((OtherSotd(path, path == programs[0]) for path in programs if not _is_ours(path)), None)
+    return next((OtherSotd(path, path == programs[0]) for path in programs if not _is_sot_tui_launcher(path)), None)
 
 
-def pass_on_if_possible(environ: Mapping[str, str], args: Sequence[str]) -> None:
+def exec_other_sotd_if_present(environ: Mapping[str, str], args: Sequence[str]) -> None:
     """Replace this process with the other `sotd`, given these arguments. Return only if there is none."""
     command = " ".join(args[:2])
     if environ.get(_PASSED_ON_VARIABLE) != command and (other := find_other_sotd(environ)):
         os.execve(other.path, [other.path, *args], {**environ, _PASSED_ON_VARIABLE: command})  # noqa: S606
 
 
-def _is_ours(path: str) -> bool:
+def _is_sot_tui_launcher(path: str) -> bool:
     """Return whether a program is sot-tui's own `sotd`: an installer's launcher script that names this package."""
     try:
         with open(path, "rb") as file:

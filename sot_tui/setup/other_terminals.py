@@ -84,13 +84,13 @@ def plan_setup(home: CommHome, environ: Mapping[str, str], *, remove: bool = Fal
     `notify` adds the hooks that send push notifications.
     """
     changes, problems, notes = [], [], []
-    targets = install_targets.existing_install_targets(environ)
+    targets = install_targets.list_existing_targets(environ)
     for target in targets:
         try:
             parts = (
-                _setup_components_to_remove(home, target)
+                _list_components_to_remove(home, target)
                 if remove
-                else _setup_components_to_add(home, target, notify=notify)
+                else _list_components_to_add(home, target, notify=notify)
             )
             notes += _list_user_files_to_keep(home, target, remove=remove)
         except SotError as error:
@@ -118,7 +118,7 @@ def is_plugin_outdated(home: CommHome, environ: Mapping[str, str]) -> bool:
     with suppress(SotError):
         return any(
             skills.check_skill_file_state(home, path, name) in {SkillFileState.MISSING, SkillFileState.OTHER}
-            for target in install_targets.existing_install_targets(environ)
+            for target in install_targets.list_existing_targets(environ)
             for name, path in target.extra_files().items()
             if name in plugin.INSTALLED_FILES
         )
@@ -163,7 +163,7 @@ def _list_installable_files(target: InstallTarget) -> dict[str, str]:
     return target.extra_files(sandbox=True, with_plugin=True)
 
 
-def _components_with_file_state(
+def _find_components_by_file_state(
     home: CommHome, target: InstallTarget, states: set[SkillFileState]
 ) -> set[SetupComponent]:
     files = _list_installable_files(target).items()
@@ -174,9 +174,9 @@ def _components_with_file_state(
     }
 
 
-def _setup_components_to_add(home: CommHome, target: InstallTarget, *, notify: bool) -> tuple[SetupComponent, ...]:
+def _list_components_to_add(home: CommHome, target: InstallTarget, *, notify: bool) -> tuple[SetupComponent, ...]:
     current = settings.read_settings(home, target.path).settings
-    parts = _components_with_file_state(home, target, {SkillFileState.MISSING, SkillFileState.OTHER})
+    parts = _find_components_by_file_state(home, target, {SkillFileState.MISSING, SkillFileState.OTHER})
     if _add_hook_entries(target, current, notify=notify) != current:
         parts.add(SetupComponent.HOOKS)
     with suppress(RefusedError):  # `_list_user_files_to_keep` reports this
@@ -194,9 +194,9 @@ def _add_hook_entries(target: InstallTarget, current: dict[str, Any], *, notify:
         raise RefusedError(f"{target.path} is left alone: {error.message}") from error
 
 
-def _setup_components_to_remove(home: CommHome, target: InstallTarget) -> tuple[SetupComponent, ...]:
+def _list_components_to_remove(home: CommHome, target: InstallTarget) -> tuple[SetupComponent, ...]:
     current = settings.read_settings(home, target.path).settings
-    parts = _components_with_file_state(home, target, {SkillFileState.OURS, SkillFileState.OTHER})
+    parts = _find_components_by_file_state(home, target, {SkillFileState.OURS, SkillFileState.OTHER})
     if hook_entries.with_hooks_removed(current) != current:
         parts.add(SetupComponent.HOOKS)
     if status_line.without_status_line(current) != current:
@@ -210,7 +210,7 @@ def _list_user_files_to_keep(home: CommHome, target: InstallTarget, *, remove: b
         for name, path in _list_installable_files(target).items()
         if skills.check_skill_file_state(home, path, name) is SkillFileState.FOREIGN
     ]
-    if not remove and plugin.is_supported_by(target.table) and plugin.is_plugin_name_taken(target.folder):
+    if not remove and plugin.is_supported_by_agent(target.table) and plugin.is_plugin_name_taken(target.folder):
         user_files.append(f"{target.folder}/{plugin.INSTALL_FOLDER}")
     notes = [f"{path} is your own or was edited, and stays as it is" for path in user_files]
     current = settings.read_settings(home, target.path).settings
@@ -289,7 +289,7 @@ def _list_manual_steps(home: CommHome, environ: Mapping[str, str], done: list[Ac
         switches = disabled_hooks.find_hook_blockers(home, target.environ, target.table)
         steps += [f"{off.reason}; next: {off.fix}" for off in switches]
     if done and not program.find_on_path(program.NAME, environ):
-        steps.append(f"Agents need sot-tui on their PATH: {program.add_to_path_command(environ)}")
+        steps.append(f"Agents need sot-tui on their PATH: {program.build_add_to_path_command(environ)}")
     return tuple(dict.fromkeys(filter(None, steps)))
 
 
@@ -300,7 +300,9 @@ def _setup_record_path(environ: Mapping[str, str]) -> str:
 def _read_created_paths(home: CommHome, environ: Mapping[str, str]) -> set[str]:
     """Return the paths that `setup` created. Empty if its record cannot be read, so that nothing is removed."""
     file = JsonFile(home.disk, _setup_record_path(environ))
-    return file.read_or(lambda fields: {expect_type(str, path) for path in expect_type(list, fields["created"])}, set())
+    return file.read_or_default(
+        lambda fields: {expect_type(str, path) for path in expect_type(list, fields["created"])}, set()
+    )
 
 
 def _update_created_paths(home: CommHome, environ: Mapping[str, str], path: str, *, created: bool) -> None:

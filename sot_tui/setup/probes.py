@@ -14,30 +14,30 @@ from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import names, registry
 from sot_tui.comm.inbox_lock import DEFAULT_TIMEOUTS, READ_TIMEOUT_VARIABLE, WRITE_TIMEOUT_VARIABLE
-from sot_tui.comm.registry_lock import RegistryTimeout
+from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.setup.checks.finding import FreeSpace, PathInfo, PathReadError
 from sot_tui.wire import endpoints, links, topology
 from sot_tui.wire.endpoints import UnixEndpoint
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
-    from sot_tui.wire.links import ExpectedLinks, LinkStatus
+    from sot_tui.wire.links import ExpectedHubLinks, LinkStatus
 
 
 DAEMON_TIMEOUT_SECS = 2.0
 """Timeout for a request to the local daemon. A healthy one answers within milliseconds."""
 
 
-class LinkProbe(NamedTuple):
+class MachineLinksReport(NamedTuple):
     """The connections to other machines that this machine should have, and their current state."""
 
-    concern: ExpectedLinks
+    concern: ExpectedHubLinks
     standing: LinkStatus | None
     error: str = ""
     """Why the state is unknown. If this is empty and `standing` is None, no daemon is running."""
 
 
-class DurationVariable(NamedTuple):
+class DurationEnvVariable(NamedTuple):
     """An environment variable that sets a duration in seconds."""
 
     name: str
@@ -46,20 +46,20 @@ class DurationVariable(NamedTuple):
 
 
 DURATION_VARIABLES = (
-    DurationVariable("COMM_LIVE_SECS", registry.LIVE_SECS, "how long a silent agent counts as online"),
-    DurationVariable(
-        "SOT_LOCK_WAIT_SECS", RegistryTimeout.RULED.value, "how long a command waits for the address book's lock"
+    DurationEnvVariable("COMM_LIVE_SECS", registry.LIVE_SECS, "how long a silent agent counts as online"),
+    DurationEnvVariable(
+        "SOT_LOCK_WAIT_SECS", RegistryLockTimeout.RULED.value, "how long a command waits for the address book's lock"
     ),
-    DurationVariable(
+    DurationEnvVariable(
         WRITE_TIMEOUT_VARIABLE, DEFAULT_TIMEOUTS[WRITE_TIMEOUT_VARIABLE], "how long a send waits for an inbox"
     ),
-    DurationVariable(
+    DurationEnvVariable(
         READ_TIMEOUT_VARIABLE, DEFAULT_TIMEOUTS[READ_TIMEOUT_VARIABLE], "how long a poll waits for an inbox"
     ),
 )
 
 
-def find_variable_error(variable: DurationVariable) -> str:
+def find_env_variable_error(variable: DurationEnvVariable) -> str:
     """Return the error message if the variable's value is not a valid duration, else ""."""
     try:
         read_env_seconds(os.environ, variable.name, variable.default)
@@ -75,7 +75,7 @@ def current_release() -> str:
 def read_host_name(home: CommHome) -> tuple[str, str]:
     """Return this machine's host name and an error message; one of the two is empty."""
     try:
-        return names.declared_host(os.environ, home.procs), ""
+        return names.get_configured_host_name(os.environ, home.procs), ""
     except SotError as error:
         return "", error.message
 
@@ -87,30 +87,35 @@ def ping_daemon(home: CommHome, host: str, endpoint: str) -> str:
     from sot_tui.wire import client as wire  # noqa: PLC0415  (only needed if a daemon is listening)
 
     answer = wire.send_request(
-        home.clock, endpoint, wire.client_identity(os.environ, host, "", home.path), "ping", {}, DAEMON_TIMEOUT_SECS
+        home.clock,
+        endpoint,
+        wire.build_client_identity(os.environ, host, "", home.path),
+        "ping",
+        {},
+        DAEMON_TIMEOUT_SECS,
     )
     return answer.reason if isinstance(answer, wire.NoResponse) else ""
 
 
-def query_machine_links(home: CommHome, host: str) -> LinkProbe | None:
+def query_machine_links(home: CommHome, host: str) -> MachineLinksReport | None:
     """Ask the local daemon about its connections to other machines. Return None if `hosts.toml` requires none."""
-    concern = links.expected_links(topology.read(os.environ, home.disk), host)
+    concern = links.find_expected_hub_links(topology.read_topology(os.environ, home.disk), host)
     if concern is None:
         return None
     endpoint = endpoints.find_local_daemon(home, os.environ).endpoint
     if not endpoint:
-        return LinkProbe(concern, None)
+        return MachineLinksReport(concern, None)
     if not isinstance(endpoints.parse_endpoint(endpoint), UnixEndpoint):
-        return LinkProbe(concern, None, f"{endpoint} is used instead of this machine's daemon")
+        return MachineLinksReport(concern, None, f"{endpoint} is used instead of this machine's daemon")
     from sot_tui.wire import client as wire  # noqa: PLC0415  (most machines have no links)
 
-    caller = wire.client_identity(os.environ, host, "", home.path)
+    caller = wire.build_client_identity(os.environ, host, "", home.path)
     answer = wire.send_request(home.clock, endpoint, caller, "version.query", {}, DAEMON_TIMEOUT_SECS)
     if isinstance(answer, wire.NoResponse):
-        return LinkProbe(concern, None, answer.reason)
+        return MachineLinksReport(concern, None, answer.reason)
     link_state = links.parse_link_status(answer.payload.get("links"))
     error = answer.error or ("" if link_state is not None else f"the daemon at {endpoint} does not report its links")
-    return LinkProbe(concern, None if error else link_state, error)
+    return MachineLinksReport(concern, None if error else link_state, error)
 
 
 def stat_path(home: CommHome, path: str) -> PathInfo:

@@ -7,7 +7,7 @@ features and internal checks that passed.
 from __future__ import annotations
 
 from sot_tui.agents.catalog import BUILT_IN
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel
 
 _TITLES = {
@@ -84,8 +84,8 @@ def _should_show_finding(finding: DoctorFinding) -> bool:
 
 
 def _format_finding(finding: DoctorFinding) -> str:
-    line = f"{finding.level.value:<6}{sanitize(f'{_format_title(finding.what)}: {finding.fact}')}\n"
-    return f"{line}      next: {sanitize(finding.step)}\n" if finding.step else line
+    line = f"{finding.level.value:<6}{sanitize_line(f'{_format_title(finding.what)}: {finding.fact}')}\n"
+    return f"{line}      next: {sanitize_line(finding.step)}\n" if finding.step else line
 
 
 def _format_title(what: str) -> str:

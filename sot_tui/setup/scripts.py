@@ -104,7 +104,7 @@ class ScriptsState(Enum):
     UNREAD = "unreadable"
 
 
-class ScriptsStatus(NamedTuple):
+class ScriptsInspectionResult(NamedTuple):
     """The result of inspecting the scripts in `bin/`."""
 
     state: ScriptsState
@@ -116,7 +116,7 @@ class ScriptsStatus(NamedTuple):
     error: str = ""
 
 
-def verb_for_script(program: str) -> str:
+def subcommand_for_script(program: str) -> str:
     """Return the subcommand that a `comm-*.sh` script runs, given its path or name; "" if it is unknown."""
     return SCRIPTS.get(os.path.basename(program), "")
 
@@ -133,7 +133,7 @@ def write_private_scripts(home: CommHome, folder: str) -> None:
         _write_if_changed(home, f"{folder}/{name}", render_script(name), FOLDER_MODE)
 
 
-def inspect_scripts(home: CommHome, release: str) -> ScriptsStatus:
+def inspect_scripts(home: CommHome, release: str) -> ScriptsInspectionResult:
     """Compare the scripts in `bin/` with the ones that `install` would write. Nothing is written."""
     folder = f"{home.path}/bin"
     try:
@@ -141,7 +141,7 @@ def inspect_scripts(home: CommHome, release: str) -> ScriptsStatus:
         steward_script = _read_file_start(home, f"{folder}/{STEWARD}")
         version_file = _read_file_start(home, f"{home.path}/VERSION")
     except OSError as error:
-        return ScriptsStatus(ScriptsState.UNREAD, folder, error=error.strerror or str(error))
+        return ScriptsInspectionResult(ScriptsState.UNREAD, folder, error=error.strerror or str(error))
     version = (version_file or b"").partition(b"\n")[0].decode("utf-8", "replace")
     if _is_our_script(steward_script):
         contents[STEWARD] = steward_script
@@ -151,13 +151,13 @@ def inspect_scripts(home: CommHome, release: str) -> ScriptsStatus:
     missing = [name for name, text in contents.items() if text is None]
     older = [name for name, text in contents.items() if text is not None and text != render_script(name)]
     if foreign:
-        return ScriptsStatus(ScriptsState.FOREIGN, folder, version, tuple(foreign))
+        return ScriptsInspectionResult(ScriptsState.FOREIGN, folder, version, tuple(foreign))
     if missing:
         stand = ScriptsState.MISSING if len(missing) == len(SCRIPTS) else ScriptsState.INCOMPLETE
-        return ScriptsStatus(stand, folder, version, tuple(missing))
+        return ScriptsInspectionResult(stand, folder, version, tuple(missing))
     if older or version != f"{VERSION_PREFIX}{release}":
-        return ScriptsStatus(ScriptsState.OTHER_VERSION, folder, version, tuple(older))
-    return ScriptsStatus(ScriptsState.INSTALLED, folder, version)
+        return ScriptsInspectionResult(ScriptsState.OTHER_VERSION, folder, version, tuple(older))
+    return ScriptsInspectionResult(ScriptsState.INSTALLED, folder, version)
 
 
 def install(home: CommHome, release: str, *, force: bool = False, steward: bool | None = None) -> ScriptInstallResult:
@@ -291,6 +291,6 @@ def _write_if_changed(home: CommHome, path: str, data: bytes, mode: int) -> bool
             disk.chmod(path, mode)
         return False
     folder, name = os.path.split(path)
-    temp_path = f"{folder}/.{name}.{home.procs.pid()}.{home.procs.next_serial()}.tmp"
+    temp_path = f"{folder}/.{name}.{home.procs.pid()}.{home.procs.next_temp_file_number()}.tmp"
     disk.replace(temp_path, path, data, mode)
     return True

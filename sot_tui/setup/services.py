@@ -138,7 +138,7 @@ def build_service_file(environ: Mapping[str, str], command: str, platform: str =
             raise RefusedError(f"{name} contains an unprintable character, so no service file was written")
     if platform == "darwin":
         folder = f"{paths.home_folder(environ)}/Library/LaunchAgents"
-        log = paths.daemon_log(environ)
+        log = paths.daemon_log_path(environ)
         return ServiceFile(
             ServiceManager.LAUNCHD, f"{folder}/{LAUNCHD_LABEL}.plist", _render_launchd_plist(command, variables, log)
         )
@@ -208,7 +208,7 @@ def install(home: CommHome, service_file: ServiceFile, *, force: bool = False) -
     folder, name = os.path.split(service_file.path)
     try:
         paths.make_folder(home.disk, folder)
-        temp_path = f"{folder}/.{name}.{home.procs.pid()}.{home.procs.next_serial()}.tmp"
+        temp_path = f"{folder}/.{name}.{home.procs.pid()}.{home.procs.next_temp_file_number()}.tmp"
         home.disk.replace(temp_path, service_file.path, service_file.text.encode("utf-8", "surrogateescape"), FILE_MODE)
     except OSError as error:
         raise UnreadableError(f"{service_file.path} could not be written: {error.strerror}") from error
@@ -228,7 +228,7 @@ def uninstall(home: CommHome, service_file: ServiceFile) -> bool:
             f"{service_file.path} is {status.state.value}, so it was kept; delete it yourself if you do not need it"
         )
     if status.enabled:
-        raise RefusedError(f"the service is still enabled; first run: {stop_command(service_file)}")
+        raise RefusedError(f"the service is still enabled; first run: {format_stop_command(service_file)}")
     try:
         home.disk.unlink(service_file.path)
     except OSError as error:
@@ -236,24 +236,24 @@ def uninstall(home: CommHome, service_file: ServiceFile) -> bool:
     return True
 
 
-def start_command(service_file: ServiceFile) -> str:
+def format_start_command(service_file: ServiceFile) -> str:
     """Return the shell command that loads the service file and starts the daemon, now and at each login."""
     if service_file.manager is ServiceManager.LAUNCHD:
         return f"launchctl bootstrap gui/{os.getuid()} {shell_quote(service_file.path)}"
     return f"systemctl --user daemon-reload && systemctl --user enable --now {NAME}.service"
 
 
-def stop_command(service_file: ServiceFile) -> str:
+def format_stop_command(service_file: ServiceFile) -> str:
     """Return the shell command that stops and disables the service. Agents keep running."""
     if service_file.manager is ServiceManager.LAUNCHD:
         return f"launchctl bootout gui/{os.getuid()}/{LAUNCHD_LABEL}"
     return f"systemctl --user disable --now {NAME}.service"
 
 
-def unload_command(service_file: ServiceFile) -> str:
+def format_unload_command(service_file: ServiceFile) -> str:
     """Return the shell command that unloads the service after its file was removed."""
     return (
-        stop_command(service_file)
+        format_stop_command(service_file)
         if service_file.manager is ServiceManager.LAUNCHD
         else "systemctl --user daemon-reload"
     )

@@ -12,9 +12,9 @@ from sot_tui.agents.doors.effects import NO_NUMBER
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.comm import questions, registry
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.session import identity, operators, replying
 from sot_tui.verbs.machines import remote_agents
 from sot_tui.verbs.shared.console import print_result, report_usage_error
@@ -53,16 +53,16 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
         return report_usage_error(
             USAGE, f"sot-tui answer: {args.error or 'give an id, and either a number, words or --text'}"
         )
-    home, request_id = current_home(), args.positionals[0].strip().lower()
-    request_id, machine = remote_agents.split_machine(home, request_id, on)
+    home, request_id = get_current_comm_home(), args.positionals[0].strip().lower()
+    request_id, machine = remote_agents.split_name_and_machine(home, request_id, on)
     if machine:
-        with remote_agents.open_session(home, machine) as session:
+        with remote_agents.open_remote_daemon_session(home, machine) as session:
             return _answer_as_user(session, request_id, words, text)
     caller = identity.resolve_identity(home, os.environ, identity.working_folder())
     is_session = not identity.send_refusal_reason(caller) and not operators.is_operator_handle(home, caller.name)
     if is_session and (question := questions.read_questions(home, caller.name).get(request_id)):
         reply = question.parse_answer(words) if words else questions.QuestionReply(questions.ANSWER, text)
-        print_result(sanitize(replying.send_reply(home, os.environ, caller.project.repo, question, reply)))
+        print_result(sanitize_line(replying.send_reply(home, os.environ, caller.project.repo, question, reply)))
         registry.update_last_seen(home, caller.name)
         return ExitCode.OK
     try:
@@ -77,16 +77,20 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
 def _answer_as_user(engine: LocalEngineClient | RemoteDaemonSession, need_id: str, words: str, text: str) -> int:
     by_number = re.fullmatch(r" *(0|[1-9][0-9]{0,3})( *, *[0-9]{1,4})* *", words)
     numbers = [int(word) for word in words.split(",")] if by_number else []
-    if numbers == [NO_NUMBER] and any(_is_free_text_question(need, need_id) for need in engine.fetch_needs()["needs"]):
+    if numbers == [NO_NUMBER] and any(
+        _is_free_text_question(need, need_id) for need in engine.fetch_attention_items()["needs"]
+    ):
         numbers, text = [], words  # the 0 is a literal answer, as to "How many retries?"
     elif words and not numbers:
         # Free text denies a permission, which is not what `answer ID yes` means.
-        if any((need["id"], need["kind"]) == (need_id, "permission") for need in engine.fetch_needs()["needs"]):
+        if any(
+            (need["id"], need["kind"]) == (need_id, "permission") for need in engine.fetch_attention_items()["needs"]
+        ):
             return report_usage_error(
                 USAGE, "sot-tui answer: a permission takes a number, or --text to deny it with a reason"
             )
         text = words
-    print_result(sanitize(engine.run_command("answer_need", id=need_id, numbers=numbers, text=text)["sentence"]))
+    print_result(sanitize_line(engine.run_command("answer_need", id=need_id, numbers=numbers, text=text)["sentence"]))
     return ExitCode.OK
 
 

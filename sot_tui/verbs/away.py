@@ -10,7 +10,7 @@ import os
 
 from sot_tui.base import options, user_input
 from sot_tui.base.errors import ExitCode
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.verbs.shared.console import print_result, report_usage_error
 from sot_tui.wire.local_engine import LocalEngineClient
 
@@ -33,5 +33,5 @@ def main(argv: list[str]) -> int:
     away = user_input.parse_bool(" ".join(args.positionals)) if args.positionals else True
     if args.error or away is None:
         return report_usage_error(USAGE, f"sot-tui away: {args.error or 'say on or off'}")
-    print_result(LocalEngineClient(current_home(), os.environ).run_command("set_away", away=away)["sentence"])
+    print_result(LocalEngineClient(get_current_comm_home(), os.environ).run_command("set_away", away=away)["sentence"])
     return ExitCode.OK

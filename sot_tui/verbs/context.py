@@ -6,7 +6,7 @@ import shlex
 
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.verbs.shared.console import identify_caller, print_json, report_failure, report_usage_error, write_stdout
 
 USAGE = """\
@@ -23,10 +23,10 @@ Usage: sot-tui context [--rebind] [--json]
 def main(argv: list[str]) -> int:
     """Print the session's name, project and paths. Exit with 1 if this process may not act as a session."""
     args = options.parse_args(argv, USAGE)
-    if args.options_only_error:
-        return report_usage_error(USAGE, f"comm-context.sh: {args.options_only_error}")
-    home = current_home()
-    caller = identify_caller(home, rebind=args.has("--rebind"))
+    if args.parse_or_positional_error:
+        return report_usage_error(USAGE, f"comm-context.sh: {args.parse_or_positional_error}")
+    home = get_current_comm_home()
+    caller = identify_caller(home, rebind=args.has_option("--rebind"))
     if caller.refusal:
         return report_failure(f"comm-context: {caller.refusal}")
     fields = {
@@ -40,11 +40,11 @@ def main(argv: list[str]) -> int:
         "NAME_HELD_BY": caller.held_by_row,
         "SELF_FILE": caller.self_file.path,
         "COMM_HOME": home.path,
-        "REGISTRY": home.registry,
-        "INBOX_DIR": home.inboxes,
-        "READ_DIR": home.cursors,
+        "REGISTRY": home.registry_path,
+        "INBOX_DIR": home.inbox_folder,
+        "READ_DIR": home.cursor_folder,
     }
-    if args.has("--json"):
+    if args.has_option("--json"):
         print_json({key.lower(): value or None for key, value in fields.items()})
         return ExitCode.OK
     only_when_set = {"ROW_ID", "NAME_HELD_BY"}

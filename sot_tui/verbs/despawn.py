@@ -10,7 +10,7 @@ from functools import partial
 
 from sot_tui.base import config, options, user_input
 from sot_tui.comm import registry
-from sot_tui.comm.home import CommHome, current_home
+from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.session import spawning
 from sot_tui.verbs.shared.console import identify_caller, report_usage_error
 from sot_tui.verbs.spawn import report_outcome
@@ -33,7 +33,7 @@ def main(argv: list[str]) -> int:
     values, operands, error = args.values, args.positionals, args.error
     if error or len(operands) != 1 or operands[0] in {"", "@"}:
         return report_usage_error(USAGE, f"comm-despawn.sh: {error or 'name one agent'}")
-    home = current_home()
+    home = get_current_comm_home()
     endpoint = values.get("--endpoint", "")
     listed_row = str if endpoint else partial(_find_terminal_id_by_name, home, user_input.parse_handle(operands[0]))
     return report_outcome(
@@ -48,7 +48,7 @@ def _find_terminal_id_by_name(home: CommHome, name: str) -> str:
     """
     from sot_tui.fleet import labels, scan, state as rules  # noqa: PLC0415  (only needed to look up a name)
 
-    snapshot = registry.read(home)
+    snapshot = registry.read_registry(home)
     if isinstance(snapshot, registry.RegistryReadFailed):
         return ""
     fleet = scan.read_agent_states(home, os.environ, config.load_config(os.environ, home.disk), snapshot)

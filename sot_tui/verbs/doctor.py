@@ -11,7 +11,7 @@ from sot_tui.agents.catalog import BUILT_IN
 from sot_tui.base import config, options, program
 from sot_tui.base.errors import ExitCode
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.setup import probes, report
 from sot_tui.setup.checks import (
     access_checks,
@@ -68,18 +68,22 @@ CHECKS = (
 def main(argv: list[str]) -> int:
     """Run the checks and print the findings. Exit with 1 if any is a fault, and 2 on a usage error."""
     args = options.parse_args(argv, USAGE)
-    if args.options_only_error:
-        return report_usage_error(USAGE, f"sot-tui doctor: {args.options_only_error}")
-    if args.has("--self-test"):
-        if args.has("--try"):
+    if args.parse_or_positional_error:
+        return report_usage_error(USAGE, f"sot-tui doctor: {args.parse_or_positional_error}")
+    if args.has_option("--self-test"):
+        if args.has_option("--try"):
             return report_usage_error(USAGE, "sot-tui doctor: give either --self-test or --try")
         from sot_tui.setup.self_test import proofs  # noqa: PLC0415  (only needed for --self-test)
 
         findings = proofs.run_self_test(os.environ)
     else:
-        findings = _run_checks(current_home()) + (_run_live_tests(current_home()) if args.has("--try") else [])
-    findings = [finding._replace(step=program.make_command_runnable(finding.step, os.environ)) for finding in findings]
-    if args.has("--json"):
+        findings = _run_checks(get_current_comm_home()) + (
+            _run_live_tests(get_current_comm_home()) if args.has_option("--try") else []
+        )
+    findings = [
+        finding._replace(step=program.qualify_command_if_not_on_path(finding.step, os.environ)) for finding in findings
+    ]
+    if args.has_option("--json"):
         print_json(
             {
                 "ok": not _count_findings(findings, FindingLevel.FAULT),

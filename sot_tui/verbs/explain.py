@@ -6,8 +6,8 @@ from sot_tui.base import options
 from sot_tui.base.clock import format_age
 from sot_tui.base.errors import ExitCode, RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.text import sanitize
-from sot_tui.comm.home import current_home
+from sot_tui.base.text import sanitize_line
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet import as_json, explanation, labels, state as rules
 from sot_tui.verbs.shared import agent_lookup, fleet_snapshot
 from sot_tui.verbs.shared.console import print_json, report_failure, report_usage_error, write_stdout
@@ -31,7 +31,7 @@ def main(argv: list[str]) -> int:
     args = options.parse_args(argv, USAGE)
     if args.error or len(args.positionals) != 1:
         return report_usage_error(USAGE, f"sot-tui explain: {args.error or 'name one agent'}")
-    home = current_home()
+    home = get_current_comm_home()
     if (code := agent_lookup.run_on_agents_machine(home, ["explain", *argv], args.positionals)) is not None:
         return code
     fleet = fleet_snapshot.read_fleet(home)
@@ -42,7 +42,7 @@ def main(argv: list[str]) -> int:
     except RefusedError as refused:
         return report_failure(f"FAILED: {refused.message}; nothing was explained")
     now = home.clock.now()
-    if args.has("--json"):
+    if args.has_option("--json"):
         add_git_status(
             home, [document := as_json.serialize_agent(fleet, agent, now, fleet_snapshot.read_user_marks(home))]
         )
@@ -65,8 +65,9 @@ def _format_explanation(fleet: Fleet, agent: Agent, now: float) -> str:
     name = labels.display_name(fleet, agent) if agent.label else f"@{agent.handle}"
     lines = ["  ".join(part for part in (name, status.word, status.summary, age) if part)]
     reasons = [
-        (explanation.display_label(label), text) for label, text in explanation.explain_agent_state(fleet, agent, now)
+        (explanation.get_user_facing_label(label), text)
+        for label, text in explanation.explain_agent_state(fleet, agent, now)
     ]
     width = max(len(label) for label, _ in reasons)
     lines += [f"  {label:<{width}}  {text}" for label, text in reasons]
-    return "".join(sanitize(line) + "\n" for line in lines)
+    return "".join(sanitize_line(line) + "\n" for line in lines)

@@ -16,7 +16,7 @@ from sot_tui.base import options, paths, user_input
 from sot_tui.base.errors import ExitCode, SotError, StdoutWriteError
 from sot_tui.base.jsonline import encode_compact
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.hooks import hook_input
 from sot_tui.hooks.hook_input import InvalidHookInput
 from sot_tui.session import scratch
@@ -106,9 +106,11 @@ def main(argv: list[str]) -> int:
     agent = values.get("--agent", catalog.DEFAULT.key)
     if error or len(operands) != 1 or operands[0] not in _AGENT_EVENT_NAMES or agent not in catalog.WITH_HOOKS:
         return report_failure(f"sot-tui hook: {error or 'no such event'}; sot-tui hook --help lists them")
-    if args.has(_NOTIFY) and not (operands[0] in _STOP_EVENTS and catalog.WITH_HOOKS[agent].push_hooks):
+    if args.has_option(_NOTIFY) and not (operands[0] in _STOP_EVENTS and catalog.WITH_HOOKS[agent].push_hooks):
         return report_failure("sot-tui hook: only Claude Code's stop is notified of; sot-tui hook --help says more")
-    continues = _run_catching_errors(operands[0], lambda: _run_hook(operands[0], agent, notify=args.has(_NOTIFY)))
+    continues = _run_and_report_errors(
+        operands[0], lambda: _run_hook(operands[0], agent, notify=args.has_option(_NOTIFY))
+    )
     return _WAKE_EXIT_CODE if continues and operands[0] == "bell" else ExitCode.OK
 
 
@@ -119,7 +121,9 @@ def _serve_tool_hooks() -> int:
 
     def run_hook(event: str, data: bytes) -> None:
         if not _are_hooks_disabled():
-            _run_catching_errors(event, lambda: _handle_hook_input(current_home(), event, catalog.DEFAULT.key, data))
+            _run_and_report_errors(
+                event, lambda: _handle_hook_input(get_current_comm_home(), event, catalog.DEFAULT.key, data)
+            )
 
     gc.enable()  # subcommands start with it disabled, as most exit at once
     hook_server.serve_requests(run_hook)
@@ -130,7 +134,7 @@ def _are_hooks_disabled() -> bool:
     return user_input.parse_bool(os.environ.get("SOT_COMM_HOOKS")) is False
 
 
-def _run_catching_errors(event: str, action: Callable[[], bool]) -> bool:
+def _run_and_report_errors(event: str, action: Callable[[], bool]) -> bool:
     """Run `action`. If it raises, print one line to stderr and return False, so the agent's turn continues."""
     try:
         return action()
@@ -144,18 +148,18 @@ def _run_catching_errors(event: str, action: Callable[[], bool]) -> bool:
 
 
 def _run_hook(event: str, agent: str, *, notify: bool) -> bool:
-    home = current_home()
+    home = get_current_comm_home()
     data = hook_input.read_input(0, home.clock)
     if not notify and _is_hook_superseded(home, event, agent):
         return False
-    held = not _are_hooks_disabled() and _run_catching_errors(
+    held = not _are_hooks_disabled() and _run_and_report_errors(
         event, lambda: _handle_hook_input(home, event, agent, data)
     )
     # Push only when the turn really ends, not when it continues for new mail.
     if notify and not held and isinstance(data, bytes):
-        from sot_tui.verbs.notify import push_hook_input  # noqa: PLC0415  (each event imports only what it needs)
+        from sot_tui.verbs.notify import send_push_for_hook_input  # noqa: PLC0415  (each event imports only what it needs)
 
-        push_hook_input(data, "claude-code")
+        send_push_for_hook_input(data, "claude-code")
     return held
 
 
@@ -188,15 +192,15 @@ def _auto_approve_mail_poll(agent: str, event: HookInput) -> None:
         _print_json_line(answer)
 
 
-def _update_external_registration(home: CommHome, event: str, agent: str, payload: HookInput) -> bool:
+def _join_or_leave_external_session(home: CommHome, event: str, agent: str, payload: HookInput) -> bool:
     """Register a session that runs outside the dashboard when it starts, and unregister it when it ends."""
     from sot_tui.session import terminal_join  # noqa: PLC0415  (each event imports only what it needs)
 
     if event == "session-end" and payload.get_str("reason") not in {"clear", "resume"}:
-        terminal_join.auto_leave(home, os.environ, _session_start_folder(os.environ))
+        terminal_join.release_auto_joined_address(home, os.environ, _session_start_folder(os.environ))
     elif event == "session-start" and _is_plugin_installed(agent):
         if payload.get_str("source") not in {"clear", "compact"}:  # it may have left on purpose
-            print_stderr(*terminal_join.auto_join(home, os.environ, _session_start_folder(os.environ)))
+            print_stderr(*terminal_join.join_if_unregistered(home, os.environ, _session_start_folder(os.environ)))
         terminal_join.add_commands_to_path(home, os.environ)
     return False
 
@@ -218,14 +222,14 @@ def _handle_hook_input(home: CommHome, event: str, agent: str, data: bytes | Inv
         _auto_approve_mail_poll(agent, payload)
         return False
     if event in {"session-start", "session-end"} and not os.environ.get("SOT_WORKSPACE_ID"):
-        _run_catching_errors(event, lambda: _update_external_registration(home, event, agent, payload))
+        _run_and_report_errors(event, lambda: _join_or_leave_external_session(home, event, agent, payload))
     if event == "session-end":
         return False
     if agent == codex.TABLE.key:
         from sot_tui.session import codex_thread  # noqa: PLC0415  (each event imports only what it needs)
 
         codex_thread.apply_thread_identity(home, os.environ, payload.session)
-    _run_catching_errors(event, lambda: _retry_failed_join(home, event))
+    _run_and_report_errors(event, lambda: _retry_failed_join(home, event))
     call = _HookInvocation(event, agent, payload, scratch.session_key(os.environ, payload.get_str("session_id")))
     return _update_status_for_event(home, call) if event == "heartbeat" else _dispatch_event(home, call)
 
@@ -253,7 +257,7 @@ def _dispatch_event(home: CommHome, call: _HookInvocation) -> bool:
     from sot_tui.agents.doors import mail_signals  # noqa: PLC0415  (as above)
     from sot_tui.wire import hook_to_engine  # noqa: PLC0415  (as above)
 
-    payload, state = call.input, hook_to_engine.engine_environ_for_process(home.procs.pid(), os.environ)
+    payload, state = call.input, hook_to_engine.find_engine_environ_for_process(home.procs.pid(), os.environ)
     bell, is_main = mail_signals.get_mail_signal_file(home, state, payload.session), not payload.get_str("agent_id")
     if is_main and call.event in {"prompt", "after-tool"}:
         bell.set_flag(mail_signals.TURN)
@@ -261,7 +265,7 @@ def _dispatch_event(home: CommHome, call: _HookInvocation) -> bool:
         case "watch" if bell.path:
             from sot_tui.hooks import mail_notice  # noqa: PLC0415  (as above)
 
-            _print_json_line(mail_notice.watch_mail_signal(home, state, payload))
+            _print_json_line(mail_notice.set_up_mail_signal_watch(home, state, payload))
         case "bell":
             signalled = payload.get_str("file_path") == bell.path and bell.exists
             return signalled and not bell.has_flag(mail_signals.TURN) and _announce_new_mail(home, call)
@@ -289,7 +293,7 @@ def _forward_permission_request(
     table = catalog.WITH_HOOKS[call.agent]
     dialog = permission_hook.PermissionDialogWatcher(home, os.environ, table, bell, call.input)
     if table in catalog.PROTOCOL_AGENTS and call.event == "ask":
-        _run_catching_errors(call.event, lambda: _update_status_for_event(home, call._replace(event="permission")))
+        _run_and_report_errors(call.event, lambda: _update_status_for_event(home, call._replace(event="permission")))
     permission_hook.forward_permission_request(home, state, dialog, write_stdout)
 
 
@@ -307,7 +311,7 @@ def _announce_new_mail(home: CommHome, call: _HookInvocation) -> bool:
     from sot_tui.hooks import mail_notice  # noqa: PLC0415  (as above)
     from sot_tui.session.announced_mail import NOTICE  # noqa: PLC0415  (as above)
 
-    if not mail_notice.claim_notice_if_due(home, caller.name, call.input):
+    if not mail_notice.claim_mail_notice_if_due(home, caller.name, call.input):
         return False
     if call.event == "bell":
         print_stderr(NOTICE)
@@ -339,7 +343,7 @@ def _handle_session_event(home: CommHome, call: _HookInvocation) -> bool:
     if caller.name and caller.self_file.shared and (call.event, call.agent) != ("stop", catalog.DEFAULT.key):
         from sot_tui.agents.sessions import handle_links  # noqa: PLC0415  (as above)
 
-        if handle_links.is_used_by_other_agent(home, os.environ, caller.name):
+        if handle_links.is_handle_used_by_other_agent(home, os.environ, caller.name):
             caller = caller._replace(name="")  # this session has not joined; the name belongs to another agent
     if call.event == "session-start":
         _print_session_identity(home, caller, call)
@@ -369,7 +373,7 @@ def _record_event(home: CommHome, caller: SessionIdentity, call: _HookInvocation
     tool, is_main = call.input.get_str("tool_name"), not call.input.get_str("agent_id")
     match call.event:
         case "prompt":
-            return hook_events.begin_turn(home, caller, call.input.get_str("prompt"), call.session)
+            return hook_events.record_turn_start(home, caller, call.input.get_str("prompt"), call.session)
         case "blocked" if tool in {"", ASK_TOOL}:
             return hook_events.record_question(home, caller, call.input)
         case "permission" if tool != ASK_TOOL:
@@ -395,7 +399,7 @@ def _record_conversation(home: CommHome, caller: SessionIdentity, call: _HookInv
 
         if call.event == "blocked":
             asked = hook_events.summarize_question(call.input)
-        elif hook_events.prompt_origin(call.input.get_str("prompt")) == "user":
+        elif hook_events.classify_prompt_sender(call.input.get_str("prompt")) == "user":
             asked = ""
     worktree = None
     if call.input.get_str("agent_id"):  # a subagent may have a worktree of its own
@@ -409,7 +413,7 @@ def _record_conversation(home: CommHome, caller: SessionIdentity, call: _HookInv
         from sot_tui.agents import conversations  # noqa: PLC0415  (as above)
 
         folder = os.path.abspath(catalog.get_agent_definition(call.agent).config_folder(os.environ))
-        conversations.record_reported_conversation(
+        conversations.store_reported_conversation_id(
             home, paths.row_folder(os.environ, caller.row), call.agent, session, folder
         )
 
@@ -441,10 +445,10 @@ def _handle_turn_end(home: CommHome, caller: SessionIdentity, call: _HookInvocat
         call.input.get_str("transcript_path"),
         call.input.get_str("last_assistant_message"),
         turn_end.read_turn_extension_limit(os.environ),
-        _will_engine_queue_notice(home, call),
-        is_installed and handle_links.is_used_by_other_agent(home, os.environ, caller.name),
+        _will_engine_queue_mail_notice(home, call),
+        is_installed and handle_links.is_handle_used_by_other_agent(home, os.environ, caller.name),
     )
-    outcome = (turn_end.check_turn_end_without_registry if registry_unreadable else turn_end.check_turn_end)(
+    outcome = (turn_end.decide_turn_end_without_registry if registry_unreadable else turn_end.decide_turn_end)(
         home, caller, end
     )
     print_stderr(*outcome.notes)
@@ -458,7 +462,7 @@ def _handle_turn_end(home: CommHome, caller: SessionIdentity, call: _HookInvocat
     return isinstance(outcome, turn_end.TurnExtended)
 
 
-def _will_engine_queue_notice(home: CommHome, call: _HookInvocation) -> bool:
+def _will_engine_queue_mail_notice(home: CommHome, call: _HookInvocation) -> bool:
     """Return whether the engine will queue the new-mail notice, so that this hook need not deliver it.
 
     Codex shows "Blocked by hook" whenever a hook keeps a turn from ending.
@@ -468,7 +472,9 @@ def _will_engine_queue_notice(home: CommHome, call: _HookInvocation) -> bool:
     is_codex = (call.event, call.agent) == ("stop-gently", codex.TABLE.key)
     return (
         is_codex
-        and hook_to_engine.connect(home, hook_to_engine.engine_environ_for_process(home.procs.pid(), os.environ))
+        and hook_to_engine.connect_to_engine(
+            home, hook_to_engine.find_engine_environ_for_process(home.procs.pid(), os.environ)
+        )
         is not None
     )
 

@@ -16,8 +16,8 @@ from sot_tui.agents.sessions.claude_files import usage_folder
 from sot_tui.base import options, paths
 from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.program import executable_command, make_command_runnable, require_permanent_install
-from sot_tui.comm.home import current_home
+from sot_tui.base.program import get_own_command_name_or_path, qualify_command_if_not_on_path, require_permanent_install
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.hooks import disabled_hooks, hook_entries, install_targets, settings as hook_settings, skills, status_line
 from sot_tui.hooks.settings import SettingsChanged
 from sot_tui.hooks.skills import SkillFileState
@@ -67,25 +67,24 @@ def main(argv: list[str]) -> int:
     """Run the subcommand for each agent. Exit with 1 if anything failed or is missing, and 2 on a usage error."""
     args = options.parse_args(argv, USAGE)
     values, positional, error = args.values, args.positionals, args.error
-    as_json, notify = args.has("--json"), args.has("--notify")
+    as_json, notify = args.has_option("--json"), args.has_option("--notify")
     agents = [values["--agent"]] if "--agent" in values else list(WITH_HOOKS)
     if error or len(positional) != 1 or positional[0] not in _SUBCOMMANDS or agents[0] not in WITH_HOOKS:
         return report_usage_error(USAGE, f"sot-tui hooks: {error or 'expected install, uninstall, status or diff'}")
     if as_json and positional[0] != "status":
         return report_usage_error(USAGE, "sot-tui hooks: --json works only with status")
-    if args.has("--sandbox") and positional[0] != "install":
+    if args.has_option("--sandbox") and positional[0] != "install":
         return report_usage_error(USAGE, "sot-tui hooks: --sandbox works only with install")
-    usage = args.has("--usage")
+    usage = args.has_option("--usage")
     subcommand = partial(
-        partial(_install_hooks, consents=True) if args.has("--sandbox") else _SUBCOMMANDS[positional[0]], usage=usage
+        partial(_install_hooks, consents=True) if args.has_option("--sandbox") else _SUBCOMMANDS[positional[0]],
+        usage=usage,
     )
-    home = current_home()
+    home = get_current_comm_home()
     if positional[0] == "install":
         require_permanent_install(os.environ)
     known = [
-        target
-        for agent in agents
-        for target in install_targets.install_targets_for_agent(WITH_HOOKS[agent], os.environ)
+        target for agent in agents for target in install_targets.list_targets_for_agent(WITH_HOOKS[agent], os.environ)
     ]
     targets = [target for target in known if "--agent" in values or os.path.isdir(target.folder)]
     notify = notify or (positional[0] != "uninstall" and settings.read_push_target(home, os.environ) is not None)
@@ -112,7 +111,7 @@ def _run_subcommand_for_account(
         return report_failure(f"{target.title}: {error.message}")
 
 
-def _settings_after_install(
+def _build_settings_with_hooks(
     before: dict[str, Any], target: InstallTarget, *, notify: bool, usage: bool
 ) -> dict[str, Any]:
     after = hook_entries.with_hooks_installed(
@@ -135,9 +134,11 @@ def _install_hooks(
         except OSError as error:
             return report_failure(f"{target.title}: {usage_folder(os.environ)} could not be created: {error.strerror}")
     outcome = hook_settings.edit_settings(
-        home, path, partial(_settings_after_install, target=target, notify=notify, usage=usage)
+        home, path, partial(_build_settings_with_hooks, target=target, notify=notify, usage=usage)
     )
-    entries = hook_entries.desired_hook_entries(hook_settings.read_settings(home, path).settings, agent, notify=notify)
+    entries = hook_entries.list_hook_entries_to_install(
+        hook_settings.read_settings(home, path).settings, agent, notify=notify
+    )
     count = len(entries)
     if isinstance(outcome, SettingsChanged):
         print_result(f"{target.title}: {_format_hook_count(count)} installed in {path}{_format_backup_note(outcome)}")
@@ -163,7 +164,7 @@ def _install_hooks(
     if WITH_HOOKS[agent].sandbox_rules not in {"", *files}:
         print_result(
             "  its sandbox blocks the message commands; to allow them: "
-            f"{make_command_runnable(SANDBOX_STEP, os.environ)}"
+            f"{qualify_command_if_not_on_path(SANDBOX_STEP, os.environ)}"
         )
     _warn_if_hooks_disabled(home, target)
     return ExitCode.OK
@@ -275,11 +276,13 @@ def _print_status_json(home: CommHome, targets: list[InstallTarget], *, notify: 
 def _print_diff(home: CommHome, target: InstallTarget, notify: bool, *, usage: bool) -> ExitCode:
     agent, path = target.table.key, target.path
     before = hook_settings.read_settings(home, path)
-    after = _settings_after_install(before.settings, target, notify=notify, usage=usage)
+    after = _build_settings_with_hooks(before.settings, target, notify=notify, usage=usage)
     if after == before.settings:
         return ExitCode.OK
     write_stdout(_format_diff(path, before.data, hook_settings.serialize_settings(after, before.data)))
-    is_older = hook_entries.has_old_format_hooks(before.settings, agent, executable_command(os.environ), notify=notify)
+    is_older = hook_entries.has_old_format_hooks(
+        before.settings, agent, get_own_command_name_or_path(os.environ), notify=notify
+    )
     is_complete = hook_entries.is_fully_installed(
         before.settings, agent, hook_settings.quoted_executable(os.environ), notify=notify
     )

@@ -14,9 +14,9 @@ from sot_tui.base.clock import format_age, read_env_seconds
 from sot_tui.base.config import SettingSource
 from sot_tui.base.errors import ExitCode
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.comm import mounts
-from sot_tui.comm.home import PROTOCOL_VERSION, current_home
+from sot_tui.comm.home import PROTOCOL_VERSION, get_current_comm_home
 from sot_tui.fleet import from_registry
 from sot_tui.setup import probes, scripts
 from sot_tui.setup.checks import daemon_checks
@@ -43,16 +43,16 @@ It changes nothing. To check for problems, run `sot-tui doctor`.
 def main(argv: list[str]) -> int:
     """Print the information as text or JSON. Exit with 2 on a usage error."""
     args = options.parse_args(argv, USAGE)
-    if args.options_only_error:
-        return report_usage_error(USAGE, f"sot-tui info: {args.options_only_error}")
-    home = current_home()
+    if args.parse_or_positional_error:
+        return report_usage_error(USAGE, f"sot-tui info: {args.parse_or_positional_error}")
+    home = get_current_comm_home()
     settings = config.load_config(os.environ, home.disk)
     print_stderr(*(f"note: {warning}" for warning in settings.warnings))
     facts = _gather_info(home, settings)
-    if args.has("--json"):
+    if args.has_option("--json"):
         print_json(facts)
     else:
-        write_stdout("".join(sanitize(line) + "\n" for line in _format_info(facts)))
+        write_stdout("".join(sanitize_line(line) + "\n" for line in _format_info(facts)))
     return ExitCode.OK
 
 
@@ -89,18 +89,18 @@ def _gather_versions() -> dict[str, Any]:
 def _gather_paths(home: CommHome, settings: Config) -> list[dict[str, Any]]:
     named = {
         "comm home": home.path,
-        "registry": home.registry,
-        "registry lock": home.lock,
-        "inboxes": home.inboxes,
-        "cursors": home.cursors,
-        "self files": home.self_folder,
-        "lock manager": home.lock_manager,
+        "registry": home.registry_path,
+        "registry lock": home.lock_path,
+        "inboxes": home.inbox_folder,
+        "cursors": home.cursor_folder,
+        "self files": home.identity_folder,
+        "lock manager": home.lock_manager_file_path,
         "settings": settings.path,
-        "topology": paths.topology_file(os.environ),
-        "state root": paths.state_root(os.environ),
-        "daemon lock": paths.daemon_lock(os.environ),
+        "topology": paths.hosts_file_path(os.environ),
+        "state root": paths.daemon_state_folder(os.environ),
+        "daemon lock": paths.daemon_lock_path(os.environ),
         "own state": paths.tui_state_folder(os.environ),
-        "events": paths.events_log(os.environ),
+        "events": paths.events_log_path(os.environ),
         "set aside": paths.snooze_file(os.environ),
     }
     entries = []
@@ -111,8 +111,8 @@ def _gather_paths(home: CommHome, settings: Config) -> list[dict[str, Any]]:
     return entries
 
 
-def _describe_env_variable(variable: probes.DurationVariable) -> dict[str, Any]:
-    error = probes.find_variable_error(variable)
+def _describe_env_variable(variable: probes.DurationEnvVariable) -> dict[str, Any]:
+    error = probes.find_env_variable_error(variable)
     source = SettingSource.ENVIRONMENT if os.environ.get(variable.name) else SettingSource.DEFAULT
     return {
         "name": variable.name,
@@ -124,7 +124,7 @@ def _describe_env_variable(variable: probes.DurationVariable) -> dict[str, Any]:
 
 
 def _gather_topology(home: CommHome, host: str) -> dict[str, Any]:
-    machines = topology.read(os.environ, home.disk)
+    machines = topology.read_topology(os.environ, home.disk)
     listed = machines if isinstance(machines, topology.Topology) else None
     return {
         "role": daemon_checks.describe_topology_role(host, machines) or None,
@@ -196,12 +196,12 @@ def _gather_notifier_status(home: CommHome, settings: Config) -> dict[str, Any]:
 
 
 def _gather_file_system_info(home: CommHome) -> dict[str, Any]:
-    mount = mounts.home_mount(home)
+    mount = mounts.find_comm_home_mount(home)
     return {
         "point": mount.point if mount else None,
         "kind": mount.fs_type if mount else None,
         "source": mount.source if mount else None,
-        "fresh_reads": mounts.home_reads_are_never_stale(home),
+        "fresh_reads": mounts.comm_home_guarantees_fresh_reads(home),
     }
 
 
@@ -215,7 +215,7 @@ def _gather_lock_manager(home: CommHome) -> dict[str, Any]:
         "here": mounts.identify_lock_manager(home),
         "recorded": record.manager if record else None,
         "writer": (record.writer or None) if record else None,
-        "files_here": mounts.lock_manager_for_append(home) is not None,
+        "files_here": mounts.get_lock_manager_if_append_allowed(home) is not None,
         "fault": read_error,
     }
 

@@ -6,7 +6,7 @@ import os
 
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.session import identity, join_isolation, joining
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_usage_error
 
@@ -40,12 +40,12 @@ def main(argv: list[str]) -> int:
     if not name.strip() and ("--name" in values or operands):
         return report_usage_error(USAGE, "comm-join.sh: a handle cannot be empty")
     expertise = values.get("--expertise", os.environ.get("SOT_COMM_EXPERTISE", ""))
-    home, cwd = current_home(), identity.working_folder()
-    with join_isolation.join_environment(home, os.environ, cwd, name) as environ:
+    home, cwd = get_current_comm_home(), identity.working_folder()
+    with join_isolation.prepare_join_environment(home, os.environ, cwd, name) as environ:
         request = joining.JoinRequest(
             name or environ.get("SOT_COMM_NAME", ""),
             joining.parse_expertise(expertise),
-            args.has("--repin"),
+            args.has_option("--repin"),
             interactive=_is_stderr_visible(),
         )
         outcome = joining.join(home, environ, cwd, request)

@@ -6,7 +6,7 @@ import os
 
 from sot_tui.base import options, user_input
 from sot_tui.base.errors import ExitCode
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.session import handle_spelling, join_isolation, joining
 from sot_tui.verbs.shared.console import identify_caller, print_result, print_stderr, report_failure, report_usage_error
 
@@ -25,7 +25,7 @@ def main(argv: list[str]) -> int:
     values, operands, error = args.values, args.positionals, args.error
     if error or operands or (values and not user_input.parse_handle(values["--name"])):
         return report_usage_error(USAGE, f"comm-leave.sh: {error or 'a handle is given with --name'}")
-    home = current_home()
+    home = get_current_comm_home()
     caller = identify_caller(home)
     if caller.refusal:
         return report_failure(f"comm-leave.sh: {caller.refusal}")

@@ -9,16 +9,16 @@ from sot_tui.base.clock import format_age, parse_timestamp
 from sot_tui.base.errors import ExitCode
 from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.text import sanitize, sanitize_line_for_stdout
+from sot_tui.base.text import sanitize_line, sanitize_line_for_stdout
 from sot_tui.comm import registry
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.comm.registry import Registry, RegistryReadFailed
 from sot_tui.fleet import labels, scan, state as rules
 from sot_tui.fleet.evidence import REGISTRY
 from sot_tui.fleet.values import State
 from sot_tui.session import identity, user_check
 from sot_tui.verbs.machines import listings
-from sot_tui.verbs.machines.survey import MachineSurvey
+from sot_tui.verbs.machines.survey import MultiMachineQuery
 from sot_tui.verbs.shared import fleet_snapshot
 from sot_tui.verbs.shared.console import print_json, print_stderr, report_failure, report_usage_error, write_stdout
 
@@ -43,39 +43,45 @@ The agents on your other machines are included; --local leaves them out.
 def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     """Print the agents. Exits with 1 if the registry cannot be read."""
     args = options.parse_args(argv, USAGE)
-    if args.options_only_error:
-        return report_usage_error(USAGE, f"comm-list.sh: {args.options_only_error}")
-    home = current_home()
+    if args.parse_or_positional_error:
+        return report_usage_error(USAGE, f"comm-list.sh: {args.parse_or_positional_error}")
+    home = get_current_comm_home()
     # Agents list the addresses that they can send to, and must not wait for ssh.
-    is_agent = not args.has("--json") and any(map(os.environ.get, user_check.AGENT_VARIABLES))
-    remote = MachineSurvey(home, listings.fetch_agents, on, local_only=args.has("--local") or (is_agent and not on))
+    is_agent = not args.has_option("--json") and any(map(os.environ.get, user_check.AGENT_VARIABLES))
+    remote = MultiMachineQuery(
+        home, listings.fetch_agents, on, local_only=args.has_option("--local") or (is_agent and not on)
+    )
     if on or (remote.machines and not os.path.lexists(home.path)):
-        return _print_remote_agents_only(home, remote, as_json=args.has("--json"))
+        return _print_remote_agents_only(home, remote, as_json=args.has_option("--json"))
     # Anyone may list agents. Without an identity, only the "<- me" mark is missing.
     caller = identity.resolve_identity(home, os.environ, identity.working_folder())
     snapshot = (
-        registry.read(home) if isinstance(caller.registry_snapshot, RegistryReadFailed) else caller.registry_snapshot
+        registry.read_registry(home)
+        if isinstance(caller.registry_snapshot, RegistryReadFailed)
+        else caller.registry_snapshot
     )
     if isinstance(snapshot, RegistryReadFailed):
         return report_failure("FAILED: the registry could not be read; nothing was listed")
-    if args.has("--json"):
+    if args.has_option("--json"):
         return _print_fleet_json(home, caller.name, remote)
     write_stdout(_format_agent_list(home, snapshot, caller.name))
-    write_stdout(listings.format_remote_agents(remote.collect()))
-    remote.print_notes()
+    write_stdout(listings.format_remote_agents(remote.collect_replies()))
+    remote.print_missing_machine_notes()
     return ExitCode.OK
 
 
-def _print_remote_agents_only(home: CommHome, remote: MachineSurvey, *, as_json: bool) -> ExitCode:
+def _print_remote_agents_only(home: CommHome, remote: MultiMachineQuery, *, as_json: bool) -> ExitCode:
     if as_json:
-        print_json({"me": None, **listings.combine_agents(listings.build_empty_listing(home), remote.collect())})
+        print_json(
+            {"me": None, **listings.merge_agent_listings(listings.build_empty_listing(home), remote.collect_replies())}
+        )
     else:
-        write_stdout(listings.format_remote_agents(remote.collect()))
-    remote.print_notes()
+        write_stdout(listings.format_remote_agents(remote.collect_replies()))
+    remote.print_missing_machine_notes()
     return ExitCode.OK
 
 
-def _print_fleet_json(home: CommHome, me: str, remote: MachineSurvey) -> ExitCode:
+def _print_fleet_json(home: CommHome, me: str, remote: MultiMachineQuery) -> ExitCode:
     """Print all agents as JSON, in the dashboard's order."""
     from sot_tui.fleet import as_json  # noqa: PLC0415  (the text listing does not need it)
     from sot_tui.verbs.worktree.changes import add_git_status  # noqa: PLC0415  (as above)
@@ -85,8 +91,8 @@ def _print_fleet_json(home: CommHome, me: str, remote: MachineSurvey) -> ExitCod
         return ExitCode.FAILED
     document = as_json.serialize_fleet(fleet, home.clock.now(), fleet_snapshot.read_user_marks(home))
     add_git_status(home, document["agents"] + document["sessions"])
-    print_json({"me": me or None, **listings.combine_agents(document, remote.collect())})
-    remote.print_notes()
+    print_json({"me": me or None, **listings.merge_agent_listings(document, remote.collect_replies())})
+    remote.print_missing_machine_notes()
     return ExitCode.OK
 
 
@@ -97,7 +103,7 @@ def _format_agent_list(home: CommHome, snapshot: Registry, me: str) -> str:
     )
     print_stderr(*(f"note: {error.sentence}" for error in fleet.faults))
     marks = fleet_snapshot.read_user_marks(home)
-    lines = [f"sot-comm agents  ({home.registry}):"]
+    lines = [f"sot-comm agents  ({home.registry_path}):"]
     for handle in snapshot.agents:
         entry = snapshot.entry(handle) or {}
         lines.append(_format_registry_entry(handle, entry, now) + ("  <- me" if handle == me else ""))
@@ -110,7 +116,10 @@ def _format_agent_list(home: CommHome, snapshot: Registry, me: str) -> str:
         lines.append("on this machine, without an address (they get no messages):")
     for agent in others:
         label = labels.build_label(fleet, agent, marks)
-        lines += [f"  {sanitize(label.name):<19} {sanitize(agent.root)}", _format_status_line(fleet, agent, now)]
+        lines += [
+            f"  {sanitize_line(label.name):<19} {sanitize_line(agent.root)}",
+            _format_status_line(fleet, agent, now),
+        ]
         lines += _format_label_lines(label)
     return "\n".join(map(sanitize_line_for_stdout, lines)) + "\n\n"
 
@@ -121,7 +130,7 @@ def _format_label_lines(label: labels.AgentLabel) -> list[str]:
     They cannot go on the agent's other two lines, whose format the protocol fixes.
     """
     runs = f"  ({label.kind_and_location})" if label.kind_and_location else ""
-    return [sanitize(f"    {label.heading}{runs}")] if label.title or label.place else []
+    return [sanitize_line(f"    {label.heading}{runs}")] if label.title or label.place else []
 
 
 def _format_registry_entry(handle: str, entry: dict[str, Any], now: float) -> str:
@@ -134,7 +143,7 @@ def _format_registry_entry(handle: str, entry: dict[str, Any], now: float) -> st
 
 
 def _format_liveness(entry: dict[str, Any], now: float) -> str:
-    if registry.is_live(entry, now):
+    if registry.is_entry_recently_seen(entry, now):
         return "live"
     last_seen = parse_timestamp(entry.get("last_seen"))
     return "stale" if last_seen is None else f"stale {max(0, int(now - last_seen))}s"
@@ -150,7 +159,7 @@ def _format_status_line(fleet: Fleet, agent: Agent, now: float) -> str:
     verdict = rules.get_state_with_source(fleet, agent, now)
     if verdict.state is State.SILENT and not rules.is_local(fleet, agent):
         return "    [idle]"  # the default without evidence, and what other clients print
-    summary = verdict.summary if verdict.fact or verdict.source == REGISTRY else sanitize(verdict.summary)
+    summary = verdict.summary if verdict.fact or verdict.source == REGISTRY else sanitize_line(verdict.summary)
     parts = [f"    [{verdict.state.value}]", *([" " + summary] if summary else [])]
     return "".join(parts) + ("" if verdict.since is None else f" · {_format_time_ago(now - verdict.since)}")
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode
 from sot_tui.comm import registry_lock
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.verbs.shared.console import print_result, report_failure, report_usage_error
 
 USAGE = """\
@@ -22,9 +22,9 @@ Usage: sot-tui lock-clear
 def main(argv: list[str]) -> int:
     """Clear the lock. Exit codes: 0 (cleared or already free), 1 (not cleared)."""
     args = options.parse_args(argv, USAGE)
-    if args.options_only_error:
-        return report_usage_error(USAGE, f"comm-registry-lock-clear.sh: {args.options_only_error}")
-    outcome = registry_lock.clear_stale_lock(current_home())
+    if args.parse_or_positional_error:
+        return report_usage_error(USAGE, f"comm-registry-lock-clear.sh: {args.parse_or_positional_error}")
+    outcome = registry_lock.clear_stale_lock(get_current_comm_home())
     if isinstance(outcome, registry_lock.LockNotCleared):
         return report_failure(outcome.message)
     print_result(outcome.message)

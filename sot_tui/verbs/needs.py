@@ -7,11 +7,11 @@ import os
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.text import sanitize
-from sot_tui.comm.home import current_home
+from sot_tui.base.text import sanitize_line
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet import needs
 from sot_tui.verbs.machines import listings
-from sot_tui.verbs.machines.survey import MachineSurvey
+from sot_tui.verbs.machines.survey import MultiMachineQuery
 from sot_tui.verbs.shared import fleet_snapshot
 from sot_tui.verbs.shared.console import print_json, print_stderr, report_failure, report_usage_error, write_stdout
 from sot_tui.wire.local_engine import NO_ENGINE, LocalEngineClient
@@ -48,35 +48,37 @@ _KIND_LABELS = {
 def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     """Print the requests. Exit codes: 0, 1 (could not be read), 2 (usage)."""
     args = options.parse_args(argv, USAGE)
-    if args.options_only_error:
-        return report_usage_error(USAGE, f"sot-tui needs: {args.options_only_error}")
-    home = current_home()
-    remote = MachineSurvey(home, lambda session: session.fetch_needs(), on, local_only=args.has("--local"))
+    if args.parse_or_positional_error:
+        return report_usage_error(USAGE, f"sot-tui needs: {args.parse_or_positional_error}")
+    home = get_current_comm_home()
+    remote = MultiMachineQuery(
+        home, lambda session: session.fetch_attention_items(), on, local_only=args.has_option("--local")
+    )
     engine = LocalEngineClient(home, os.environ)
     if on or not (engine.endpoint or os.path.lexists(home.path)):
         if not remote.machines:
             return report_failure(f"sot-tui needs: {NO_ENGINE}")
         listing: dict[str, Any] = {"away": None, "needs": []}
     elif engine.endpoint:
-        listing = engine.fetch_needs()
+        listing = engine.fetch_attention_items()
     else:
         fleet = fleet_snapshot.read_fleet(home)
         if fleet is None:
             return ExitCode.FAILED
         listing = {"away": None, "needs": needs.list_items_needing_user(fleet, {}, home.clock.now())}
     cannot_answer = not engine.endpoint and any(need["where"] for need in listing["needs"])
-    listing = listings.combine_needs(listing, remote.collect())
-    if args.has("--json"):
+    listing = listings.merge_needs_listings(listing, remote.collect_replies())
+    if args.has_option("--json"):
         print_json(listing)
     else:
         blocks = (
-            "".join(f"{sanitize(line, len(line))}\n" for line in _format_pending_request(need))
+            "".join(f"{sanitize_line(line, len(line))}\n" for line in _format_pending_request(need))
             for need in listing["needs"]
         )
-        unreached = ", ".join(reply.machine.name for reply in remote.collect() if reply.error)
+        unreached = ", ".join(reply.machine.name for reply in remote.collect_replies() if reply.error)
         nothing = f"nothing is known about {unreached}; nobody else needs you" if unreached else "nobody needs you"
         write_stdout("\n".join(blocks) or f"{nothing}\n")
-    remote.print_notes()
+    remote.print_missing_machine_notes()
     if cannot_answer:
         print_stderr(f"note: nothing can be answered, as {NO_ENGINE}")
     return ExitCode.OK

@@ -12,7 +12,7 @@ from contextlib import suppress
 from sot_tui.base import options as command_line, user_input
 from sot_tui.base.errors import ExitCode
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.comm.home import CommHome, current_home
+from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.notify import event as events, hook, settings
 from sot_tui.verbs.shared.console import print_stderr, report_usage_error, write_stdout
 
@@ -58,7 +58,7 @@ class NotifyOptions:
 def main(argv: list[str]) -> int:
     """Send a push for the hook input on stdin. Exit codes: 0, 2 (usage)."""
     if argv == ["test"]:
-        return _send_test_push(current_home())
+        return _send_test_push(get_current_comm_home())
     if argv[:1] == ["answers"]:
         from sot_tui.verbs.shared import phone_answers  # noqa: PLC0415  (a hook does not need it)
 
@@ -70,13 +70,13 @@ def main(argv: list[str]) -> int:
     return ExitCode.OK
 
 
-def push_hook_input(data: bytes, harness: str) -> None:
+def send_push_for_hook_input(data: bytes, harness: str) -> None:
     """Send a push for hook input that another subcommand has already read."""
     _notify_if_configured(NotifyOptions(harness), data)
 
 
 def _notify_if_configured(options: NotifyOptions, data: bytes | None = None) -> None:
-    home = current_home()
+    home = get_current_comm_home()
     target = None if options.dry_run else settings.read_push_target(home, os.environ)
     if target is None and not options.dry_run and not _can_daemon_push_for_terminal():
         print_stderr(_NO_URL_MESSAGE)
@@ -89,7 +89,7 @@ def _notify_if_configured(options: NotifyOptions, data: bytes | None = None) -> 
 
 def parse_notify_options(argv: list[str], usage: str) -> NotifyOptions | str:
     """Parse the arguments, or return an error message. Options may start with one dash or two."""
-    known = command_line.options_from_usage(usage)
+    known = command_line.parse_options_from_usage(usage)
     normalized: list[str] = []
     for arg in argv:
         name, equals, value = (f"-{arg}" if f"-{arg}".partition("=")[0] in known else arg).partition("=")
@@ -104,7 +104,7 @@ def parse_notify_options(argv: list[str], usage: str) -> NotifyOptions | str:
         return args.error
     options = NotifyOptions(args.values.get("--harness", ""))
     options.state_base = user_input.parse_path(args.values.get("--state-base", ""), os.environ)
-    options.dry_run, options.positionals = args.has("--dry-run"), args.positionals
+    options.dry_run, options.positionals = args.has_option("--dry-run"), args.positionals
     return options
 
 
@@ -120,19 +120,19 @@ def _parse_input_and_send_push(
         print_stderr(f"{_PREFIX}: parsing hook input: {error.message}")
         return
     try:
-        event = hook.build_event(home, payload)
+        event = hook.build_event_from_hook_payload(home, payload)
         frame = NotifyFrame(event, settings.tmux_window_name(os.environ), options.dry_run)
-        if not events.is_valid_metadata(frame.workspace, events.ID_BYTES):
+        if not events.is_valid_metadata_string(frame.workspace, events.ID_BYTES):
             frame = frame._replace(workspace="")  # a window name is untrusted; a bad one must not lose the push
     except events.InvalidEvent:
         print_stderr(f"{_PREFIX}: invalid event")
         return
-    if _defer_for_background_work(home, options, payload, event):
+    if _detect_and_log_background_work(home, options, payload, event):
         return
     if not options.dry_run:
         from sot_tui.notify.client import submit_to_notify_daemon  # noqa: PLC0415  (a dry run does not contact the daemon)
 
-        if submit_to_notify_daemon(frame, settings.socket_path(os.environ), home.clock):
+        if submit_to_notify_daemon(frame, settings.get_notify_socket_path(os.environ), home.clock):
             return
         if target is None:
             print_stderr(_NO_URL_MESSAGE)
@@ -145,11 +145,13 @@ def _can_daemon_push_for_terminal() -> bool:
 
     The terminal cannot send it itself: agent terminals are not given the ntfy topic, because it is a secret.
     """
-    is_off = settings.is_disabled(os.environ)
-    return "SOT_WORKSPACE_ID" in os.environ and not is_off and os.path.exists(settings.socket_path(os.environ))
+    is_off = settings.are_pushes_disabled(os.environ)
+    return (
+        "SOT_WORKSPACE_ID" in os.environ and not is_off and os.path.exists(settings.get_notify_socket_path(os.environ))
+    )
 
 
-def _defer_for_background_work(
+def _detect_and_log_background_work(
     home: CommHome, options: NotifyOptions, payload: hook.NotifyHookPayload, event: events.NotifyEvent
 ) -> bool:
     """Return whether the agent still has background work after its turn, and log it if so.
@@ -167,7 +169,7 @@ def _defer_for_background_work(
 
     if not background_work.has_background_work(home, seen_path, payload):
         return False
-    decision_log.append(
+    decision_log.append_decision_log_entry(
         home, base, event, decision_log.DecisionLogEntry(decide.SILENT, background_work.REASON, dry_run=options.dry_run)
     )
     return True
@@ -190,7 +192,10 @@ def _send_push_without_daemon(
     send = PushSender.with_shared_rate_limit(home, base, target, host).send
     gate = quiet_queue.open_held_push_queue(home, os.environ, base)
     deliver_event(
-        DeliveryContext(home, base, host, lambda notice: gate.send(send, notice), write_stdout, print_stderr), frame
+        DeliveryContext(
+            home, base, host, lambda notice: gate.send_or_hold_push(send, notice), write_stdout, print_stderr
+        ),
+        frame,
     )
     with suppress(OSError):  # a later process will send the digest if it is unreadable now
         gate.send_digest(host, send)
@@ -200,7 +205,7 @@ def _send_test_push(home: CommHome) -> int:
     """Send a test push and print the result."""
     target = settings.read_push_target(home, os.environ)
     print_stderr(*(f"sot-tui notify: {warning}" for warning in settings.find_push_config_warnings(home, os.environ)))
-    if settings.is_disabled(os.environ):
+    if settings.are_pushes_disabled(os.environ):
         print_stderr("sot-tui notify: pushes are turned off; unset STEWARD_NTFY_DISABLED to turn them on")
         return ExitCode.FAILED
     if target is None:
@@ -216,7 +221,7 @@ def _send_test_push(home: CommHome) -> int:
     if sent.delivered:
         write_stdout(f"delivered: the server answered {sent.status}\n")
         return ExitCode.OK
-    print_stderr(f"sot-tui notify: not delivered: {sender.explain_failure(sent)}")
+    print_stderr(f"sot-tui notify: not delivered: {sender.explain_send_failure(sent)}")
     if limited:
         print_stderr(f"sot-tui notify: {limited}")
     return ExitCode.FAILED

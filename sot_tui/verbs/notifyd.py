@@ -11,7 +11,7 @@ import os
 from sot_tui.base import preload
 from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.comm.home import CommHome, current_home
+from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.notify import settings
 from sot_tui.verbs.notify import parse_notify_options
 from sot_tui.verbs.shared.console import print_stderr, report_failure, report_usage_error, write_stdout
@@ -44,7 +44,7 @@ def main(argv: list[str]) -> int:
         return report_usage_error(
             USAGE, f"sot-tui notifyd: {options if isinstance(options, str) else 'unknown argument'}"
         )
-    home = current_home()
+    home = get_current_comm_home()
     target = None if options.dry_run else settings.read_push_target(home, os.environ)
     if target is None and not options.dry_run:
         return report_failure("steward notifyd: no ntfy URL configured")
@@ -82,7 +82,7 @@ def _run_push_server(home: CommHome, base: str, target: PushTarget | None) -> in
         os.environ,
         base,
         host,
-        send and (lambda notice: gate.send(send, notice)),
+        send and (lambda notice: gate.send_or_hold_push(send, notice)),
         say=write_stdout,
         warn=print_stderr,
     )
@@ -92,7 +92,7 @@ def _run_push_server(home: CommHome, base: str, target: PushTarget | None) -> in
     push_server = server.NotifyServer(channel, print_stderr, cancel=served.cancel)
     push_server.stop_on_signals(signal.SIGTERM, signal.SIGINT)
     try:
-        listening = server.listen(home, os.environ, settings.socket_path(os.environ))
+        listening = server.open_notify_socket(home, os.environ, settings.get_notify_socket_path(os.environ))
     except server.CannotListen as error:
         return report_failure(f"steward notifyd: {error.message}")
     records.record_notifyd_push_topic(home, os.environ, base, target)
@@ -103,7 +103,7 @@ def _run_push_server(home: CommHome, base: str, target: PushTarget | None) -> in
         failure = push_server.serve(listening.listener)
     finally:
         stopped.set()
-        server.close(home, listening)
+        server.close_notify_socket(home, listening)
     if failure:
         return report_failure(f"steward notifyd: {failure}")
     return ExitCode.OK
@@ -126,4 +126,4 @@ def _send_quiet_hours_digests(
         if released is None or released.delivered:
             failures = 0
         else:
-            pause, failures = engine_pushes.retry_delay(failures), failures + 1
+            pause, failures = engine_pushes.compute_retry_delay(failures), failures + 1

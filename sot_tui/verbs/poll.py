@@ -12,9 +12,9 @@ import os
 from sot_tui.base import options, paths
 from sot_tui.base.errors import ExitCode, UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.text import format_stdout_entry
+from sot_tui.base.text import format_message_for_stdout
 from sot_tui.comm import frames, inbox, poll_pages, registry
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.comm.registry import RegistryReadFailed
 from sot_tui.session import operators
 from sot_tui.verbs.shared.console import (
@@ -46,9 +46,9 @@ Exit code 75 means that a message is being delivered right now; run it again.
 def main(argv: list[str]) -> int:
     """Print new messages. Exit codes: 0, 1 (nothing read), 75 (inbox being written; try again)."""
     args = options.parse_args(argv, USAGE)
-    if args.options_only_error:
-        return report_usage_error(USAGE, f"comm-poll: {args.options_only_error}")
-    home = current_home()
+    if args.parse_or_positional_error:
+        return report_usage_error(USAGE, f"comm-poll: {args.parse_or_positional_error}")
+    home = get_current_comm_home()
     caller = identify_caller(home)
     if caller.refusal:
         return report_failure(f"comm-poll: {caller.refusal}")
@@ -65,7 +65,7 @@ def main(argv: list[str]) -> int:
         return ExitCode.BUSY
     if isinstance(batch, inbox.InboxReadFailed):
         return report_failure(inbox.format_read_error(caller.name, batch))
-    code = _print_messages(home, caller.name, batch, pages=not args.has("--all"))
+    code = _print_messages(home, caller.name, batch, pages=not args.has_option("--all"))
     registry.update_last_seen(home, caller.name)
     return code
 
@@ -80,7 +80,7 @@ def _print_messages(home: CommHome, handle: str, batch: inbox.UnreadMessageBatch
         write_stdout("No messages.\n" if batch.missing else "No new messages.\n")
         return ExitCode.OK
     entries = [
-        format_stdout_entry(shown.decode()).encode() if (shown := frames.format_message_for_poll(line)) else b""
+        format_message_for_stdout(shown.decode()).encode() if (shown := frames.format_message_for_poll(line)) else b""
         for line in batch.lines
     ]
     max_bytes = poll_pages.PAGE_BYTES - sum(
@@ -110,7 +110,7 @@ def _print_next_page(
 ) -> ExitCode:
     from sot_tui.session import paged_poll  # noqa: PLC0415  (as above)
 
-    page = paged_poll.next_poll_page(home, os.environ, handle, batch.start, entries, max_bytes)
+    page = paged_poll.build_next_poll_page(home, os.environ, handle, batch.start, entries, max_bytes)
     write_stdout(page.text)
     if not paged_poll.save_read_position(home, os.environ, handle, batch.start, entries, page):
         return report_failure(

@@ -6,7 +6,7 @@ import os
 
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.session import probing
 from sot_tui.verbs.shared.console import identify_caller, print_stderr, report_usage_error
 from sot_tui.verbs.spawn import report_outcome
@@ -29,10 +29,12 @@ def main(argv: list[str]) -> int:
     values, operands, error = args.values, args.positionals, args.error
     if error or not operands or not operands[0]:
         return report_usage_error(USAGE, f"comm-probe.sh: {error or 'give the shell a name'}")
-    home = current_home()
+    home = get_current_comm_home()
     line = " ".join(operands[1:])
     code = report_outcome(
-        probing.run_probe(home, os.environ, identify_caller(home), operands[0], line, values.get("--endpoint", ""))
+        probing.run_in_probe_shell(
+            home, os.environ, identify_caller(home), operands[0], line, values.get("--endpoint", "")
+        )
     )
     if code is ExitCode.OK:
         print_stderr("  to see it: Enter on its line in the dashboard, sot-tui")

@@ -8,8 +8,8 @@ from contextlib import ExitStack
 from sot_tui.base import options, text_encoding
 from sot_tui.base.errors import ExitCode, RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.text import sanitize
-from sot_tui.comm.home import current_home
+from sot_tui.base.text import sanitize_line
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet import overview
 from sot_tui.verbs.machines import remote_agents
 from sot_tui.verbs.shared import agent_lookup, fleet_snapshot
@@ -47,7 +47,7 @@ def text_after(_argv: list[str]) -> int:
 def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     """Send or queue the prompt. Exit codes: 0, 1 (refused), 2 (usage)."""
     args = options.parse_args(argv, USAGE, text_after(argv))
-    text, path, resumes = " ".join(args.positionals[1:]), args.values.get("--file", ""), args.has("--resume")
+    text, path, resumes = " ".join(args.positionals[1:]), args.values.get("--file", ""), args.has_option("--resume")
     if args.error or not args.positionals or [bool(text.strip()), bool(path), resumes].count(True) != 1:
         return report_usage_error(
             USAGE, f"sot-tui prompt: {args.error or 'give an agent, and either a text or --file'}"
@@ -61,11 +61,11 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
                 text = _read_prompt_file(path) if path else text
                 outcome = engine.run_command("send_prompt", to=to, text=text.encode("utf-8", "replace").decode())
     except RefusedError as refused:
-        return report_failure(f"sot-tui prompt: {sanitize(refused.message)}")
-    if args.has("--json") and not resumes:
+        return report_failure(f"sot-tui prompt: {sanitize_line(refused.message)}")
+    if args.has_option("--json") and not resumes:
         print_json({"id": outcome.get("id"), "delivered": outcome.get("delivered"), "text": outcome["sentence"]})
     else:
-        print_result(sanitize(outcome["sentence"]))
+        print_result(sanitize_line(outcome["sentence"]))
     return ExitCode.OK
 
 
@@ -73,7 +73,7 @@ def _find_recipient(
     name: str, on: RemoteMachine | None, connections: ExitStack
 ) -> tuple[LocalEngineClient | RemoteDaemonSession, str]:
     """Return the client for the named agent's machine, and the key by which that machine knows the agent."""
-    home = current_home()
+    home = get_current_comm_home()
     if remote := remote_agents.find_remote_agent(home, name, on):
         return connections.enter_context(remote.session), remote.key
     engine = LocalEngineClient(home, os.environ)

@@ -15,7 +15,7 @@ from contextlib import suppress
 from sot_tui.base import options, preload
 from sot_tui.base.errors import ExitCode
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.verbs.shared.console import report_usage_error
 from sot_tui.wire import hook_to_engine
 
@@ -38,15 +38,15 @@ _CHUNK = 1 << 16
 
 def main(argv: list[str]) -> int:
     """Relay until the plugin closes stdin. Exit codes: 0, 2 (usage)."""
-    if stray := options.parse_args(argv, USAGE).options_only_error:
+    if stray := options.parse_args(argv, USAGE).parse_or_positional_error:
         return report_usage_error(USAGE, f"sot-tui prompt-channel: {stray}")
     preload.import_reachable_modules(__name__)
     gc.enable()  # subcommands start with it disabled, as most exit at once
-    home, plugin = current_home(), _PluginLineReader()
-    state = hook_to_engine.engine_environ_for_process(home.procs.pid(), os.environ)
+    home, plugin = get_current_comm_home(), _PluginLineReader()
+    state = hook_to_engine.find_engine_environ_for_process(home.procs.pid(), os.environ)
     with suppress(EOFError):
         while True:
-            if engine := hook_to_engine.connect(home, state):
+            if engine := hook_to_engine.connect_to_engine(home, state):
                 with suppress(OSError):
                     _relay_plugin_messages(plugin, engine)
                 engine.close()

@@ -12,7 +12,7 @@ from sot_tui.base import options
 from sot_tui.base.errors import ExitCode
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.session import routes
 from sot_tui.verbs.send import parse_recipient, send_message
 from sot_tui.verbs.shared.console import identify_caller, print_result, print_stderr, report_failure, report_usage_error
@@ -36,10 +36,10 @@ _SHORT_USAGE = 'usage: comm-relay.sh send @to "msg" | --all "msg"'
 def main(argv: list[str]) -> int:
     """Send the message or notice. Exit codes: 0, 1 (failed), 2 (usage)."""
     args = options.parse_args(argv, USAGE, text_after(argv))
-    if args.error or (args.has("--all") and text_after(argv) > 1):
+    if args.error or (args.has_option("--all") and text_after(argv) > 1):
         return report_usage_error(USAGE, f"comm-relay.sh: {args.error or 'give one recipient, or --all'}")
-    if args.positionals[:1] != ["send"] or args.has("--all"):
-        return _find_hub_and_publish(args.positionals[:1] == ["send"], " ".join(args.positionals[1:]))
+    if args.positionals[:1] != ["send"] or args.has_option("--all"):
+        return _publish_notice_through_hub(args.positionals[:1] == ["send"], " ".join(args.positionals[1:]))
     target, parts = parse_recipient(args.positionals[1:]), args.positionals[2:]
     if not target:
         return report_failure(f"{_SHORT_USAGE}  (no recipient)")
@@ -53,13 +53,13 @@ def text_after(argv: list[str]) -> int:
     return 1 if "--all" in argv[:2] else 2
 
 
-def _find_hub_and_publish(is_send: bool, text: str) -> ExitCode:
+def _publish_notice_through_hub(is_send: bool, text: str) -> ExitCode:
     """Publish a notice to every dashboard through the daemon on the main machine (hub).
 
     If the daemon is missing and the message is empty too, the daemon is reported, as in the protocol's shell scripts.
     """
-    home = current_home()
-    host = names.declared_host(os.environ, home.procs)
+    home = get_current_comm_home()
+    host = names.get_configured_host_name(os.environ, home.procs)
     hub = endpoints.find_hub(home, os.environ, host)
     print_stderr(*hub.warnings)
     if not hub.endpoint:
@@ -74,9 +74,11 @@ def _publish_notice(home: CommHome, host: str, endpoint: str, text: str) -> Exit
     if caller.refusal:
         return report_failure(f"ERROR: {caller.refusal}")
     request = {"from": caller.name, "to": "", "text": text}
-    client = wire.client_identity(os.environ, host, caller.name, home.path)
-    reply = wire.send_request(home.clock, endpoint, client, "agent.send", request, wire.response_timeout(os.environ))
-    error = wire.response_error(reply)
+    client = wire.build_client_identity(os.environ, host, caller.name, home.path)
+    reply = wire.send_request(
+        home.clock, endpoint, client, "agent.send", request, wire.read_response_timeout(os.environ)
+    )
+    error = wire.describe_response_error(reply)
     if isinstance(reply, wire.NoResponse) or error:
         return report_failure(f"ERROR: {error}")
     receivers = reply.payload.get("receivers")

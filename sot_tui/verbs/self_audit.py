@@ -5,7 +5,7 @@ from __future__ import annotations
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.session.self_files import SlugMatch, audit_self_files
 from sot_tui.verbs.shared.console import print_json, print_stderr, report_failure, write_stdout
 
@@ -30,13 +30,13 @@ _HINT = (
 def main(argv: list[str]) -> int:
     """Print mismatches and totals. Exit codes: 0, 1 (a mismatch was found), 2 (usage)."""
     args = options.parse_args(argv, USAGE)
-    if args.options_only_error:
+    if args.parse_or_positional_error:
         error = args.error or f"unknown argument '{args.positionals[0]}'"
         print_stderr(f"comm-self-audit.sh: {error} (see --help)")
         return ExitCode.USAGE
-    slots = audit_self_files(current_home())
+    slots = audit_self_files(get_current_comm_home())
     count = {finding: sum(slot.finding is finding for slot in slots) for finding in SlugMatch}
-    if args.has("--json"):
+    if args.has_option("--json"):
         print_json(
             {
                 "counts": {finding.value: number for finding, number in count.items()},

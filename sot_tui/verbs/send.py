@@ -8,7 +8,7 @@ from sot_tui.base import options, paths, text_encoding, user_input
 from sot_tui.base.errors import ExitCode
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names, registry
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.comm.registry import Registry, RegistryReadFailed
 from sot_tui.session import handle_spelling, identity, routes
 from sot_tui.verbs.shared.console import identify_caller, print_result, print_stderr, report_failure, report_usage_error
@@ -40,14 +40,14 @@ def main(argv: list[str]) -> int:
     args = options.parse_args(argv, USAGE, text_after(argv))
     if args.error:
         return report_usage_error(USAGE, f"comm-send: {args.error}")
-    if args.has(BROADCAST) and (text_after(argv) or args.has("--file")):
+    if args.has_option(BROADCAST) and (text_after(argv) or args.has_option("--file")):
         return report_usage_error(USAGE, "comm-send: one target, and a file for a handle only")
-    if args.has(BROADCAST):
+    if args.has_option(BROADCAST):
         return send_message(BROADCAST, " ".join(args.positionals))
     target, operands = parse_recipient(args.positionals), args.positionals[1:]
     if not target:
         return report_failure("no target; use @name or --broadcast")
-    if not args.has("--file"):
+    if not args.has_option("--file"):
         return send_message(target, " ".join(operands))
     if operands or len(args.options) > 1:
         return report_usage_error(USAGE, "comm-send: --file takes one path, and no further words")
@@ -67,7 +67,7 @@ def parse_recipient(operands: list[str]) -> str:
     first = operands[0].strip() if operands else ""
     if not first or first.startswith("@"):
         return first
-    snapshot = registry.read(current_home())
+    snapshot = registry.read_registry(get_current_comm_home())
     return (
         f"@{first}"
         if isinstance(snapshot, Registry) and user_input.parse_handle(first, snapshot.agents) in snapshot.agents
@@ -77,7 +77,7 @@ def parse_recipient(operands: list[str]) -> str:
 
 def send_message(target: str, body: str) -> int:
     """Send `body` from this session to the target, which is `@handle` or `--broadcast`."""
-    home = current_home()
+    home = get_current_comm_home()
     caller = identify_caller(home)
     error = caller.refusal or identity.send_refusal_reason(caller)
     if error or isinstance(caller.registry_snapshot, RegistryReadFailed):
@@ -101,8 +101,8 @@ def _send_direct_message(home: CommHome, caller: SessionIdentity, target: str, b
         user_input.parse_handle(target),
         handle_spelling.resolve_handle_spelling(home, caller.registry_snapshot, target),
     )
-    is_local = listed.lower().endswith(f"-{names.host_suffix(caller.handle_host).lower()}")
-    if exact == listed or is_local or not os.path.lexists(paths.topology_file(os.environ)):
+    is_local = listed.lower().endswith(f"-{names.build_handle_host_suffix(caller.handle_host).lower()}")
+    if exact == listed or is_local or not os.path.lexists(paths.hosts_file_path(os.environ)):
         return _deliver_to_handle(home, caller, listed, body)
     sent = _deliver_to_handle(home, caller, exact, body)  # another machine may have exactly this spelling
     if not sent:
@@ -124,7 +124,7 @@ def _deliver_to_handle(
     if not names.is_file_safe_handle(handle):
         print_stderr(f"FAILED -> @{handle}: {names.format_invalid_handle_error(handle)}")
         return False
-    outcome = routes.send(home, caller.name, caller.project.repo, handle, body, broadcast=broadcast)
+    outcome = routes.send_message(home, caller.name, caller.project.repo, handle, body, broadcast=broadcast)
     if outcome.note:
         print_stderr(*outcome.note.split("\n"))
     if isinstance(outcome, routes.SendFailure):

@@ -11,7 +11,7 @@ from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.program import require_permanent_install
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.setup import services
 from sot_tui.setup.services import ServiceFileState, ServiceManager
 from sot_tui.verbs.shared.console import print_result, report_failure, report_usage_error
@@ -43,14 +43,14 @@ def main(argv: list[str]) -> int:
     args = options.parse_args(argv, USAGE)
     if args.error:
         return report_usage_error(USAGE, f"sot-tui service: {args.error}")
-    positional, force = args.positionals, args.has("--force")
+    positional, force = args.positionals, args.has_option("--force")
     if (
         len(positional) != 1
         or positional[0] not in {"install", "uninstall", "status"}
         or (force and positional[0] != "install")
     ):
         return report_usage_error(USAGE, "sot-tui service: expected install, uninstall or status")
-    home, command = current_home(), services.find_daemon_command()
+    home, command = get_current_comm_home(), services.find_daemon_command()
     if not command:
         return report_failure("sot-tui service: cannot find `sotd` next to this program or on your PATH")
     try:
@@ -73,7 +73,7 @@ def _install_service(home: CommHome, service_file: ServiceFile, *, force: bool) 
     secrets = services.find_omitted_secrets(os.environ)
     if secrets:
         print_result(f"  {services.describe_omitted_secrets(secrets)}, and install again")
-    print_result(f"  next: {services.start_command(service_file)}")
+    print_result(f"  next: {services.format_start_command(service_file)}")
     if service_file.manager is ServiceManager.SYSTEMD and services.is_linger_enabled(home.disk) is False:
         print_result(
             "  linger is off, so the daemon and its agents end at your last logout; next: loginctl enable-linger"
@@ -84,7 +84,7 @@ def _install_service(home: CommHome, service_file: ServiceFile, *, force: bool) 
 def _uninstall_service(home: CommHome, service_file: ServiceFile) -> ExitCode:
     if services.uninstall(home, service_file):
         print_result(f"removed {service_file.path}")
-        print_result(f"  next: {services.unload_command(service_file)}")
+        print_result(f"  next: {services.format_unload_command(service_file)}")
     else:
         print_result(f"{service_file.path} does not exist; nothing was removed")
     return ExitCode.OK

@@ -11,7 +11,7 @@ import os
 from sot_tui.base import options, user_input
 from sot_tui.base.errors import ExitCode
 from sot_tui.base.jsonline import encode_compact
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.notify import event as events, hook, labels, settings
 from sot_tui.verbs.shared.console import write_stdout
 
@@ -37,7 +37,7 @@ def main(argv: list[str]) -> int:
     harness, session, base = request
     try:
         record = labels.read_label_record(
-            current_home(), base or settings.notify_state_dir(os.environ), harness, session
+            get_current_comm_home(), base or settings.notify_state_dir(os.environ), harness, session
         )
         status = "missing" if record is None else "known"
     except labels.LabelsUnavailable:
@@ -62,7 +62,7 @@ def _parse_request(argv: list[str]) -> tuple[str, str, str] | None:
     """Return (harness, session id, state folder), or None if an option is invalid or repeated."""
     args = options.parse_args(argv, USAGE)
     values = args.values
-    if args.options_only_error or len(values) < len(args.options):
+    if args.parse_or_positional_error or len(values) < len(args.options):
         return None
     harness, session = values.get("--harness", ""), values.get("--session-id", "")
     if harness not in hook.HARNESSES or not events.is_valid_event_id(session) or "\0" in values.get("--state-base", ""):

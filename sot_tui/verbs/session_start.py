@@ -6,7 +6,7 @@ import os
 
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.session import identity, join_isolation, joining, start as session_start
 from sot_tui.verbs.shared.console import print_result, print_stderr
 
@@ -24,12 +24,12 @@ another name; an earlier line says how to get it back. FAIL means that it did no
 
 def main(argv: list[str]) -> int:
     """Register the session. Exit codes: 0 (even on failure, so that the session still starts), 2 (usage)."""
-    if options.parse_args(argv, USAGE).options_only_error:
+    if options.parse_args(argv, USAGE).parse_or_positional_error:
         print_stderr("usage: comm-session-start.sh")
         return ExitCode.USAGE
     expertise = joining.parse_expertise(os.environ.get("SOT_COMM_EXPERTISE", ""))
-    home, cwd = current_home(), identity.working_folder()
-    with join_isolation.join_environment(home, os.environ, cwd) as environ:
+    home, cwd = get_current_comm_home(), identity.working_folder()
+    with join_isolation.prepare_join_environment(home, os.environ, cwd) as environ:
         started = session_start.start_session(home, environ, cwd, expertise)
     print_stderr(*started.notes)
     for line in started.lines:

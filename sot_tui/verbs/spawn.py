@@ -9,7 +9,7 @@ from sot_tui.base import options, user_input
 from sot_tui.base.errors import ExitCode
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.session import spawning
 from sot_tui.verbs.machines import remote_spawn
 from sot_tui.verbs.shared.console import identify_caller, print_result, print_stderr, report_failure, report_usage_error
@@ -45,8 +45,8 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     fields = {option.removeprefix("--"): value for option, value in values.items()}
     if error or len(operands) > 1:
         return report_usage_error(USAGE, f"comm-spawn.sh: {error or 'one folder only'}")
-    home = current_home()
-    folder, machine = remote_spawn.split_machine_folder(home, operands[0] if operands else "", on)
+    home = get_current_comm_home()
+    folder, machine = remote_spawn.split_folder_and_machine(home, operands[0] if operands else "", on)
     is_remote = bool(machine) or fields.get("endpoint", "").startswith("ssh:")  # it may define agents of its own
     if machine and "endpoint" in fields:
         return report_usage_error(USAGE, "comm-spawn.sh: give either a machine or --endpoint")

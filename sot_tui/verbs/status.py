@@ -14,10 +14,10 @@ from sot_tui.base import options
 from sot_tui.base.errors import ExitCode
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import facts, names
-from sot_tui.comm.facts import EVENTS, ROW_EVENTS, StatusVerb
-from sot_tui.comm.home import current_home
+from sot_tui.comm.facts import EVENTS, ROW_EVENTS, StatusSubcommand
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.comm.registry import RegistryReadFailed, RegistryWriteFailed
-from sot_tui.comm.registry_lock import RegistryTimeout
+from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.session import ancestry, entry_updates, identity, scratch, turns
 from sot_tui.session.entry_updates import StatusUpdate, UpdateDiscarded
 from sot_tui.verbs.shared.console import print_stderr, report_failure
@@ -43,7 +43,7 @@ or anything else for a program.
 """
 QUESTION_ID_VARIABLE = "SOT_COMM_ASKQ_ID"
 """The variable in which the scripts' hook passes the id of the tool call that asked a `blocked` question."""
-_VERBS = "|".join(verb.value for verb in StatusVerb)
+_VERBS = "|".join(verb.value for verb in StatusSubcommand)
 
 
 def main(argv: list[str]) -> int:
@@ -56,14 +56,14 @@ def main(argv: list[str]) -> int:
         print_stderr(f'usage: comm-status.sh <{_VERBS}> ["text"]')
         return ExitCode.USAGE
     try:
-        verb = StatusVerb(operands[0])
+        verb = StatusSubcommand(operands[0])
     except ValueError:
         print_stderr(f"comm-status.sh: invalid verb '{operands[0]}' (want {_VERBS})")
         return ExitCode.USAGE
     text = " ".join(operands[1:]) if operands[1:] else None
     if text and len(text) > facts.TEXT_LIMIT and verb not in EVENTS:
         print_stderr(f"note: a status holds {facts.TEXT_LIMIT} characters; the rest was cut")
-    home = current_home()
+    home = get_current_comm_home()
     row_handle = os.environ.get("SOT_COMM_ROW_HANDLE", "")
     return (
         _update_terminal_status(home, row_handle, verb, text)
@@ -77,7 +77,7 @@ def text_after(_argv: list[str]) -> int:
     return 1
 
 
-def _update_session_status(home: CommHome, verb: StatusVerb, text: str | None) -> ExitCode:
+def _update_session_status(home: CommHome, verb: StatusSubcommand, text: str | None) -> ExitCode:
     caller = identity.resolve_identity(home, os.environ, identity.working_folder())
     is_event = verb in EVENTS
     if not is_event:
@@ -91,27 +91,27 @@ def _update_session_status(home: CommHome, verb: StatusVerb, text: str | None) -
         return report_failure("FAILED: the registry could not be read; stamp discarded")
     tool_call_id = os.environ.get(QUESTION_ID_VARIABLE, "")
     handle_links.link_handle_to_session(
-        home, os.environ, caller.name, asked=(tool_call_id and text) or "" if verb is StatusVerb.BLOCKED else None
+        home, os.environ, caller.name, asked=(tool_call_id and text) or "" if verb is StatusSubcommand.BLOCKED else None
     )
-    if verb is StatusVerb.BLOCKED and tool_call_id:
+    if verb is StatusSubcommand.BLOCKED and tool_call_id:
         scratch.write(
             home, scratch.question_marker_name(tool_call_id)
         )  # lets the heartbeat after the answer find its question
     return _write_status(home, caller.name, caller.row, verb, text)
 
 
-def _record_turn_boundary(home: CommHome, caller: SessionIdentity, verb: StatusVerb) -> None:
+def _record_turn_boundary(home: CommHome, caller: SessionIdentity, verb: StatusSubcommand) -> None:
     """Record a turn's start or end, even if the session is not registered yet, since it may register mid-turn."""
-    if verb is StatusVerb.PROMPT:
+    if verb is StatusSubcommand.PROMPT:
         by_user = os.environ.get("COMM_STATUS_ORIGIN", "") == facts.USER
         turns.record_turn_start(
             home, caller.self_file, scratch.session_key(os.environ), facts.USER if by_user else facts.MACHINE
         )
-    elif verb is StatusVerb.STOP:
+    elif verb is StatusSubcommand.STOP:
         turns.record_turn_end(home, caller.self_file)
 
 
-def _update_terminal_status(home: CommHome, handle: str, verb: StatusVerb, text: str | None) -> ExitCode:
+def _update_terminal_status(home: CommHome, handle: str, verb: StatusSubcommand, text: str | None) -> ExitCode:
     """Record a dialog event that a daemon detected on the screen of an agent terminal (row)."""
     if verb not in ROW_EVENTS:
         print_stderr(f"comm-status.sh: SOT_COMM_ROW_HANDLE takes only dialog and resumed, not {verb.value}")
@@ -127,21 +127,21 @@ def _update_terminal_status(home: CommHome, handle: str, verb: StatusVerb, text:
     return _write_status(home, handle, None, verb, text)
 
 
-def _write_status(home: CommHome, handle: str, row: str | None, verb: StatusVerb, text: str | None) -> ExitCode:
+def _write_status(home: CommHome, handle: str, row: str | None, verb: StatusSubcommand, text: str | None) -> ExitCode:
     """Write a session's status under the registry lock.
 
     `row` is the agent terminal that the caller was verified to run in, or None if a daemon is reporting.
     """
     origin = os.environ.get("COMM_STATUS_ORIGIN", "")
     result = entry_updates.apply_status_updates(
-        home, handle, row, [StatusUpdate(verb, text, origin)], RegistryTimeout.RULED
+        home, handle, row, [StatusUpdate(verb, text, origin)], RegistryLockTimeout.RULED
     )
     if isinstance(result, RegistryWriteFailed):
         return report_failure(result.message)
     return _report_discarded_update(verb, result.reason) if isinstance(result, UpdateDiscarded) else ExitCode.OK
 
 
-def _report_discarded_update(verb: StatusVerb, reason: str) -> ExitCode:
+def _report_discarded_update(verb: StatusSubcommand, reason: str) -> ExitCode:
     if verb in EVENTS:
         return ExitCode.OK
     return report_failure(f"comm-status.sh: {reason}")

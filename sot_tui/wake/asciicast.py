@@ -13,7 +13,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from sot_tui.base import text_encoding
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -90,6 +90,7 @@ def _parse_size(location: str, text: str) -> tuple[int, int]:
     match = re.fullmatch(r" *(\d{1,4})(?:\.0)? *[xX] *(\d{1,4})(?:\.0)? *", text)
     if not match or int(match[1]) not in _VALID_SIZES or int(match[2]) not in _VALID_SIZES:
         raise ValueError(
-            f"{location} has a size of {sanitize(text, 40)}; sizes go from 1x1 to {_VALID_SIZES[-1]}x{_VALID_SIZES[-1]}"
+            f"{location} has a size of {sanitize_line(text, 40)}; "
+            f"sizes go from 1x1 to {_VALID_SIZES[-1]}x{_VALID_SIZES[-1]}"
         )
     return int(match[1]), int(match[2])

@@ -95,11 +95,11 @@ class WakeAttempt:
         If the caller does not perform a returned typing or Enter step, it must call `undo_step`.
         """
         if self._stage is _WakeStage.SENT:
-            return self._step_after_enter(observation, now)
+            return self._choose_step_after_enter(observation, now)
         if self._stage is _WakeStage.TYPED and self._typed_at is not None:
-            return self._step_after_typing(observation, now, self._typed_at)
-        self._stillness = self._stillness.observe(observation.screen, now)
-        self.rest = self.rest.observe(observation.screen, now)
+            return self._choose_step_after_typing(observation, now, self._typed_at)
+        self._stillness = self._stillness.observe_screen(observation.screen, now)
+        self.rest = self.rest.observe_screen(observation.screen, now)
         decision = policy.decide_wake(observation, self._row, now - self._stillness.since, now - self.rest.since)
         match decision.action:
             case WakeAction.NO if decision.retry_soon and now - self._started_at < HOLD_SECS:
@@ -116,7 +116,7 @@ class WakeAttempt:
                 self._stage, self._typed_at, self.enter_pending = _WakeStage.TYPED, now, True
                 return TypeWakeLineStep(observation.screen.revision)
 
-    def _step_after_typing(self, observation: TerminalObservation, now: float, typed_at: float) -> WakeStep:
+    def _choose_step_after_typing(self, observation: TerminalObservation, now: float, typed_at: float) -> WakeStep:
         prompt_state = prompt.read_claude_prompt(observation.screen)
         is_settled = not (observation.lag or observation.synchronizing or observation.queued)
         # If the user pressed a key after we typed, their text follows the line even if it is not visible yet.
@@ -128,7 +128,7 @@ class WakeAttempt:
             return WaitStep("the line is not in the box yet")
         return StopStep("the line was typed and is not alone in the box; Enter is owed")
 
-    def _step_after_enter(self, observation: TerminalObservation, now: float) -> WakeStep:
+    def _choose_step_after_enter(self, observation: TerminalObservation, now: float) -> WakeStep:
         if prompt.read_claude_prompt(observation.screen).verdict is not InputBoxVerdict.HOLDS:
             return StopStep("")
         if now - self._sent_at < SENT_SECS:

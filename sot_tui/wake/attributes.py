@@ -56,7 +56,9 @@ def apply_sgr_to_style(palette: CellPalette, style: CellStyle, params: str) -> C
     """Return the style that results from applying SGR parameters to `style`. Transitions are cached."""
     cached = style.transitions.get(params)  # compare with None: a style with no cells is falsy
     return (
-        palette.cache_style_transition(style, params, apply_sgr(style.attributes, params)) if cached is None else cached
+        palette.get_and_cache_next_style(style, params, apply_sgr(style.attributes, params))
+        if cached is None
+        else cached
     )
 
 
@@ -74,9 +76,9 @@ def apply_sgr(attributes: CellAttributes, params: str) -> CellAttributes:
         elif number in _COLOR_CODES:
             kind = _parse_sgr_parameter(next(parts, ""))
             if kind == 5:
-                color = _indexed_color(next(parts, "-"))
+                color = _parse_indexed_color(next(parts, "-"))
             elif kind == 2:
-                color = _rgb_color([next(parts, "-") for _ in range(3)])
+                color = _parse_rgb_color([next(parts, "-") for _ in range(3)])
             else:
                 break  # the number of parameters to skip is unknown
             if color:
@@ -95,10 +97,10 @@ def _apply_sgr_subparameters(fields: list[str | bool | int], parts: list[str]) -
         kind = _parse_sgr_parameter(parts[1])
         color = ""
         if kind == 5 and len(parts) > 2:
-            color = _indexed_color(parts[2])
+            color = _parse_indexed_color(parts[2])
         elif kind == 2 and len(parts) >= 5:
             # With six parts, the third is a colour space.
-            color = _rgb_color(parts[3:6] if len(parts) > 5 else parts[2:5])
+            color = _parse_rgb_color(parts[3:6] if len(parts) > 5 else parts[2:5])
         if color:
             fields[_COLOR_CODES[number]] = color
 
@@ -108,7 +110,7 @@ def _parse_sgr_parameter(part: str) -> int:
     return int(part) if part.isdecimal() else 0
 
 
-def _indexed_color(part: str) -> str:
+def _parse_indexed_color(part: str) -> str:
     """Return the colour for a 256-colour index, or "" if the index is missing or out of range."""
     if part == "-":
         return ""
@@ -116,7 +118,7 @@ def _indexed_color(part: str) -> str:
     return COLORS[number] if number < len(COLORS) else ""
 
 
-def _rgb_color(parts: list[str]) -> str:
+def _parse_rgb_color(parts: list[str]) -> str:
     """Return the hex colour for red, green and blue parameters, or "" if one is missing or out of range."""
     if "-" in parts:
         return ""

@@ -109,7 +109,7 @@ class CellPalette:
         self._erased: dict[str, Cell] = {}
         self.plain = self.get_style(PLAIN)
 
-    def cache_style_transition(self, style: CellStyle, params: str, attributes: CellAttributes) -> CellStyle:
+    def get_and_cache_next_style(self, style: CellStyle, params: str, attributes: CellAttributes) -> CellStyle:
         """Return the style for `attributes`, and remember that the SGR codes `params` turn `style` into it."""
         self.count_cached_cells(style)
         target = style.transitions[params] = self.get_style(attributes)
@@ -141,10 +141,10 @@ class CellPalette:
         """Return the interned style for a set of attributes."""
         cached = self._styles.get(attributes)
         if cached is None:
-            cached = self._styles[attributes] = CellStyle(attributes, self._blank_cell(attributes[1]), self)
+            cached = self._styles[attributes] = CellStyle(attributes, self._get_blank_cell(attributes[1]), self)
         return cached
 
-    def _blank_cell(self, bg: str) -> Cell:
+    def _get_blank_cell(self, bg: str) -> Cell:
         if bg == BLANK.bg:
             return BLANK
         cell = self._erased.get(bg)

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from sot_tui.agents.doors.effects import DENY, classify_dialog_option
 from sot_tui.wake import dialog
 from sot_tui.wake.dialog import OPTION, DialogFrame
-from sot_tui.wake.prompt import screen_lines
+from sot_tui.wake.prompt import read_screen_lines
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -63,7 +63,7 @@ class ParsedDialog(NamedTuple):
     """The dialog is a multi-select in which Space toggles an option. Enter may submit it."""
 
     @property
-    def effects(self) -> tuple[str, ...]:
+    def option_effects(self) -> tuple[str, ...]:
         """What choosing each numbered option of the dialog would do."""
         return tuple(classify_dialog_option(self.kind, label) for label in self.labels[:_MAX_OPTIONS])
 
@@ -72,13 +72,13 @@ class ParsedDialog(NamedTuple):
         """The 0-based index of the option that only says No. None if there is no such option, so Esc must be used."""
         noes = (
             choice
-            for choice, effect in enumerate(self.effects)
+            for choice, effect in enumerate(self.option_effects)
             if effect == DENY and not self.option_keeps_dialog_open(choice)
         )
         return next((choice for choice in noes if not _MORE_THAN_NO.search(self.labels[choice])), None)
 
     @property
-    def keys(self) -> tuple[str, ...]:
+    def option_number_keys(self) -> tuple[str, ...]:
         """The number keys with which the user can choose an option."""
         return tuple(str(number) for number in range(1, min(len(self.labels), _MAX_OPTIONS) + 1))
 
@@ -87,7 +87,7 @@ class ParsedDialog(NamedTuple):
         label = self.labels[choice]
         return self.space_ticks or bool(_TAKES_TEXT.match(label) or re.match(r"\[.\] ", label))
 
-    def next_key(self, choice: int) -> tuple[str, bool]:
+    def next_key_to_select_option(self, choice: int) -> tuple[str, bool]:
         """Return the next key to press to choose an option (0-based), and whether that key is the last one needed."""
         if self.method is SelectionMethod.NUMBER:
             return str(choice + 1), True
@@ -101,7 +101,7 @@ class ParsedDialog(NamedTuple):
 
 def parse_dialog(screen: ScreenSnapshot) -> ParsedDialog | None:
     """Parse the dialog on a screen. Returns None unless it is clear that there is one and how to answer it."""
-    texts = screen_lines(screen)
+    texts = read_screen_lines(screen)
     frame = dialog.find_dialog_frame(texts, screen.columns) or _find_unframed_menu(texts, screen.columns)
     if frame is None:
         return None
@@ -114,7 +114,7 @@ def parse_dialog(screen: ScreenSnapshot) -> ParsedDialog | None:
         return None
     cut = frame.partial or any(map(_TRUNCATED.search, frame.lines))
     body, kind = _normalize_lines(frame.lines[: frame.options]), dialog.classify_dialog(frame)
-    if below and _SPACE_TICKS.search(dialog.last_paragraph(below)):
+    if below and _SPACE_TICKS.search(dialog.join_last_paragraph(below)):
         offer = offer._replace(space_ticks=True)
     return offer._replace(
         lines=_normalize_lines(frame.lines), body=body, is_truncated=cut, kind=kind.value if kind else ""
@@ -168,7 +168,7 @@ def _parse_unnumbered_options(lines: Sequence[str], columns: int) -> ParsedDialo
 
 
 def _parse_options_from_key_hints(lines: Sequence[str]) -> ParsedDialog | None:
-    hints = [match for hint in dialog.last_paragraph(lines).split(" · ") if (match := _NAMED_KEY.fullmatch(hint))]
+    hints = [match for hint in dialog.join_last_paragraph(lines).split(" · ") if (match := _NAMED_KEY.fullmatch(hint))]
     named = tuple(match[1].lower().replace("esc", "escape") for match in hints)
     return (
         ParsedDialog((), tuple(match[2] for match in hints), SelectionMethod.NAMED, named_keys=named) if hints else None

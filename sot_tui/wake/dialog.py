@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.agents import catalog
 from sot_tui.agents.report import BLOCKED, SCREEN, StatusReport
-from sot_tui.wake.prompt import is_horizontal_rule, screen_lines
+from sot_tui.wake.prompt import is_horizontal_rule, read_screen_lines
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -55,7 +55,7 @@ class OpenDialog(NamedTuple):
     line: str
     """The dialog's title line."""
 
-    def as_report(self, since: float) -> StatusReport:
+    def to_status_report(self, since: float) -> StatusReport:
         """Convert the dialog to a `blocked` status report."""
         return StatusReport(BLOCKED, self.line, SCREEN, since, self.kind.value)
 
@@ -67,7 +67,7 @@ class DialogDebouncer(NamedTuple):
     """The last result on which two consecutive reads agreed."""
     last: OpenDialog | None = None
 
-    def with_detected_dialog(self, seen: OpenDialog | None) -> DialogDebouncer:
+    def record_detected_dialog(self, seen: OpenDialog | None) -> DialogDebouncer:
         """Return the debouncer's new state, given the dialog detected in the latest read of the screen."""
         return DialogDebouncer(seen if seen == self.last else self.settled, seen)
 
@@ -131,11 +131,11 @@ _BAR_LINES = 15
 
 def detect_dialog(screen: ScreenSnapshot) -> OpenDialog | None:
     """Return the dialog that is waiting for the user on this screen, or None if there is not clearly one."""
-    frame = find_dialog_frame(screen_lines(screen), screen.columns)
+    frame = find_dialog_frame(read_screen_lines(screen), screen.columns)
     kind = frame and classify_dialog(frame)
     if frame is None or kind is None or (not frame.has_menu and kind not in _WITHOUT_MENU):
         return None
-    return OpenDialog(kind, _dialog_title(kind, frame))
+    return OpenDialog(kind, _extract_dialog_title(kind, frame))
 
 
 def find_dialog_frame(lines: Sequence[str], columns: int) -> DialogFrame | None:
@@ -149,7 +149,7 @@ def find_dialog_frame(lines: Sequence[str], columns: int) -> DialogFrame | None:
         return None
     return (
         _find_dialog_in_box(lines)
-        or _find_dialog_beside_bar(lines)
+        or _find_dialog_with_left_border(lines)
         or _find_dialog_below_transcript(lines)
         or _find_dialog_below_divider(lines, columns)
     )
@@ -178,7 +178,7 @@ def _find_dialog_below_divider(lines: Sequence[str], columns: int) -> DialogFram
     rules = [row for row in range(end) if is_horizontal_rule(lines[row], columns) or lines[row] == "▔" * columns]
     marked = next((row for row in range(end - 1, -1, -1) if _MARKED.match(lines[row])), None)
     if marked is None or (rules and marked < rules[-1] and not _has_option_below_divider(lines, rules[-1])):
-        if not rules or not _KEY_HINTS.search(last_paragraph(lines)):
+        if not rules or not _KEY_HINTS.search(join_last_paragraph(lines)):
             return None
         inside = tuple(lines[rules[-1] + 1 : end])
         return DialogFrame(inside, len(inside), has_menu=False)
@@ -192,14 +192,14 @@ def _find_dialog_below_divider(lines: Sequence[str], columns: int) -> DialogFram
     hints = [line for line in lines[last + 1 : end] if line]
     if (
         not any(_HINT.search(line) for line in lines[last:end])
-        or sum(map(_is_unindented_after_options, hints)) > _HINT_LINES
+        or sum(map(_is_outside_option_indent, hints)) > _HINT_LINES
     ):
         return None
     count = sum(_is_option_line(lines, row, marked) for row in range(first, end))
     return DialogFrame(inside, first - top, has_menu=count > 1, partial=not above)
 
 
-def last_paragraph(lines: Sequence[str]) -> str:
+def join_last_paragraph(lines: Sequence[str]) -> str:
     """Return the lines after the last empty line as one string, so that wrapped key hints can be matched."""
     gap = max((row for row, line in enumerate(lines) if not line), default=-1)
     return " ".join(line.strip() for line in lines[gap + 1 :][-_HINT_LINES:])
@@ -233,7 +233,7 @@ def _find_first_option(lines: Sequence[str], marked: int) -> int:
     return marked
 
 
-def _is_unindented_after_options(line: str) -> bool:
+def _is_outside_option_indent(line: str) -> bool:
     """Return whether a line below the last option is indented too little to be part of that option."""
     return len(line) - len(line.lstrip(" ")) < _OPENING
 
@@ -252,7 +252,7 @@ def classify_dialog(frame: DialogFrame) -> DialogKind | None:
     return DialogKind.OTHER if any(text.endswith("?") for text in above) else None
 
 
-def _dialog_title(kind: DialogKind, frame: DialogFrame) -> str:
+def _extract_dialog_title(kind: DialogKind, frame: DialogFrame) -> str:
     """Return a dialog's title: its heading, or its question if that is more informative."""
     above = [text for line in frame.lines[: frame.options] if (text := line.strip(" ╌"))]
     heading = next((text for text in above if not _TABS.match(text)), "")
@@ -277,7 +277,7 @@ def _is_question_line(text: str) -> bool:
 def _find_dialog_below_transcript(lines: Sequence[str]) -> DialogFrame | None:
     """Find an unframed dialog below the transcript, whose entries start at the left edge (Codex)."""
     marked = next((row for row in reversed(range(len(lines))) if _CODEX_MARKED.match(lines[row])), None)
-    if marked is None or not _CODEX_ENDS.search(last_paragraph(lines)):
+    if marked is None or not _CODEX_ENDS.search(join_last_paragraph(lines)):
         return None
     below = max((row + 1 for row in range(marked) if lines[row].startswith(("•", "›"))), default=0)
     # Use the first possible heading, because a later one could be a line of the command to approve.
@@ -303,7 +303,7 @@ def _find_dialog_in_box(lines: Sequence[str]) -> DialogFrame | None:
     return _build_numbered_dialog_frame(inside)._replace(partial=top == 0)
 
 
-def _find_dialog_beside_bar(lines: Sequence[str]) -> DialogFrame | None:
+def _find_dialog_with_left_border(lines: Sequence[str]) -> DialogFrame | None:
     """Find a dialog drawn next to a vertical bar at the bottom of the screen (opencode)."""
     top = len(lines)
     while top > 0 and lines[top - 1].lstrip().startswith("┃"):

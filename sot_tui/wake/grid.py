@@ -21,9 +21,9 @@ from sot_tui.wake.screen_rows import (
     HistoryEntry,
     LazyGridRow,
     erase_split_wide_char,
-    freeze_row,
     from_history_entry,
     resize_row,
+    snapshot_row,
     to_history_entry,
 )
 
@@ -64,7 +64,7 @@ class ScreenGrid(CursorMovements):
         self.cursor_shape = 0
         """The last DECSCUSR value, 0 to 6."""
         self.style = self.palette.plain
-        self.rows = self._blank_rows(self.lines, BLANK)
+        self.rows = self._create_blank_rows(self.lines, BLANK)
         self.main_rows: list[GridRow] | None = None
         """The main screen's rows while the alternate screen is active."""
         self._main_cursor: SavedCursor | None = None
@@ -86,12 +86,12 @@ class ScreenGrid(CursorMovements):
         self._top, self._bottom = 0, self.lines - 1
         self._reset_cursor_state()
 
-    def _blank_rows(self, count: int, cell: Cell) -> list[GridRow]:
+    def _create_blank_rows(self, count: int, cell: Cell) -> list[GridRow]:
         return [GridRow([cell] * self.columns) for _ in range(count)]
 
-    def freeze_rows(self, earlier: tuple[tuple[Cell, ...], ...]) -> tuple[tuple[Cell, ...], ...]:
+    def snapshot_rows(self, earlier: tuple[tuple[Cell, ...], ...]) -> tuple[tuple[Cell, ...], ...]:
         """Return the rows as immutable tuples. Unchanged rows reuse their tuples from the last result, `earlier`."""
-        return tuple([row.frozen or freeze_row(row, earlier, y) for y, row in enumerate(self.rows)])
+        return tuple([row.frozen or snapshot_row(row, earlier, y) for y, row in enumerate(self.rows)])
 
     @property
     def display(self) -> list[str]:
@@ -129,7 +129,7 @@ class ScreenGrid(CursorMovements):
             from_below = min(surplus, len(rows) - 1 - y)
             del rows[len(rows) - from_below :]
             if from_below:
-                rows[-1].clear_wrap()
+                rows[-1].clear_wrap_flag()
             from_above = surplus - from_below
             if is_main:
                 for row in rows[:from_above]:
@@ -262,10 +262,10 @@ class ScreenGrid(CursorMovements):
         row = self.rows[self.cursor.y]
         row.wrapped = True
         row.joined = min(self.cursor.x, self.columns)
-        self._move_cursor_down_or_scroll(BLANK)
+        self._advance_cursor_row(BLANK)
         self.cursor.x = 0
 
-    def repeat(self, char: str, count: int) -> None:
+    def repeat_character(self, char: str, count: int) -> None:
         """Repeat a character (REP), at most to the end of the row."""
         self.draw(char * min(max(1, count), self.columns - self.cursor.x))
 
@@ -273,13 +273,13 @@ class ScreenGrid(CursorMovements):
 
     def index(self) -> None:
         """Move the cursor down a row (IND), scrolling at the bottom of the scroll region."""
-        self.rows[self.cursor.y].clear_wrap()
-        self._move_cursor_down_or_scroll(self.style.erased)
+        self.rows[self.cursor.y].clear_wrap_flag()
+        self._advance_cursor_row(self.style.erased)
 
     def linefeed(self) -> None:
         """Move the cursor down a row, and to the first column in newline mode."""
-        self.rows[self.cursor.y].clear_wrap()
-        self._move_cursor_down_or_scroll(self.style.erased)
+        self.rows[self.cursor.y].clear_wrap_flag()
+        self._advance_cursor_row(self.style.erased)
         if NEWLINE in self.modes:
             self.cursor.x = 0
 
@@ -305,14 +305,14 @@ class ScreenGrid(CursorMovements):
             or not (text.isascii() or set(map(WIDTHS.__getitem__, text)) == _NARROW)
         ):
             return False
-        rows[-1].clear_wrap()
+        rows[-1].clear_wrap_flag()
         rows.append(LazyGridRow(line, style.attributes, self.palette, self.columns))
         if self.main_rows is None:
             self._add_to_history(rows[0])
         del rows[0]
         return True
 
-    def _move_cursor_down_or_scroll(self, cell: Cell) -> None:
+    def _advance_cursor_row(self, cell: Cell) -> None:
         cursor = self.cursor
         if cursor.y == self._bottom:
             self._scroll_up(self._top, self._bottom, 1, cell)
@@ -359,20 +359,20 @@ class ScreenGrid(CursorMovements):
         if top:
             rows[top - 1].joined = 0
         del rows[top : top + count]
-        rows[bottom + 1 - count : bottom + 1 - count] = self._blank_rows(count, cell)
+        rows[bottom + 1 - count : bottom + 1 - count] = self._create_blank_rows(count, cell)
 
     def _scroll_down(self, top: int, bottom: int, count: int) -> None:
         count = min(count, bottom - top + 1)
         self._clear_wrap_on_row_above(top)
         rows = self.rows
         del rows[bottom + 1 - count : bottom + 1]
-        rows[top:top] = self._blank_rows(count, self.style.erased)
+        rows[top:top] = self._create_blank_rows(count, self.style.erased)
         rows[bottom].joined = 0
 
     def _clear_wrap_on_row_above(self, y: int) -> None:
         """Mark the row above `y` as not wrapped, because its continuation was erased or moved."""
         if y:
-            self.rows[y - 1].clear_wrap()
+            self.rows[y - 1].clear_wrap_flag()
         elif self.main_rows is None and self.history and self.history[-1][2]:
             self.history[-1] = (*self.history[-1][:2], 0, self.history[-1][3])
 
@@ -456,7 +456,7 @@ class ScreenGrid(CursorMovements):
         if stop == self.columns:
             row.joined = 0  # a program that redraws a row erases the rest of it
         if stop - start == self.columns:
-            row.clear_wrap()
+            row.clear_wrap_flag()
             self._clear_wrap_on_row_above(y)
 
     def _erase_rows(self, indexes: Iterable[int]) -> None:
@@ -474,13 +474,13 @@ class ScreenGrid(CursorMovements):
 
     # -- main and alternate screens ------------------------------------------------------------------------------------
 
-    def switch_screen(self, *, to_alternate: bool, with_cursor: bool) -> None:
+    def switch_alternate_screen(self, *, to_alternate: bool, with_cursor: bool) -> None:
         """Switch to a blank alternate screen, or back to the main screen as it was left (modes 47, 1047, 1049)."""
         if to_alternate and self.main_rows is None:
             if with_cursor:
                 self._main_cursor = self._capture_cursor()
             self.main_rows, self._main_y = self.rows, self.cursor.y
-            self.rows = self._blank_rows(self.lines, BLANK)
+            self.rows = self._create_blank_rows(self.lines, BLANK)
         elif not to_alternate:
             if with_cursor and self._main_cursor:
                 self._apply_saved_cursor(self._main_cursor)

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from sot_tui.agents import input_boxes
 from sot_tui.agents.input_boxes import BARRED, BORDERED, OPEN
 from sot_tui.wake import dialog
-from sot_tui.wake.prompt import screen_lines
+from sot_tui.wake.prompt import read_screen_lines
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -68,16 +68,16 @@ def why_not_ready_for_prompt(screen: ScreenSnapshot, style: InputBoxStyle) -> st
         return DIALOG if dialog.detect_dialog(screen) else NO_BOX
     if mode := _detect_non_prompt_mode(screen, style, box):
         return mode
-    if is_working(screen, style, box):
+    if is_agent_working(screen, style, box):
         return WORKING
     if not _is_input_box_empty(screen, style, box):
         return DRAFT
     return STARTING if box.is_loading else ""
 
 
-def is_working(screen: ScreenSnapshot, style: InputBoxStyle, box: InputBox) -> bool:
+def is_agent_working(screen: ScreenSnapshot, style: InputBoxStyle, box: InputBox) -> bool:
     """Return whether the lines around the input box show that the agent is working."""
-    lines = screen_lines(screen)
+    lines = read_screen_lines(screen)
     above, below = lines[: box.first][-_STATUS_LINES:], lines[box.last + 1 :]
     return bool(
         re.search(style.busy, "\n".join((*above[-1:], *below))) or re.search(style.busy_above, "\n".join(above))
@@ -92,7 +92,7 @@ def input_box_contains_only(screen: ScreenSnapshot, style: InputBoxStyle, text: 
     box = find_input_box(screen, style)
     if box is None or _detect_non_prompt_mode(screen, style, box, with_hint=False):
         return False
-    shown = "".join("".join(_box_lines(screen, style, box, to_cursor=True)).split())
+    shown = "".join("".join(_read_input_box_lines(screen, style, box, to_cursor=True)).split())
     if not shown:
         return False
     expected, parts = (
@@ -115,22 +115,24 @@ def is_text_gone_from_input_box(screen: ScreenSnapshot, style: InputBoxStyle, te
     box = find_input_box(screen, style)
     if box is None or _is_input_box_empty(screen, style, box):
         return True
-    shown = "".join("".join(_box_lines(screen, style, box)).split())
+    shown = "".join("".join(_read_input_box_lines(screen, style, box)).split())
     start = _normalize_for_comparison(shown)[:20]
     is_ours = len(start) >= min(20, len(_normalize_for_comparison(text))) and start in _normalize_for_comparison(text)
     return not (is_ours or input_box_contains_only(screen, style, text) or re.search(style.collapsed, shown))
 
 
-def selected_menu_entry(screen: ScreenSnapshot, style: InputBoxStyle, before: ScreenSnapshot) -> str:
+def read_selected_menu_entry(screen: ScreenSnapshot, style: InputBoxStyle, before: ScreenSnapshot) -> str:
     """Return the command that Enter would select in a newly opened menu, or "" if there is none.
 
     `before` is an earlier snapshot of the screen. Lines that it already showed do not count as menu entries.
     """
-    box, old = find_input_box(screen, style), set(screen_lines(before))
+    box, old = find_input_box(screen, style), set(read_screen_lines(before))
     if box is None:
         return ""
     new = (
-        line for row, line in enumerate(screen_lines(screen)) if line not in old and not box.first <= row <= box.last
+        line
+        for row, line in enumerate(read_screen_lines(screen))
+        if line not in old and not box.first <= row <= box.last
     )
     return next((entry[1] for line in new if (entry := re.match(style.menu_entry, line))), "")
 
@@ -139,7 +141,7 @@ def detect_why_turn_stopped(screen: ScreenSnapshot, agent: str) -> str:
     """Return "esc" or "error" if the screen shows that the last turn was interrupted or failed, otherwise ""."""
     style = input_boxes.get_input_box_style(agent)
     box = find_input_box(screen, style) if style else None
-    if style is None or box is None or is_working(screen, style, box):
+    if style is None or box is None or is_agent_working(screen, style, box):
         return ""
     rows = screen.rows[: max(box.first - (style.shape != OPEN), 0)]
     above = "\n".join(line for row in rows if (line := _cells_to_text(row[: box.right]).rstrip()))
@@ -147,7 +149,7 @@ def detect_why_turn_stopped(screen: ScreenSnapshot, agent: str) -> str:
 
 
 def _find_bordered_box(screen: ScreenSnapshot, style: InputBoxStyle) -> InputBox | None:
-    lines, cursor = screen_lines(screen), screen.cursor_y
+    lines, cursor = read_screen_lines(screen), screen.cursor_y
     borders = [row for row, line in enumerate(lines) if _is_border(screen, row, line)]
     top = max((row for row in borders if row < cursor), default=None)
     bottom = min((row for row in borders if row > cursor), default=None)
@@ -170,7 +172,7 @@ def _is_border(screen: ScreenSnapshot, row: int, line: str) -> bool:
 
 
 def _find_borderless_box(screen: ScreenSnapshot, style: InputBoxStyle) -> InputBox | None:
-    lines = screen_lines(screen)
+    lines = read_screen_lines(screen)
     if not screen.cursor_visible:
         return None
     for row in range(screen.cursor_y, -1, -1):
@@ -185,7 +187,7 @@ def _find_borderless_box(screen: ScreenSnapshot, style: InputBoxStyle) -> InputB
 def _find_box_with_left_bar(screen: ScreenSnapshot) -> InputBox | None:
     """Find an input box with a bar on its left, laid out as: empty line, text, empty line, model name."""
     rows, cursor = screen.rows, screen.cursor_y
-    bar = screen_lines(screen)[cursor].find(_BAR)
+    bar = read_screen_lines(screen)[cursor].find(_BAR)
     if not screen.cursor_visible or not 0 <= bar < screen.cursor_x or _cells_to_text(rows[cursor][:bar]).strip():
         return None
     top = end = cursor
@@ -223,7 +225,7 @@ def _is_input_box_empty(screen: ScreenSnapshot, style: InputBoxStyle, box: Input
         return False
     if _cells_to_text(screen.rows[box.first][box.left : screen.cursor_x]).strip():
         return False
-    shown = " ".join(_box_lines(screen, style, box)).strip()
+    shown = " ".join(_read_input_box_lines(screen, style, box)).strip()
     if not shown:
         # Without a bottom border, only the hint proves that no text follows an empty first line.
         return box.first == box.last and style.shape != OPEN
@@ -238,11 +240,13 @@ def _is_input_box_empty(screen: ScreenSnapshot, style: InputBoxStyle, box: Input
     return all(cell.dim or (style.grey_hints and _GREY_COLOR.fullmatch(cell.fg)) for cell in letters)
 
 
-def _box_lines(screen: ScreenSnapshot, style: InputBoxStyle, box: InputBox, *, to_cursor: bool = False) -> list[str]:
+def _read_input_box_lines(
+    screen: ScreenSnapshot, style: InputBoxStyle, box: InputBox, *, to_cursor: bool = False
+) -> list[str]:
     """Return the lines of text in the input box, or only those before the cursor."""
     lines = []
     for row in range(box.first, (screen.cursor_y if to_cursor else box.last) + 1):
-        right = _cursor_column(screen) if to_cursor and row == screen.cursor_y else box.right
+        right = _find_cursor_column(screen) if to_cursor and row == screen.cursor_y else box.right
         if row == box.first or style.shape == BARRED:
             lines.append(_cells_to_text(screen.rows[row][box.left : right]))
         else:
@@ -250,7 +254,7 @@ def _box_lines(screen: ScreenSnapshot, style: InputBoxStyle, box: InputBox, *, t
     return lines
 
 
-def _cursor_column(screen: ScreenSnapshot) -> int:
+def _find_cursor_column(screen: ScreenSnapshot) -> int:
     """Return the cursor's column, preferring the cursor that the agent draws itself.
 
     After an emoji, the agent leaves the terminal's hidden cursor in the wrong column.

@@ -13,7 +13,7 @@ from enum import Enum
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.agents import catalog, terminal_status
-from sot_tui.fleet.evidence import main_turn_state
+from sot_tui.fleet.evidence import derive_main_turn_state
 from sot_tui.fleet.values import State
 from sot_tui.wake import dialog, prompt
 from sot_tui.wake.prompt import InputBoxVerdict, PromptState
@@ -110,9 +110,9 @@ class ScreenStillnessTracker(NamedTuple):
     part: object = None
     since: float = 0.0
 
-    def observe(self, screen: ScreenSnapshot, now: float) -> ScreenStillnessTracker:
+    def observe_screen(self, screen: ScreenSnapshot, now: float) -> ScreenStillnessTracker:
         """Return this tracker, or a new one that starts at `now` if the screen has changed."""
-        part = watched_screen_region(screen)
+        part = extract_region_to_watch(screen)
         return self if part == self.part else ScreenStillnessTracker(part, now)
 
 
@@ -128,7 +128,7 @@ VIM = "vim mode: never typed into"
 WORKING = "a turn is at work"
 
 
-def watched_screen_region(screen: ScreenSnapshot) -> object:
+def extract_region_to_watch(screen: ScreenSnapshot) -> object:
     """Return the part of a screen that must be unchanged before typing.
 
     That is the cursor and the rows down to the input box's lower border, or all rows if there is no box.
@@ -160,9 +160,11 @@ def find_sign_of_running_turn(
         drawn = _find_busy_indicator(screen, box)
         if drawn:
             return drawn
-    state = main_turn_state(
+    state = derive_main_turn_state(
         observation.report
-        or terminal_status.interpret_terminal_status(terminal_status.terminal_status_from_screen(screen.status))
+        or terminal_status.derive_report_from_terminal_status(
+            terminal_status.terminal_status_from_screen(screen.status)
+        )
     )
     if state is State.BLOCKED:
         return "status report: blocked"
@@ -181,7 +183,7 @@ def _find_busy_indicator(screen: ScreenSnapshot, box: PromptBoxPosition) -> str:
     glyph = screen.rows[box.upper + 1][box.glyph]
     if glyph.fg != _IDLE_COLOR or glyph.dim:
         return "colour of the prompt"
-    lines = prompt.screen_lines(screen)
+    lines = prompt.read_screen_lines(screen)
     below = [line for line in lines[box.lower + 1 :] if line][:_HINT_ROWS]
     if any(_INTERRUPT in line for line in below):
         return "interrupt hint"
@@ -195,7 +197,8 @@ def has_background_agents(observation: TerminalObservation, prompt_state: Prompt
     if observation.report is not None and any(not part.command for part in observation.report.parts):
         return True
     return any(
-        line.startswith("  ● main") for line in prompt.screen_lines(observation.screen)[prompt_state.box.lower + 1 :]
+        line.startswith("  ● main")
+        for line in prompt.read_screen_lines(observation.screen)[prompt_state.box.lower + 1 :]
     )
 
 

@@ -97,7 +97,7 @@ NO_GLYPH = "no prompt glyph under the cursor"
 
 def read_claude_prompt(screen: ScreenSnapshot, wake_line: str = WAKE_LINE) -> PromptState:
     """Return the state of the input box on a Claude Code screen."""
-    lines = screen_lines(screen)
+    lines = read_screen_lines(screen)
     box = _find_claude_input_box(screen, lines)
     if box is None:
         return PromptState(InputBoxVerdict.REFUSED, _explain_missing_input_box(screen, lines))
@@ -124,7 +124,7 @@ def read_claude_prompt(screen: ScreenSnapshot, wake_line: str = WAKE_LINE) -> Pr
 
 def read_codex_prompt(screen: ScreenSnapshot) -> PromptState:
     """Return the state of the input box on a Codex screen. This is only for display: Codex is never woken by typing."""
-    lines = screen_lines(screen)
+    lines = read_screen_lines(screen)
     cursor_row = screen.cursor_y
     line = lines[cursor_row]
     if not line.startswith(f"{CODEX_GLYPH} ") and line != CODEX_GLYPH:
@@ -144,7 +144,7 @@ _line_cache: list[tuple[Sequence[Sequence[Cell]], tuple[str, ...]]] = [((), ())]
 """The last rows read and their text. One check needs them five times, and the next screen shares most rows."""
 
 
-def screen_lines(screen: ScreenSnapshot) -> tuple[str, ...]:
+def read_screen_lines(screen: ScreenSnapshot) -> tuple[str, ...]:
     """Return the text of each screen row, stripped of trailing spaces but not of no-break spaces."""
     rows, texts = _line_cache[0]
     if screen.rows is not rows:
@@ -169,11 +169,11 @@ def is_horizontal_rule(line: str, columns: int) -> bool:
 
 def find_input_box_bottom_border(screen: ScreenSnapshot) -> int | None:
     """Return the row of the main input box's lower border, or None if the cursor is not in such a box."""
-    box = _find_claude_input_box(screen, screen_lines(screen))
+    box = _find_claude_input_box(screen, read_screen_lines(screen))
     return None if box is None else box.lower
 
 
-def wake_line_height(width: int) -> int:
+def count_wake_line_rows(width: int) -> int:
     """Return how many screen rows the new-mail notice takes in an input box of this width.
 
     It follows Claude Code's word wrapping.
@@ -225,7 +225,7 @@ def _why_box_layout_forbids_typing(screen: ScreenSnapshot, lines: Sequence[str],
     """Return why the input box's size or surroundings forbid typing into it, or ""."""
     if any(_MORE.search(lines[row]) for row in (box.upper, box.lower)):
         return SCROLLED
-    if wake_line_height(screen.columns - box.glyph - 4) > MAX_ROWS:
+    if count_wake_line_rows(screen.columns - box.glyph - 4) > MAX_ROWS:
         return TOO_NARROW
     marked = [line for line in lines[box.lower + 1 :] if any(mark in line for mark in _PANEL_MARKS)]
     dotted = [line for line in marked if "●" in line]
@@ -241,7 +241,7 @@ def _read_input_box_text(screen: ScreenSnapshot, box: PromptBoxPosition) -> str:
         cells = list(screen.rows[row])
         start = box.glyph + 2
         if row == screen.cursor_y:
-            cells = _without_drawn_cursor(cells, screen.cursor_x)
+            cells = _remove_drawn_cursor(cells, screen.cursor_x)
         if row != box.upper + 1 and text_without_dim_chars(cells[:start]).strip(" "):
             return DRAFT  # a row that is not indented like the first is not a wrapped line
         parts.append(text_without_dim_chars(cells[start:]).rstrip(" "))
@@ -252,7 +252,7 @@ def _read_input_box_text(screen: ScreenSnapshot, box: PromptBoxPosition) -> str:
     return " ".join(parts)
 
 
-def _without_drawn_cursor(cells: list[Cell], column: int) -> list[Cell]:
+def _remove_drawn_cursor(cells: list[Cell], column: int) -> list[Cell]:
     """Return a screen row without the block cursor that Claude Code draws itself.
 
     The character under that cursor is never dim, so it does not show whether it starts a dim suggestion or the user's

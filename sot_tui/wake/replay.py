@@ -67,14 +67,14 @@ class RecordingPlayer:
         at, kind, data = event
         if kind == "o":
             self._terminal.feed(data.encode(), at)
-            for report_kind, text in self._terminal.take_reports():
+            for report_kind, text in self._terminal.take_title_and_status_reports():
                 previous, self._signs = (
                     self._signs,
                     terminal_status.update_terminal_status(self._signs, report_kind, text, at),
                 )
                 if (
-                    terminal_status.interpret_terminal_status(previous).is_blocked
-                    and not terminal_status.interpret_terminal_status(self._signs).is_blocked
+                    terminal_status.derive_report_from_terminal_status(previous).is_blocked
+                    and not terminal_status.derive_report_from_terminal_status(self._signs).is_blocked
                 ):
                     self._answered_at = at
                 self._table = catalog.find_agent_by_app_name(self._signs.report.app) or self._table
@@ -83,14 +83,14 @@ class RecordingPlayer:
             self._terminal.resize(int(columns), int(lines))
         elif kind == "i" and not _TERMINAL_REPLY.fullmatch(data):
             self._last_key_at = at
-        self._stillness = self._stillness.observe(self._terminal.snapshot(at), at)
+        self._stillness = self._stillness.observe_screen(self._terminal.snapshot(at), at)
 
     def snapshot_at(self, at: float) -> ReplaySnapshot:
         """Return the screen at time `at` of the recording, with its prompt state, open dialog and wake decision."""
         screen = self._terminal.snapshot(at)
-        self._stillness = self._stillness.observe(screen, at)
+        self._stillness = self._stillness.observe_screen(screen, at)
         report, waiting = (
-            terminal_status.interpret_terminal_status(self._signs, _ANY_AGENT),
+            terminal_status.derive_report_from_terminal_status(self._signs, _ANY_AGENT),
             dialog.detect_dialog(screen),
         )
         user_idle_s = None if self._last_key_at is None else at - self._last_key_at
@@ -100,7 +100,7 @@ class RecordingPlayer:
         decision = policy.decide_wake(observation, TerminalWakeContext(self._table.key), at - self._stillness.since)
         prompt_state = prompt.read_codex_prompt(screen) if self._table is codex.TABLE else decision.prompt
         screen_report = (
-            waiting.as_report(at) if waiting and at - self._answered_at >= dialog.RECHECK_SECS else NO_REPORT
+            waiting.to_status_report(at) if waiting and at - self._answered_at >= dialog.RECHECK_SECS else NO_REPORT
         )
         return ReplaySnapshot(
             at,
@@ -112,7 +112,7 @@ class RecordingPlayer:
         )
 
 
-def replay_snapshots(columns: int, lines: int, events: Iterable[RecordedEvent]) -> Iterator[ReplaySnapshot]:
+def iter_recording_snapshots(columns: int, lines: int, events: Iterable[RecordedEvent]) -> Iterator[ReplaySnapshot]:
     """Replay a recording, yielding a snapshot after each event."""
     replay = RecordingPlayer(columns, lines)
     for event in events:
@@ -136,13 +136,13 @@ def snapshot_as_json(snapshot: ReplaySnapshot) -> dict[str, object]:
         "dialog_line": None if waiting is None else waiting.line,
         "wake": snapshot.decision.action.value,
         "cursor": {"row": screen.cursor_y, "col": screen.cursor_x, "visible": screen.cursor_visible},
-        "lines": list(prompt.screen_lines(screen)),
-        "dim": _dim_text_column_ranges(screen),
+        "lines": list(prompt.read_screen_lines(screen)),
+        "dim": _find_dim_column_ranges(screen),
         "alternate_screen": screen.alternate,
     }
 
 
-def _dim_text_column_ranges(screen: ScreenSnapshot) -> list[list[int]]:
+def _find_dim_column_ranges(screen: ScreenSnapshot) -> list[list[int]]:
     """Return the column ranges `[from, to)` of dim text in the cursor's row."""
     spans: list[list[int]] = []
     for column, cell in enumerate(screen.rows[screen.cursor_y]):

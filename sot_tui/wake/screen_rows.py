@@ -26,7 +26,7 @@ class GridRow:
         self.joined = 0
         """How many of its cells belong to a line that continues on the next row. 0 if readers should not join them."""
 
-    def clear_wrap(self) -> None:
+    def clear_wrap_flag(self) -> None:
         """Mark the row as not wrapping onto the next one."""
         self.wrapped = False
         self.joined = 0
@@ -72,7 +72,7 @@ def erase_split_wide_char(cells: list[Cell], x: int) -> None:
         cells[x - 1] = cells[x] = BLANK
 
 
-def freeze_row(row: GridRow, earlier: tuple[tuple[Cell, ...], ...], y: int) -> tuple[Cell, ...]:
+def snapshot_row(row: GridRow, earlier: tuple[tuple[Cell, ...], ...], y: int) -> tuple[Cell, ...]:
     """Return a screen row's cells as a tuple, and cache it on the row.
 
     If row `y` of the previous snapshot `earlier` has the same cells, its tuple is reused.

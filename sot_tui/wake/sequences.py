@@ -95,7 +95,7 @@ class SequenceInterpreter:
         self._replies_length = 0
         return pending
 
-    def take_reports(self) -> list[tuple[str, str]]:
+    def take_title_and_status_reports(self) -> list[tuple[str, str]]:
         """Return and clear the titles, progress reports and status reports received, as (kind, text) pairs."""
         reports = list(self._reports)
         self._reports.clear()
@@ -161,7 +161,7 @@ class SequenceInterpreter:
         elif number == "9" and text.startswith("4;"):
             self._reports.append((PROGRESS, text[2:3]))
         elif number in _COLOR_REPLIES and text == "?":
-            self._queue_reply(f"\x1b]{number};{_COLOR_REPLIES[number]}{_osc_reply_terminator(end)}")
+            self._queue_reply(f"\x1b]{number};{_COLOR_REPLIES[number]}{_choose_osc_reply_terminator(end)}")
 
     # -- sequence handlers ---------------------------------------------------------------------------------------------
 
@@ -187,7 +187,7 @@ class SequenceInterpreter:
             "H": grid.set_tab_stop,
             "M": grid.reverse_index,
             "Z": self._reply_device_attributes,
-            "c": self._reset,
+            "c": self._reset_terminal,
             "#8": grid.alignment_display,
         }
         self._count_handlers: dict[str, Callable[[int], None]] = {
@@ -283,7 +283,7 @@ class SequenceInterpreter:
 
     def _repeat_last_char(self, count: int) -> None:
         if self._last_char:
-            self._grid.repeat(self._last_char, count)
+            self._grid.repeat_character(self._last_char, count)
 
     def _clear_tab_stop(self, how: int) -> None:
         if how == 0:
@@ -295,7 +295,7 @@ class SequenceInterpreter:
         if shape <= _MAX_CURSOR_SHAPE:
             self._grid.cursor_shape = shape
 
-    def _reset(self) -> None:
+    def _reset_terminal(self) -> None:
         self._grid.reset()
         self._frame_started_at = None
 
@@ -326,7 +326,7 @@ class SequenceInterpreter:
             if is_on:
                 grid.modes.add(number)
         elif number in _ALTERNATE:
-            grid.switch_screen(to_alternate=is_on, with_cursor=number == 1049)
+            grid.switch_alternate_screen(to_alternate=is_on, with_cursor=number == 1049)
         elif number == 1048:
             (grid.save_cursor if is_on else grid.restore_cursor)()
         elif number == ORIGIN:
@@ -346,7 +346,7 @@ class SequenceInterpreter:
     def _begin_synchronized_frame(self) -> None:
         raise NotImplementedError
 
-    def _terminal_mode_status(self, number: int) -> int:
+    def _get_mode_status_code(self, number: int) -> int:
         """Return a mode's status for a DECRQM reply: 1 set, 2 reset, 0 unknown."""
         if number == SYNCHRONIZED:
             return 2 if self._frame_started_at is None else 1
@@ -378,7 +378,7 @@ class SequenceInterpreter:
     def _handle_status_report(self, text: str, end: str) -> None:
         if text == "?":
             # Echoing the query tells the program that status reports are supported.
-            self._queue_reply(f"\x1b]7501;?{_osc_reply_terminator(end)}")
+            self._queue_reply(f"\x1b]7501;?{_choose_osc_reply_terminator(end)}")
             return
         self._reports.append((REPORT, text))
         if not any(field.startswith("id=") for field in text.split(":")):
@@ -396,7 +396,7 @@ class SequenceInterpreter:
             self._queue_reply(f"\x1b[{grid.cursor.y + 1};{min(grid.cursor.x + 1, grid.columns)}R")
 
     def _reply_mode_status(self, numbers: list[int]) -> None:
-        self._queue_reply(f"\x1b[?{numbers[0]};{self._terminal_mode_status(numbers[0])}$y")
+        self._queue_reply(f"\x1b[?{numbers[0]};{self._get_mode_status_code(numbers[0])}$y")
 
     def _queue_reply(self, text: str) -> None:
         if self._replies_length + len(text) <= _MAX_REPLY_BYTES:
@@ -408,6 +408,6 @@ def _ignore_sequence() -> None:
     """Ignore an unknown sequence."""
 
 
-def _osc_reply_terminator(end: str) -> str:
+def _choose_osc_reply_terminator(end: str) -> str:
     """Return the terminator for an OSC reply: the same one that the program used in its query."""
     return end if end == "\x07" else "\x1b\\"

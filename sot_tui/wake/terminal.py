@@ -72,7 +72,7 @@ class TerminalEmulator(SequenceInterpreter):
         self._chunk_ends_frame = data.endswith(b"\x1b[?2026l")
         self._tokenizer.feed(data)
 
-    def is_output_drawing_only(self, data: bytes) -> bool:
+    def would_output_only_draw(self, data: bytes) -> bool:
         """Return whether the output in `data` would only draw on the screen if it were processed next.
 
         That excludes terminal queries, title or status reports, and unfinished escape sequences.
@@ -111,14 +111,14 @@ class TerminalEmulator(SequenceInterpreter):
         return len(self._grid.history)
 
     @property
-    def history_total(self) -> int:
+    def total_rows_scrolled_off(self) -> int:
         """The total number of rows that have ever scrolled off the screen.
 
         Callers use it to number history rows, so that a row keeps its number when older ones are dropped.
         """
         return self._grid.history_total
 
-    def history_rows(self, start: int, stop: int) -> list[tuple[Cell, ...]]:
+    def get_history_rows(self, start: int, stop: int) -> list[tuple[Cell, ...]]:
         """Return a range of history rows (0 is the oldest), fitted to the screen's width."""
         grid = self._grid
         palette = CellPalette()  # creating cells in the grid's own palette would evict history rows
@@ -129,7 +129,7 @@ class TerminalEmulator(SequenceInterpreter):
             rows.append(tuple(row.cells))
         return rows
 
-    def history_wrap_counts(self, start: int, stop: int) -> list[int]:
+    def count_wrapped_cells_per_history_row(self, start: int, stop: int) -> list[int]:
         """For each scrollback row in a range, return how many cells it filled before it wrapped, or 0 if it did not.
 
         A row that is wider than the screen is now also gives 0.
@@ -149,7 +149,7 @@ class TerminalEmulator(SequenceInterpreter):
         fields = (
             grid.columns,
             grid.lines,
-            grid.freeze_rows(previous.rows),
+            grid.snapshot_rows(previous.rows),
             min(grid.cursor.x, grid.columns - 1),
             grid.cursor.y,
             CURSOR in grid.modes,

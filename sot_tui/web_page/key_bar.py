@@ -40,7 +40,7 @@ def render_key_bar(config: Config) -> str:
     keymap, _ = load_keymap(config)
     palette_keys = keymap.get_keys(table.find_action(KeyContext.EVERYWHERE, "command_palette"))
     configurable = {
-        "leave": next(iter(reserved.leave_keys), None),
+        "leave": next(iter(reserved.leave_terminal_keys), None),
         "next": reserved.next_need_key,
         "menu": key_values.parse_key_name(palette_keys[0], None) if palette_keys else None,
     }

@@ -25,7 +25,7 @@ _PIPE_BUF = 4096
 """A writable pipe accepts this many bytes without blocking (POSIX PIPE_BUF)."""
 
 
-def run(home: CommHome, path: str, source: int = 0, target: int = 1) -> str:
+def bridge_to_daemon_socket(home: CommHome, path: str, source: int = 0, target: int = 1) -> str:
     """Copy data between two descriptors and the daemon's socket until either side closes.
 
     Return an error message, or "" after a clean close.

@@ -65,7 +65,7 @@ class ClientIdentity(NamedTuple):
     """Lets a local daemon refuse the request if it serves a different comm home. Not sent if empty."""
 
 
-def client_identity(environ: Mapping[str, str], host: str, name: str, comm_home: str = "") -> ClientIdentity:
+def build_client_identity(environ: Mapping[str, str], host: str, name: str, comm_home: str = "") -> ClientIdentity:
     """Return the identity that this process presents to a daemon."""
     return ClientIdentity(host, name, "agent" if environ.get("SOT_WORKSPACE") else "cli", comm_home)
 
@@ -84,7 +84,7 @@ class DaemonResponse(NamedTuple):
         return error if isinstance(error, str) and error else format_payload(error)
 
     @property
-    def code(self) -> str:
+    def error_code(self) -> str:
         """The error code of a refusal, or "" if there is none."""
         return jsonline.get_str(self.payload, "code")
 
@@ -107,7 +107,7 @@ class DaemonFrame(NamedTuple):
     """The request id, or -1 if the frame has no valid integer id."""
 
     @property
-    def blob_bytes(self) -> int:
+    def blob_size(self) -> int:
         """The size in bytes of the binary data that follows this frame's JSON line."""
         blob = self.payload.get("blob") if isinstance(self.payload, dict) else None
         size = blob.get("len") if isinstance(blob, dict) else None
@@ -127,14 +127,14 @@ class _Transport(Protocol):
         """Close the connection and return any diagnostic output, to be shown if no response arrived."""
 
 
-def encode(number: int, kind: str, op: str, payload: Mapping[str, Any], rev: int | None = None) -> bytes:
+def encode_frame(number: int, kind: str, op: str, payload: Mapping[str, Any], rev: int | None = None) -> bytes:
     """Encode a frame as a JSON line. Invalid Unicode becomes U+FFFD, as in inbox lines."""
     revision = {} if rev is None else {"rev": rev}
     text = jsonline.encode_compact({"v": 1, "id": number, "kind": kind, "op": op, **revision, "payload": payload})
     return frames.encode_utf8(text) + b"\n"
 
 
-def decode(line: bytes) -> DaemonFrame | None:
+def decode_frame(line: bytes) -> DaemonFrame | None:
     """Parse a line as a frame. Return None if it is not a valid version 1 envelope."""
     try:
         fields = jsonline.decode_object(line)
@@ -149,7 +149,7 @@ def decode(line: bytes) -> DaemonFrame | None:
     return DaemonFrame(kind, op, fields["payload"], number)
 
 
-def response_timeout(environ: Mapping[str, str]) -> float:
+def read_response_timeout(environ: Mapping[str, str]) -> float:
     """Return the default response timeout in seconds. Raises UsageError if the environment sets an invalid one."""
     name = "SOT_SEND_TIMEOUT" if environ.get("SOT_SEND_TIMEOUT") else "SEND_TIMEOUT"
     return read_env_seconds(environ, name, RESPONSE_TIMEOUT_SECS)
@@ -169,7 +169,7 @@ def send_request(
 
     `daemon_name` is used in error messages.
     """
-    request = encode(1, "req", op, payload)
+    request = encode_frame(1, "req", op, payload)
     if len(request) - 1 > FRAME_LIMIT:
         return NoResponse(f"frame envelope is {len(request) - 1} bytes; cap is {FRAME_LIMIT}", unsent=True)
     no_response = f"{daemon_name} did not answer at {endpoint}"
@@ -212,7 +212,7 @@ def encode_hello(identity: ClientIdentity, client_id: str = "sot-comm") -> bytes
         "name": identity.name,
         **({"comm_home": identity.comm_home} if identity.comm_home else {}),
     }
-    return encode(1, "req", "hello", payload)
+    return encode_frame(1, "req", "hello", payload)
 
 
 def _read_until_response(frames: Iterator[DaemonFrame], op: str) -> DaemonResponse | NoResponse | None:
@@ -231,7 +231,7 @@ def _read_until_response(frames: Iterator[DaemonFrame], op: str) -> DaemonRespon
                 return answer
             if frame.op == "hello" and answer.error:
                 refused = NoResponse(f"hello refused: {answer.error}")
-                if answer.code != "protocol_mismatch":
+                if answer.error_code != "protocol_mismatch":
                     break
     except OSError:
         if refused is None:
@@ -262,20 +262,20 @@ def _read_frames(clock: Clock, transport: _Transport, deadline: float) -> Iterat
             if not newline:
                 break
             buffer = rest
-            frame = decode(line)
+            frame = decode_frame(line)
             if frame is not None:
-                skip = frame.blob_bytes
+                skip = frame.blob_size
                 yield frame
 
 
-def response_error(answer: DaemonResponse | NoResponse) -> str:
+def describe_response_error(answer: DaemonResponse | NoResponse) -> str:
     """Return an error message for a response, or "" if the daemon explicitly confirmed success."""
     if isinstance(answer, NoResponse):
         return answer.reason
-    return answer.error or ("" if answer.payload.get("ok") is True else unexpected_response_message(answer.payload))
+    return answer.error or ("" if answer.payload.get("ok") is True else describe_unexpected_response(answer.payload))
 
 
-def unexpected_response_message(payload: object) -> str:
+def describe_unexpected_response(payload: object) -> str:
     """Return the error message for a response that is neither a success nor a refusal."""
     return f"the daemon answered neither ok nor a refusal: {format_payload(payload)}"
 
@@ -309,13 +309,13 @@ def _open_transport(clock: Clock, endpoint: str, deadline: float) -> _Transport 
     if isinstance(connection, str):
         return connection
     with suppress(OSError):
-        if stopped := suspended_engine_advice(peers.get_peer_pid(connection)):
+        if stopped := advise_if_engine_is_suspended(peers.get_peer_pid(connection)):
             connection.close()
             return stopped
     return _SocketTransport(connection)
 
 
-def suspended_engine_advice(pid: int) -> str | None:
+def advise_if_engine_is_suspended(pid: int) -> str | None:
     """Return advice for the user if the engine's process is suspended and cannot respond, otherwise None."""
     return f"its process {pid} is stopped; resume it with: kill -CONT {pid}" if processes.is_stopped(pid) else None
 
@@ -359,7 +359,7 @@ def connect_unix_socket(clock: Clock, path: str, deadline: float) -> socket | st
                 if remaining <= 0:
                     raise
                 clock.sleep(_BUSY_PAUSE_S)
-        peers.require_same_user(connection)
+        peers.require_peer_is_same_user(connection)
     except (OSError, ValueError) as error:
         connection.close()
         if isinstance(error, FileNotFoundError | ConnectionRefusedError):  # stopped or killed
@@ -393,7 +393,7 @@ class _SshTransport:
 
     def send(self, data: bytes, seconds: float) -> None:
         deadline = self._clock.monotonic() + seconds
-        unsent, target = memoryview(data), self._pipe_descriptor(0)
+        unsent, target = memoryview(data), self._get_pipe_descriptor(0)
         os.set_blocking(target, False)
         while unsent:
             self._wait_until_ready(target, deadline - self._clock.monotonic(), writing=True)
@@ -401,8 +401,8 @@ class _SshTransport:
                 unsent = unsent[os.write(target, unsent) :]
 
     def receive(self, seconds: float) -> bytes:
-        self._wait_until_ready(self._pipe_descriptor(1), seconds, writing=False)
-        return os.read(self._pipe_descriptor(1), _CHUNK)
+        self._wait_until_ready(self._get_pipe_descriptor(1), seconds, writing=False)
+        return os.read(self._get_pipe_descriptor(1), _CHUNK)
 
     def close(self) -> str:
         self._process.kill()
@@ -416,7 +416,7 @@ class _SshTransport:
             stderr = file.read(_STDERR_LIMIT).decode("utf-8", "replace")
         return " ".join(stderr.split())
 
-    def _pipe_descriptor(self, which: int) -> int:
+    def _get_pipe_descriptor(self, which: int) -> int:
         pipe = self._process.stdin if which == 0 else self._process.stdout
         return -1 if pipe is None else pipe.fileno()
 

@@ -17,7 +17,7 @@ from contextlib import suppress
 from sot_tui.base import about, paths, processes
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.process_backends import posix_lock, procfs
-from sot_tui.comm.mounts import NETWORK_TYPES, mount_for_path
+from sot_tui.comm.mounts import NETWORK_TYPES, find_mount_for_path_cached
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -49,7 +49,7 @@ class DaemonLockHolder(NamedTuple):
     version: str = ""
     """Empty for the releases up to 6117d3b6."""
     built: str = ""
-    """Its `about.build_time`."""
+    """Its `about.read_commit_time`."""
 
 
 class DaemonLockUnavailable(NamedTuple):
@@ -63,16 +63,16 @@ def try_acquire(
     home: CommHome, environ: Mapping[str, str], process_kind: str = "dashboard"
 ) -> HeldDaemonLock | DaemonLockHolder | DaemonLockUnavailable:
     """Try once to acquire the daemon lock, without blocking. `process_kind` is recorded in the lock file."""
-    path = paths.daemon_lock(environ)
-    kind = _network_mount_type(home, paths.state_root(environ))
+    path = paths.daemon_lock_path(environ)
+    kind = _detect_network_filesystem(home, paths.daemon_state_folder(environ))
     if kind:
         return DaemonLockUnavailable(
-            f"{paths.state_root(environ)} is on {kind}, where no lock shows whether another dashboard runs; "
+            f"{paths.daemon_state_folder(environ)} is on {kind}, where no lock shows whether another dashboard runs; "
             "set XDG_STATE_HOME to a folder on this machine's own disk"
         )
-    record = f"{home.procs.pid()}\n{home.path}\n{process_kind}\n{about.version()}\n{about.build_time()}\n"
+    record = f"{home.procs.pid()}\n{home.path}\n{process_kind}\n{about.version()}\n{about.read_commit_time()}\n"
     try:
-        paths.make_state_root(home.disk, environ)
+        paths.make_daemon_state_folder(home.disk, environ)
         descriptor = home.disk.open(path, os.O_RDWR | os.O_CREAT)
     except OSError as error:
         return DaemonLockUnavailable(f"{path} could not be opened: {error.strerror}")
@@ -89,21 +89,21 @@ def try_acquire(
         home.disk.truncate(descriptor, 0)
         home.disk.write(descriptor, os.fsencode(record))
     try:
-        return HeldDaemonLock(descriptor, posix_lock.acquire_new(paths.daemon_owner_lock(environ)))
+        return HeldDaemonLock(descriptor, posix_lock.recreate_and_lock_file(paths.daemon_owner_lock_path(environ)))
     except OSError:  # others then verify this engine as they do one of an earlier release
         return HeldDaemonLock(descriptor)
 
 
 def release(home: CommHome, held: HeldDaemonLock) -> None:
     if held.proof is not None:
-        posix_lock.release(held.proof)
+        posix_lock.release_lock(held.proof)
     _close_quietly(home, held.descriptor)
 
 
-def is_still_valid(home: CommHome, environ: Mapping[str, str], held: HeldDaemonLock) -> bool:
+def is_lock_still_valid(home: CommHome, environ: Mapping[str, str], held: HeldDaemonLock) -> bool:
     """Return whether a held lock still excludes other engines. False once its file is deleted or replaced."""
     try:
-        ours, on_disk = home.disk.fstat(held.descriptor), home.disk.stat(paths.daemon_lock(environ))
+        ours, on_disk = home.disk.fstat(held.descriptor), home.disk.stat(paths.daemon_lock_path(environ))
     except FileNotFoundError:
         return False
     except OSError:
@@ -114,7 +114,7 @@ def is_still_valid(home: CommHome, environ: Mapping[str, str], held: HeldDaemonL
 def is_held(home: CommHome, environ: Mapping[str, str]) -> bool:
     """Return whether any process holds the lock. Raises OSError if that cannot be checked."""
     try:
-        descriptor = home.disk.open(paths.daemon_lock(environ), os.O_RDONLY)
+        descriptor = home.disk.open(paths.daemon_lock_path(environ), os.O_RDONLY)
     except FileNotFoundError:
         return False
     try:
@@ -129,7 +129,7 @@ def is_held(home: CommHome, environ: Mapping[str, str]) -> bool:
 def read_last_lock_holder(home: CommHome, environ: Mapping[str, str]) -> DaemonLockHolder:
     """Return the holder recorded in the lock file, without checking that it still holds the lock."""
     try:
-        descriptor = home.disk.open(paths.daemon_lock(environ), os.O_RDONLY)
+        descriptor = home.disk.open(paths.daemon_lock_path(environ), os.O_RDONLY)
     except OSError:
         return DaemonLockHolder("", "")
     try:
@@ -141,20 +141,20 @@ def read_last_lock_holder(home: CommHome, environ: Mapping[str, str]) -> DaemonL
 def find_current_lock_holder(home: CommHome, environ: Mapping[str, str]) -> DaemonLockHolder:
     """Return the verified current holder of the lock. The recorded pid alone may have been reused."""
     recorded = read_last_lock_holder(home, environ)
-    return recorded if recorded.pid and is_held_by(home, environ, int(recorded.pid)) else DaemonLockHolder("")
+    return recorded if recorded.pid and is_held_by_process(home, environ, int(recorded.pid)) else DaemonLockHolder("")
 
 
-def is_held_by(home: CommHome, environ: Mapping[str, str], pid: int) -> bool:
+def is_held_by_process(home: CommHome, environ: Mapping[str, str], pid: int) -> bool:
     """Return whether the kernel confirms that process `pid` holds the daemon lock. False if it cannot be checked."""
     is_recorded = read_last_lock_holder(home, environ).pid == str(pid)
     with suppress(OSError):
-        if is_recorded and posix_lock.find_holder(paths.daemon_owner_lock(environ)) == pid:
+        if is_recorded and posix_lock.find_lock_holder_pid(paths.daemon_owner_lock_path(environ)) == pid:
             return True
     # Engines up to release 6117d3b6 hold no POSIX lock.
     with suppress(OSError):
         if processes.has_procfs():
-            return procfs.holds_exclusive_flock(pid, paths.daemon_lock(environ))
-        has_lock_file = is_recorded and processes.has_file_open(pid, paths.daemon_lock(environ)) is True
+            return procfs.holds_exclusive_flock(pid, paths.daemon_lock_path(environ))
+        has_lock_file = is_recorded and processes.has_file_open(pid, paths.daemon_lock_path(environ)) is True
         return has_lock_file and is_held(home, environ)
     return False
 
@@ -174,14 +174,14 @@ def _close_quietly(home: CommHome, descriptor: int) -> None:
         home.disk.close(descriptor)
 
 
-def _network_mount_type(home: CommHome, root: str) -> str:
+def _detect_network_filesystem(home: CommHome, root: str) -> str:
     """Return the file system type if `root` is on a network mount, otherwise ""."""
     if sys.platform == "darwin":
         try:
             return "" if home.disk.is_on_local_mount(_nearest_existing_path(home, root)) else "a network mount"
         except OSError:
             return ""  # opening the lock file will report the error
-    mount = mount_for_path(home, root)
+    mount = find_mount_for_path_cached(home, root)
     return mount.fs_type if mount is not None and mount.fs_type in NETWORK_TYPES else ""
 
 

@@ -72,7 +72,7 @@ def find_local_daemon(home: CommHome, environ: Mapping[str, str], explicit: str 
         return (
             EndpointLookup(configured)
             if parse_endpoint(configured)
-            else EndpointLookup("", (_unsupported_endpoint_warning(configured),))
+            else EndpointLookup("", (_format_unsupported_endpoint_warning(configured),))
         )
     path = local_socket_path(home, environ)
     # A row's $SOT_SOCKET is trusted as is. A path derived from the label counts only if a daemon listens there.
@@ -93,7 +93,7 @@ def find_hub(home: CommHome, environ: Mapping[str, str], host: str) -> EndpointL
         if configured and parse_endpoint(configured):
             return EndpointLookup(configured, tuple(notes))
         if configured:
-            notes.append(_unsupported_endpoint_warning(configured))
+            notes.append(_format_unsupported_endpoint_warning(configured))
     route = read_route_to_hub(home, environ, host)
     if isinstance(route, NoRoute):
         return EndpointLookup("", (*notes, f"comm-lib: the topology gives no way to the hub: {route.reason}"))
@@ -105,17 +105,17 @@ def find_hub(home: CommHome, environ: Mapping[str, str], host: str) -> EndpointL
 
 def read_route_to_hub(home: CommHome, environ: Mapping[str, str], host: str) -> str | NoRoute:
     """Return the hub endpoint that the topology file gives for `host`, or "" if `host` is its own hub."""
-    hosts = topology.read(environ, home.disk)
+    hosts = topology.read_topology(environ, home.disk)
     if isinstance(hosts, topology.Topology):
-        return topology.route_to_hub(hosts, host, topology.default_runtime_dir())
+        return topology.find_route_to_hub(hosts, host, topology.default_runtime_dir())
     return hosts if hosts is not None else ""
 
 
 def read_route_to_machine(home: CommHome, environ: Mapping[str, str], host: str, name: str) -> str | NoRoute:
     """Return the endpoint through which `host` reaches the daemon on machine `name`, from the topology file."""
-    hosts = topology.read(environ, home.disk)
+    hosts = topology.read_topology(environ, home.disk)
     if isinstance(hosts, topology.Topology):
-        return topology.route_to_machine(hosts, host, name.lower(), topology.default_runtime_dir())
+        return topology.find_route_to_machine(hosts, host, name.lower(), topology.default_runtime_dir())
     return hosts or NoRoute("there is no list of boxes that says how to reach it")
 
 
@@ -130,7 +130,7 @@ def socket_path_for_label(home: CommHome, environ: Mapping[str, str], label: str
     name = names.slugify(label)
     short = f"/tmp/sot-{os.geteuid()}/sessions"  # noqa: S108  (other daemons use this path too)
     path = f"{short}/{name}.sock"
-    for base in _runtime_dirs(environ):
+    for base in _list_runtime_dirs(environ):
         if is_private_dir(home, base):
             path = f"{base}/sot/sessions/{name}.sock"
             break
@@ -149,7 +149,7 @@ def local_socket_path(home: CommHome, environ: Mapping[str, str]) -> str:
     return socket_path_for_label(home, environ, environ.get("SOT_BACKEND_LABEL") or DEFAULT_LABEL)
 
 
-def _runtime_dirs(environ: Mapping[str, str]) -> tuple[str, ...]:
+def _list_runtime_dirs(environ: Mapping[str, str]) -> tuple[str, ...]:
     configured = environ.get("XDG_RUNTIME_DIR", "")
     return (*([configured.rstrip("/")] if configured.startswith("/") else []), topology.default_runtime_dir())
 
@@ -181,5 +181,5 @@ def _is_stale_socket(path: str) -> bool:
         probe.close()
 
 
-def _unsupported_endpoint_warning(value: str) -> str:
+def _format_unsupported_endpoint_warning(value: str) -> str:
     return f"comm-lib: discarding an endpoint this version cannot dial: {value}"

@@ -25,7 +25,7 @@ PROMPT_CHANNEL = b'{"channel":"prompts"}\n'
 CONNECT_SECS = 2.0
 
 
-def engine_environ_for_process(pid: int, environ: Mapping[str, str]) -> Mapping[str, str]:
+def find_engine_environ_for_process(pid: int, environ: Mapping[str, str]) -> Mapping[str, str]:
     """Return the environment with which to find the state directory of the engine that manages process `pid`.
 
     If the process runs in an agent terminal, the result is only `XDG_STATE_HOME`, taken from the command line of the
@@ -39,7 +39,7 @@ def engine_environ_for_process(pid: int, environ: Mapping[str, str]) -> Mapping[
     return environ
 
 
-def connect(home: CommHome, environ: Mapping[str, str]) -> socket | None:
+def connect_to_engine(home: CommHome, environ: Mapping[str, str]) -> socket | None:
     """Connect to the engine's hook socket. Return None unless the listener is verified to be the engine."""
     from sot_tui.wire import client, daemon_lock  # noqa: PLC0415  (most hooks only need the state directory)
 
@@ -48,7 +48,7 @@ def connect(home: CommHome, environ: Mapping[str, str]) -> socket | None:
     if isinstance(connection, str):
         return None
     try:
-        if daemon_lock.is_held_by(home, environ, peers.get_peer_pid(connection)):
+        if daemon_lock.is_held_by_process(home, environ, peers.get_peer_pid(connection)):
             return connection
     except OSError:
         pass

@@ -8,7 +8,7 @@ unknown recipient. A message counts as delivered (`filed`) only if a machine con
 from __future__ import annotations
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.wire import client as wire, endpoints, topology
 from sot_tui.wire.endpoints import SshEndpoint
 
@@ -59,7 +59,7 @@ def parse_link_response(payload: object) -> DeliveredOverLink | LinkRefusal | No
         return None
     answer = wire.DaemonResponse(payload)
     if answer.error:
-        return LinkRefusal(answer.code or "file_failed", answer.error[:MAX_MESSAGE_CHARS])
+        return LinkRefusal(answer.error_code or "file_failed", answer.error[:MAX_MESSAGE_CHARS])
     return DeliveredOverLink() if payload.get("ok") is True else None
 
 
@@ -82,7 +82,7 @@ def combine_link_responses(
     if refusal is not None:
         return refusal
     if timed_out is not None:
-        host = sanitize(timed_out.host, MAX_REASON_CHARS)
+        host = sanitize_line(timed_out.host, MAX_REASON_CHARS)
         message = f"the daemon on {host} did not answer within {timeout:g}s; @{to} may still be filed"
         return LinkRefusal("file_failed", message)
     if missing:
@@ -93,14 +93,14 @@ def combine_link_responses(
 # Which machines are linked
 
 
-def hub_link_endpoint(hosts: Topology | NoRoute | None, host: str) -> SshEndpoint | None:
+def find_hub_link_endpoint(hosts: Topology | NoRoute | None, host: str) -> SshEndpoint | None:
     """Return the ssh endpoint of the link from `host` to its hub, or None if it needs no link.
 
     See docs/reference/socket.md.
     """
     if not isinstance(hosts, topology.Topology):
         return None
-    route = topology.route_to_hub(hosts, host, topology.default_runtime_dir())
+    route = topology.find_route_to_hub(hosts, host, topology.default_runtime_dir())
     address = endpoints.parse_endpoint(route) if isinstance(route, str) and route else None
     return address if isinstance(address, SshEndpoint) else None
 
@@ -128,7 +128,7 @@ def next_reconnect_delay(previous_delay: float, lasted_s: float) -> float:
     return min(LONGEST_PAUSE_SECS, previous_delay * 2)
 
 
-class ExpectedLinks(NamedTuple):
+class ExpectedHubLinks(NamedTuple):
     """The connections to or from the main machine (hub) that a machine should have, according to `hosts.toml`."""
 
     hub: str = ""
@@ -137,12 +137,14 @@ class ExpectedLinks(NamedTuple):
     """The machines that should link to it."""
 
 
-def expected_links(hosts: Topology | NoRoute | None, host: str) -> ExpectedLinks | None:
+def find_expected_hub_links(hosts: Topology | NoRoute | None, host: str) -> ExpectedHubLinks | None:
     """Return the connections to or from the hub that `hosts.toml` requires of `host`, or None if it needs none."""
-    address = hub_link_endpoint(hosts, host)
+    address = find_hub_link_endpoint(hosts, host)
     others = find_unlinked_machines(hosts, host, ())
     return (
-        ExpectedLinks(address.target if address is not None else "", others) if address is not None or others else None
+        ExpectedHubLinks(address.target if address is not None else "", others)
+        if address is not None or others
+        else None
     )
 
 

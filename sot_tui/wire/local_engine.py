@@ -22,7 +22,9 @@ class LocalEngineClient:
     def __init__(self, home: CommHome, environ: Mapping[str, str], timeout: float = 35.0) -> None:
         self._home, self._environ, self._timeout = home, environ, timeout
         self.endpoint = endpoints.find_running_engine(home, environ)
-        self._identity = client.client_identity(environ, names.declared_host(environ, home.procs), "", home.path)
+        self._identity = client.build_client_identity(
+            environ, names.get_configured_host_name(environ, home.procs), "", home.path
+        )
 
     def send_request(self, op: str, **payload: object) -> Mapping[str, Any]:
         """Send a request and return the response's payload."""
@@ -33,7 +35,7 @@ class LocalEngineClient:
             raise RefusedError(answer.reason)
         if answer.error.startswith("unknown op") or str(answer.payload.get("code")) in versions.UNKNOWN_COMMAND_CODES:
             raise RefusedError(
-                f"an older version is still running: {versions.upgrade_advice(self._home, self._environ)}"
+                f"an older version is still running: {versions.format_upgrade_advice(self._home, self._environ)}"
             )
         if answer.error:
             raise RefusedError(answer.error)
@@ -46,7 +48,7 @@ class LocalEngineClient:
             raise RefusedError(outcome["sentence"])
         return outcome
 
-    def fetch_needs(self) -> dict[str, Any]:
+    def fetch_attention_items(self) -> dict[str, Any]:
         """Fetch all pages of the items that need the user's attention, and whether away mode is on."""
         all_needs: list[dict[str, Any]] = []
         while True:

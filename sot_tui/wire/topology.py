@@ -14,10 +14,10 @@ import re
 from sot_tui.base import paths, user_input
 from sot_tui.base.config import (
     format_key_location,
+    format_unknown_key_warnings,
     normalize_key_spelling,
     quote_and_truncate,
     read_toml,
-    unknown_key_warnings,
 )
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
@@ -57,9 +57,9 @@ class NoRoute(NamedTuple):
     reason: str
 
 
-def read(environ: Mapping[str, str], disk: Disk | None = None) -> Topology | NoRoute | None:
+def read_topology(environ: Mapping[str, str], disk: Disk | None = None) -> Topology | NoRoute | None:
     """Read and validate `hosts.toml`. Return None if the file does not exist."""
-    path = paths.topology_file(environ)
+    path = paths.hosts_file_path(environ)
     document, error = read_toml(path, disk or Disk())
     if document is None:
         return NoRoute(f"{path}: {error}") if error else None
@@ -71,11 +71,11 @@ def read(environ: Mapping[str, str], disk: Disk | None = None) -> Topology | NoR
 
 def is_hub(environ: Mapping[str, str], host: str, disk: Disk | None = None) -> bool:
     """Return whether `host` is the hub. That is true without a topology file, and false with an invalid one."""
-    hosts = read(environ, disk)
+    hosts = read_topology(environ, disk)
     return hosts is None or (isinstance(hosts, Topology) and hosts.hub == host)
 
 
-def route_to_hub(hosts: Topology, host: str, runtime_dir: str) -> str | NoRoute:
+def find_route_to_hub(hosts: Topology, host: str, runtime_dir: str) -> str | NoRoute:
     """Return the endpoint through which `host` reaches the hub, or "" if it is the hub itself."""
     if host not in hosts.machines:
         hint = f"; write it in lower case, `{host.lower()}`" if host.lower() in hosts.machines else ""
@@ -91,17 +91,17 @@ def format_routes(hosts: Topology, host: str, runtime_dir: str, local_endpoint: 
     A machine with a link (a lasting connection) to the hub reaches other machines through the hub. The hub reaches that
     machine through the link's socket. Raises RefusedError if `host` is not listed.
     """
-    route = route_to_hub(hosts, host, runtime_dir)
+    route = find_route_to_hub(hosts, host, runtime_dir)
     if isinstance(route, NoRoute):
         raise RefusedError(route.reason)
     lines = (f"self {host}", f"hub {hosts.hub}", f"relay-endpoint {route or local_endpoint}")
-    routes = ((name, route_to_machine(hosts, host, name, runtime_dir)) for name in hosts.machines if name != host)
+    routes = ((name, find_route_to_machine(hosts, host, name, runtime_dir)) for name in hosts.machines if name != host)
     return (*lines, *(f"dial {name} {route}" for name, route in routes if isinstance(route, str)))
 
 
-def route_to_machine(hosts: Topology, host: str, name: str, runtime_dir: str) -> str | NoRoute:
+def find_route_to_machine(hosts: Topology, host: str, name: str, runtime_dir: str) -> str | NoRoute:
     """Return the endpoint through which `host` reaches the daemon on machine `name` (docs/reference/socket.md)."""
-    route = route_to_hub(hosts, host, runtime_dir)
+    route = find_route_to_hub(hosts, host, runtime_dir)
     machine = hosts.machines.get(name)
     if isinstance(route, NoRoute) or machine is None:
         return route if isinstance(route, NoRoute) else NoRoute(f"`{name}` is not a listed host")
@@ -155,7 +155,7 @@ def _parse_topology(document: dict[str, Any], locate: Callable[..., str]) -> Top
         ):
             return f"[host.{name}]: {error}"
         machines[name] = MachineConfig(*(bool(user_input.parse_bool(section.get(switch))) for switch in _BOOLEAN_KEYS))
-        warnings += unknown_key_warnings(f"[host.{name}]", section, _BOOLEAN_KEYS)
+        warnings += format_unknown_key_warnings(f"[host.{name}]", section, _BOOLEAN_KEYS)
     if any(not isinstance(value, str | int) for value in document.get("monitor", {}).values()):
         return f"[monitor] has a value that is not allowed{locate('monitor')}; use text in quotes"
     if hub not in machines:

@@ -20,7 +20,7 @@ UNKNOWN_COMMAND_CODES = frozenset({"unknown_command", "bad_command"})
 """The codes with which an engine refuses a command of a newer version."""
 
 
-def is_older(engine: daemon_lock.DaemonLockHolder) -> bool:
+def is_engine_older_than_client(engine: daemon_lock.DaemonLockHolder) -> bool:
     """Return whether the engine is known to be older than this program. Early releases recorded no version."""
     if engine.process_kind not in {"daemon", "dashboard"} or engine.version == about.version():
         return False
@@ -28,15 +28,15 @@ def is_older(engine: daemon_lock.DaemonLockHolder) -> bool:
         return True
     theirs, ours = (
         _version_sort_key(engine.version, engine.built),
-        _version_sort_key(about.version(), about.build_time()),
+        _version_sort_key(about.version(), about.read_commit_time()),
     )
     return bool(theirs and ours) and theirs < ours
 
 
 def is_upgrade_due(home: CommHome, environ: Mapping[str, str]) -> bool:
     """Return whether an older engine is running, or another command is in the middle of replacing one."""
-    return is_older(daemon_lock.find_current_lock_holder(home, environ)) or os.path.exists(
-        paths.upgrade_marker(environ)
+    return is_engine_older_than_client(daemon_lock.find_current_lock_holder(home, environ)) or os.path.exists(
+        paths.upgrade_marker_path(environ)
     )
 
 
@@ -46,10 +46,10 @@ def _version_sort_key(version: str, built: str) -> tuple[int, ...]:
     return tuple(map(int, match.groups())) if match else ()
 
 
-def upgrade_advice(home: CommHome, environ: Mapping[str, str]) -> str:
+def format_upgrade_advice(home: CommHome, environ: Mapping[str, str]) -> str:
     """Return instructions for restarting whichever is out of date: the engine or this process."""
     engine = daemon_lock.read_last_lock_holder(home, environ)
-    if _version_sort_key(engine.version, engine.built) > _version_sort_key(about.version(), about.build_time()):
+    if _version_sort_key(engine.version, engine.built) > _version_sort_key(about.version(), about.read_commit_time()):
         return REOPEN
     if engine.process_kind == "dashboard":
         return f"close the dashboard with pid {engine.pid} (q) and open it again"
@@ -61,7 +61,7 @@ def query_engine_version(home: CommHome, environ: Mapping[str, str], host: str, 
     if not endpoint.startswith("unix:"):
         return ""
     answer = client.send_request(
-        home.clock, endpoint, client.client_identity(environ, host, "", home.path), "version.query", {}, 5.0
+        home.clock, endpoint, client.build_client_identity(environ, host, "", home.path), "version.query", {}, 5.0
     )
     about = answer.payload.get("daemon") if isinstance(answer, client.DaemonResponse) else None
     return str(about.get("app_version")) if isinstance(about, dict) and about.get("program") == "sot-tui" else ""

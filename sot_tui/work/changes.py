@@ -67,7 +67,7 @@ class GitSnapshot(NamedTuple):
         return any(_file_fingerprint(path) != previous for path, previous in self.fingerprints)
 
     @property
-    def version(self) -> str:
+    def content_hash(self) -> str:
         """A hash that changes whenever any diff of this checkout does."""
         return short_hash(repr((self.tree, self.fork, self.work_tree.head, self.omitted)))
 
@@ -89,7 +89,7 @@ class GitSnapshot(NamedTuple):
             notes=self.notes,
             totals=None if self.files is None else sum_changes(files),
             largest_files=tuple(file._replace(blobs=("", "")) for file in largest),
-            version=self.version,
+            version=self.content_hash,
         )
 
 
@@ -119,13 +119,13 @@ def read_changes(
             )
             snapshot = _compare_with_base_branch(reader, snapshot)
             started = time.monotonic()
-            status = reader.output_bytes(
+            status = reader.read_output_bytes(
                 "status", "--porcelain=2", "-z", "-uall", "--no-renames", "--ignore-submodules=none"
             )
             status = _omit_nested_worktrees(work_tree.top, status)
             snapshot = snapshot._replace(clean=not status, status=status, status_secs=time.monotonic() - started)
         with tempfile.TemporaryDirectory(prefix="sot-changes-", ignore_cleanup_errors=True) as scratch:
-            use_object_store(reader, snapshot.work_tree, store or scratch)
+            redirect_git_object_writes(reader, snapshot.work_tree, store or scratch)
             tree, omitted = _write_working_tree(reader, snapshot, f"{scratch}/index")
             return snapshot._replace(files=diff_trees(reader, snapshot.fork, tree, omitted), tree=tree, omitted=omitted)
     except RefusedError as refused:
@@ -137,7 +137,7 @@ def read_changes(
         return snapshot._replace(notes=(*snapshot.notes, f"changes not known: {describe_error(error)}"))
 
 
-def use_object_store(reader: GitReader, work_tree: checkout.Checkout, store: str, *others: str) -> None:
+def redirect_git_object_writes(reader: GitReader, work_tree: checkout.Checkout, store: str, *others: str) -> None:
     """Make `reader` write new git objects to the folder `store` instead of the repository.
 
     Objects are still read from the repository, and also from `store` and the folders in `others`.
@@ -165,19 +165,19 @@ def _fingerprint_git_metadata(work_tree: checkout.Checkout) -> tuple[tuple[str, 
 
 def _compare_with_base_branch(reader: GitReader, snapshot: GitSnapshot) -> GitSnapshot:
     work_tree = snapshot.work_tree
-    if reader.output_text("rev-parse", "-q", "--verify", "HEAD") != work_tree.head:
+    if reader.read_output_text("rev-parse", "-q", "--verify", "HEAD") != work_tree.head:
         # HEAD moved before the fingerprints were taken.
         snapshot = snapshot._replace(fingerprints=((work_tree.git_folder, "moved"),))
     if not work_tree.head:
-        return snapshot._replace(fork=reader.output_text("hash-object", "-t", "tree", "--stdin"))
+        return snapshot._replace(fork=reader.read_output_text("hash-object", "-t", "tree", "--stdin"))
     ref = work_tree.base_ref
     if not ref and work_tree.branch:
-        ref = reader.output_text("for-each-ref", "--format=%(upstream)", f"refs/heads/{work_tree.branch}")
-        ref = ref if ref.startswith("refs/") and reader.output_text("rev-parse", "-q", "--verify", ref) else ""
+        ref = reader.read_output_text("for-each-ref", "--format=%(upstream)", f"refs/heads/{work_tree.branch}")
+        ref = ref if ref.startswith("refs/") and reader.read_output_text("rev-parse", "-q", "--verify", ref) else ""
     if not ref:
         return snapshot._replace(fork=work_tree.head)
     notes = tuple(note for note in snapshot.notes if note != NO_BASE)
-    commit = "" if work_tree.base else reader.output_text("rev-parse", "--verify", ref)
+    commit = "" if work_tree.base else reader.read_output_text("rev-parse", "--verify", ref)
     comparison = landed.compare_with_target(reader, work_tree.base or commit, work_tree.head, work_tree.branch)
     snapshot = snapshot._replace(base=work_tree.base or ref.split("/", 2)[-1])
     if not comparison.fork:
@@ -188,7 +188,7 @@ def _compare_with_base_branch(reader: GitReader, snapshot: GitSnapshot) -> GitSn
         notes=notes,
         ahead=len(comparison.unmerged),
         behind=comparison.behind,
-        base_commit=(commit or reader.output_text("rev-parse", "--verify", ref)) if comparison.behind else "",
+        base_commit=(commit or reader.read_output_text("rev-parse", "--verify", ref)) if comparison.behind else "",
     )
 
 
@@ -202,15 +202,15 @@ def _write_working_tree(reader: GitReader, snapshot: GitSnapshot, index: str) ->
     removed, to_add, omitted = _classify_status_entries(snapshot.work_tree.top, entries)
     # The staged entries also tell git how to treat each file's mode and line endings.
     if staged_entries := [f"{staged}\t{path}" for _, staged, path in entries if staged and path not in removed]:
-        reader.output_bytes("update-index", "-z", "--index-info", stdin=git.join_with_nul(staged_entries))
-    reader.output_bytes(
+        reader.read_output_bytes("update-index", "-z", "--index-info", stdin=git.join_with_nul(staged_entries))
+    reader.read_output_bytes(
         "update-index", "--add", "--remove", "--replace", "-z", "--stdin", stdin=git.join_with_nul(to_add)
     )
     files = {path: "" for code, _, path in entries if code != "?"}
-    for line in reader.output_text("ls-files", "--stage", "-z").split("\0")[:-1]:
+    for line in reader.read_output_text("ls-files", "--stage", "-z").split("\0")[:-1]:
         mode, blob, _ = line.split(" ", 2)
         files[line.partition("\t")[2]] = f"{mode} {'commit' if mode == '160000' else 'blob'} {blob}"
-    return tree_edits.replace_files(reader, head, files), tuple(omitted)
+    return tree_edits.replace_files_in_tree(reader, head, files), tuple(omitted)
 
 
 def _omit_nested_worktrees(top: str, status: bytes) -> bytes:
@@ -272,7 +272,7 @@ def _classify_status_entries(
 
 def diff_trees(reader: GitReader, old: str, new: str, omitted: tuple[ChangedFile, ...] = ()) -> tuple[ChangedFile, ...]:
     """Return the files that differ between two git trees, sorted by folder."""
-    output = reader.output_bytes(
+    output = reader.read_output_bytes(
         "diff-tree", "-r", "-M", "-z", "--raw", "--numstat", "--ignore-submodules=none", old, new, "--"
     )
     fields, files = iter(os.fsdecode(output).split("\0")[:-1]), {}

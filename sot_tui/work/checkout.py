@@ -52,17 +52,17 @@ def find_checkout(folder: str, reader: GitReader | None = None) -> Checkout:
     options = ("--show-toplevel", "--absolute-git-dir", "--git-common-dir")
     reader = reader or GitReader(folder)
     try:
-        paths = reader.output_text("rev-parse", *options).split("\n")
+        paths = reader.read_output_text("rev-parse", *options).split("\n")
     except UnreadableError as failure:
         if "not a git repository" in failure.message or "in a work tree" in failure.message:
             raise RefusedError(NO_REPOSITORY) from None
         raise
     top, git_folder, common = (
-        paths if len(paths) == len(options) else (reader.output_text("rev-parse", option) for option in options)
+        paths if len(paths) == len(options) else (reader.read_output_text("rev-parse", option) for option in options)
     )
     common = os.path.realpath(os.path.join(folder, common))
-    branch = refs.checked_out_branch(reader, git_folder)
-    head = reader.output_text("rev-parse", "-q", "--verify", "HEAD")
+    branch = refs.read_checked_out_branch(reader, git_folder)
+    head = reader.read_output_text("rev-parse", "-q", "--verify", "HEAD")
     try:
         names = os.listdir(git_folder)
         unfinished = worktree_journal.find_unfinished_operation(common, top, head) if git_folder != common else ""
@@ -70,22 +70,23 @@ def find_checkout(folder: str, reader: GitReader | None = None) -> Checkout:
         raise UnreadableError(f"{git_folder}: {error.strerror}") from error
     if git_folder != common:
         finder = base_branch.BaseFinder(reader, common)
-        base = finder.find_base(branch, head, base_branch.read_origin(git_folder))
+        base = finder.find_base(branch, head, base_branch.read_worktree_origin(git_folder))
         related = tuple(sorted(finder.consulted_refs))
-    elif (default := refs.default_branch(reader)) not in {"", branch}:
+    elif (default := refs.find_default_branch(reader)) not in {"", branch}:
         base = base_branch.BaseBranch(default, refs.HEADS + default)
         related = (base.ref, f"{refs.REMOTES}origin/{default}")
     else:
         base, related = base_branch.BaseBranch(), ()
-    operation = worktrees.operation_in_progress(names)
-    superproject = git_folder == common and reader.output_text("rev-parse", "--show-superproject-working-tree")
+    operation = worktrees.detect_git_operation_in_progress(names)
+    superproject = git_folder == common and reader.read_output_text("rev-parse", "--show-superproject-working-tree")
     notes = {
         f"{operation.removeprefix('a ')} under way": operation,
         f"{unfinished} not finished": unfinished,
         "detached": not branch and not operation,
         "no commits": not head,
         "submodule": superproject,
-        "git hooks missing": git_folder != common and worktree_hooks.lacks_hooks(os.path.dirname(common), top),
+        "git hooks missing": git_folder != common
+        and worktree_hooks.is_worktree_missing_hooks(os.path.dirname(common), top),
         "shallow": os.path.exists(f"{common}/shallow"),
         f"base {base.deleted} is gone": base.deleted,
         NO_BASE: not base.name,

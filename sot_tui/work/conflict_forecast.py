@@ -32,7 +32,7 @@ class ConflictForecast(NamedTuple):
     """Why at least one trial merge could not be made."""
 
 
-class _TrialResult(NamedTuple):
+class _TrialMergeOutcome(NamedTuple):
     paths: tuple[str, ...] = ()
     error: str = ""
 
@@ -48,7 +48,7 @@ class _ChangedPaths(NamedTuple):
         return bool(self.files & other.files or self.files & other.folders or self.folders & other.files)
 
 
-def _collect_paths(paths: Iterable[str]) -> _ChangedPaths:
+def _collect_files_and_parent_folders(paths: Iterable[str]) -> _ChangedPaths:
     files, folders = frozenset(filter(None, paths)), set[str]()
     for path in files:
         folder = path
@@ -57,12 +57,12 @@ def _collect_paths(paths: Iterable[str]) -> _ChangedPaths:
     return _ChangedPaths(files, frozenset(folders))
 
 
-def _target_branch(snapshot: GitSnapshot) -> str:
+def _get_merge_target_branch(snapshot: GitSnapshot) -> str:
     """Return the branch that a checkout's work will end up on: its base, or its own branch if it has no base."""
     return snapshot.work_tree.base or snapshot.work_tree.branch
 
 
-def _display_name(snapshot: GitSnapshot) -> str:
+def _format_checkout_name(snapshot: GitSnapshot) -> str:
     if not snapshot.work_tree.base:
         return f"the work in {os.path.basename(snapshot.work_tree.top)}"
     return snapshot.work_tree.branch or os.path.basename(snapshot.work_tree.top)
@@ -72,7 +72,7 @@ class ConflictForecaster:
     """Predicts merge conflicts among the checkouts of one repository. Its methods block; use it from one thread."""
 
     def __init__(self) -> None:
-        self._results: dict[object, _TrialResult] = {}
+        self._results: dict[object, _TrialMergeOutcome] = {}
 
     def predict(self, snapshots: Iterable[GitSnapshot], busy: Collection[str] = ()) -> dict[str, ConflictForecast]:
         """Return a forecast for each checkout that has changes, keyed by its top folder.
@@ -84,12 +84,14 @@ class ConflictForecaster:
             snapshot.work_tree.top: snapshot for snapshot in snapshots if snapshot.files and snapshot.work_tree.head
         }
         paths = {
-            top: _collect_paths(path for file in snapshot.files or () for path in (file.path, file.old_path))
+            top: _collect_files_and_parent_folders(
+                path for file in snapshot.files or () for path in (file.path, file.old_path)
+            )
             for top, snapshot in by_top.items()
         }
         forecasts, merger = dict.fromkeys(by_top, ConflictForecast()), _TrialMerger(self._results)
 
-        def record_conflict(top: str, branch: str, result: _TrialResult, *, is_base: bool) -> None:
+        def record_conflict(top: str, branch: str, result: _TrialMergeOutcome, *, is_base: bool) -> None:
             conflict = PredictedConflict(branch, is_base, result.paths[:MAX_LISTED_PATHS], len(result.paths))
             conflicts = forecasts[top].conflicts + (conflict,) * bool(result.paths)
             forecasts[top] = ConflictForecast(conflicts, forecasts[top].error or result.error)
@@ -104,25 +106,25 @@ class ConflictForecaster:
             for (top, one), (other_top, other) in combinations(sorted(by_top.items()), 2):
                 if (
                     (top not in busy or other_top not in busy)
-                    and _target_branch(one) == _target_branch(other)
+                    and _get_merge_target_branch(one) == _get_merge_target_branch(other)
                     and paths[top].overlaps(paths[other_top])
                 ):
                     result = merger.merge_checkouts(one, other)
                     if one.fork != other.fork:  # one side contains newer commits of the base, which are not its work
-                        result = _keep_own_conflicts(
+                        result = _keep_conflicts_between_checkouts(
                             result, paths[top], paths[other_top], with_base[top] + with_base[other_top]
                         )
-                    record_conflict(top, _display_name(other), result, is_base=False)
-                    record_conflict(other_top, _display_name(one), result, is_base=False)
+                    record_conflict(top, _format_checkout_name(other), result, is_base=False)
+                    record_conflict(other_top, _format_checkout_name(one), result, is_base=False)
         finally:
             merger.close()
         self._results = merger.used_results
         return forecasts
 
 
-def _keep_own_conflicts(
-    result: _TrialResult, one: _ChangedPaths, other: _ChangedPaths, with_base: tuple[str, ...]
-) -> _TrialResult:
+def _keep_conflicts_between_checkouts(
+    result: _TrialMergeOutcome, one: _ChangedPaths, other: _ChangedPaths, with_base: tuple[str, ...]
+) -> _TrialMergeOutcome:
     """Narrow a conflict between two checkouts to files that both changed and that do not conflict with the base."""
     shared = ((one.files | one.folders) & (other.files | other.folders)).difference(with_base)
     return result._replace(paths=tuple(path for path in result.paths if path in shared))
@@ -131,9 +133,9 @@ def _keep_own_conflicts(
 class _TrialMerger:
     """Runs the trial merges of one forecast in a temporary object folder, unless their result is already known."""
 
-    def __init__(self, known_results: dict[object, _TrialResult]) -> None:
+    def __init__(self, known_results: dict[object, _TrialMergeOutcome]) -> None:
         self._known_results = known_results
-        self.used_results: dict[object, _TrialResult] = {}
+        self.used_results: dict[object, _TrialMergeOutcome] = {}
         self._scratch: TemporaryDirectory[str] | None = None
         self._trees: dict[str, str] = {}
 
@@ -148,38 +150,38 @@ class _TrialMerger:
             self._scratch = tempfile.TemporaryDirectory(prefix="sot-conflicts-", ignore_cleanup_errors=True)
         return self._scratch.name
 
-    def merge_with_base(self, snapshot: GitSnapshot, paths: _ChangedPaths) -> _TrialResult:
+    def merge_with_base(self, snapshot: GitSnapshot, paths: _ChangedPaths) -> _TrialMergeOutcome:
         def merge(reader: GitReader) -> tuple[str, ...]:
             fork = snapshot.fork  # it may be a commit that only the remote branch has
             if changes.SQUASHED not in snapshot.notes:
-                fork = reader.output_text("merge-base", snapshot.base_commit, snapshot.work_tree.head) or fork
-            changed = reader.output_text("diff-tree", "-r", "-z", "--name-only", fork, snapshot.base_commit, "--")
-            if not paths.overlaps(_collect_paths(changed.split("\0"))):
+                fork = reader.read_output_text("merge-base", snapshot.base_commit, snapshot.work_tree.head) or fork
+            changed = reader.read_output_text("diff-tree", "-r", "-z", "--name-only", fork, snapshot.base_commit, "--")
+            if not paths.overlaps(_collect_files_and_parent_folders(changed.split("\0"))):
                 return ()
             tree = self._write_tree(snapshot)
             return tree_merge.merge_trees(reader, fork, snapshot.base_commit, tree).conflicts
 
-        return self._run_once((snapshot.version, snapshot.base_commit), snapshot, merge)
+        return self._run_cached_merge((snapshot.content_hash, snapshot.base_commit), snapshot, merge)
 
-    def merge_checkouts(self, one: GitSnapshot, other: GitSnapshot) -> _TrialResult:
+    def merge_checkouts(self, one: GitSnapshot, other: GitSnapshot) -> _TrialMergeOutcome:
         def merge(reader: GitReader) -> tuple[str, ...]:
-            base = reader.output_text("merge-base", one.work_tree.head, other.work_tree.head)
+            base = reader.read_output_text("merge-base", one.work_tree.head, other.work_tree.head)
             if not base:
                 return ()
             return tree_merge.merge_trees(reader, base, self._write_tree(one), self._write_tree(other)).conflicts
 
-        return self._run_once((one.version, other.version), one, merge)
+        return self._run_cached_merge((one.content_hash, other.content_hash), one, merge)
 
-    def _run_once(
+    def _run_cached_merge(
         self, key: object, snapshot: GitSnapshot, merge: Callable[[GitReader], tuple[str, ...]]
-    ) -> _TrialResult:
+    ) -> _TrialMergeOutcome:
         try:
             if key not in self._known_results:
                 reader = GitReader(snapshot.work_tree.top, changes.TIMEOUT_S)
-                changes.use_object_store(reader, snapshot.work_tree, self._ensure_object_folder())
-                self._known_results[key] = _TrialResult(merge(reader))
+                changes.redirect_git_object_writes(reader, snapshot.work_tree, self._ensure_object_folder())
+                self._known_results[key] = _TrialMergeOutcome(merge(reader))
         except (UnreadableError, OSError) as error:  # not remembered, so that the next forecast tries again
-            return _TrialResult(error=describe_error(error))
+            return _TrialMergeOutcome(error=describe_error(error))
         self.used_results[key] = self._known_results[key]
         return self.used_results[key]
 

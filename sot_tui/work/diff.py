@@ -54,7 +54,7 @@ def read_patches(reader: GitReader, old: str, new: str, files: tuple[ChangedFile
         f":(literal){path}" for file in fitting[:_MAX_PATHSPECS] for path in (file.path, file.old_path) if path
     ]
     args = ("diff-tree", "-r", "-M", f"-U{_CONTEXT_LINES}", "--full-index", "--ignore-submodules=none", old, new, "--")
-    patch = decode_text(reader.output_bytes(*args, *pathspecs * (lines_left < 0))) if fitting else ""
+    patch = decode_text(reader.read_output_bytes(*args, *pathspecs * (lines_left < 0))) if fitting else ""
     hunks, chars_left = {}, MAX_PATCH_CHARS
     for part in sorted(patch.removesuffix("\n").split("\ndiff --git "), key=len):
         head, start, body = part.partition("\n@@ ")
@@ -79,10 +79,10 @@ def reveal_hidden_characters(text: str) -> str:
 
     A terminal shows such characters alike or not at all, so a change to one would otherwise be invisible in a diff.
     """
-    return text if text.isascii() else "".join(map(_reveal_character, text))
+    return text if text.isascii() else "".join(map(_escape_unprintable_character, text))
 
 
-def _reveal_character(char: str) -> str:
+def _escape_unprintable_character(char: str) -> str:
     if "\udc80" <= char <= "\udcff":
         return f"<{ord(char) - 0xDC00:02X}>"
     return char if char.isascii() or char.isprintable() else f"<U+{ord(char):04X}>"
@@ -119,7 +119,7 @@ def _parse_patch(patch: str) -> list[DiffLine]:
     return [*rows, DiffLine(FOLD, "", old, new)] if all(row.sign == SAME for row in rows[-_CONTEXT_LINES:]) else rows
 
 
-def expand_fold(fold: DiffLine, hidden: Sequence[str]) -> list[DiffLine]:
+def expand_collapsed_lines(fold: DiffLine, hidden: Sequence[str]) -> list[DiffLine]:
     """Return the diff lines for a collapsed part of a diff, given the unchanged text that it hides."""
     return [
         DiffLine(SAME, text.removesuffix("\r"), fold.old + index, fold.new + index) for index, text in enumerate(hidden)

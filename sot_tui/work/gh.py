@@ -48,7 +48,9 @@ def run(folder: str, *args: str, timeout: float = TIMEOUT_S, stdin_data: bytes =
     if not is_installed():
         return GitResult(ok=False, out=b"", error=MISSING)
     try:
-        code, out, stderr = timed_process.run(["gh", *args], folder, _NON_INTERACTIVE_ENV, timeout, stdin_data)
+        code, out, stderr = timed_process.run_with_timeout(
+            ["gh", *args], folder, _NON_INTERACTIVE_ENV, timeout, stdin_data
+        )
     except TimeoutError:
         return GitResult(ok=False, out=b"", error=f"GitHub gave no answer within {timeout:g} s")
     except OSError as error:

@@ -48,7 +48,7 @@ class Repository(NamedTuple):
     linked: tuple[Worktree, ...]
 
     @property
-    def project(self) -> str:
+    def project_path(self) -> str:
         """Return the path that worktrees are named after.
 
         That is the main worktree's path, or `api` for the bare clones `api/.bare` and `api.git`.
@@ -98,7 +98,7 @@ def run(
     except subprocess.TimeoutExpired:
         process.terminate()  # lets git remove its lock files
         if detached:  # ssh or a hook would keep the pipes open
-            runner.signal_group(process.pid, signal.SIGTERM)
+            runner.signal_process_group(process.pid, signal.SIGTERM)
         try:
             process.communicate(timeout=TERMINATE_GRACE_S)
         except subprocess.TimeoutExpired:
@@ -112,7 +112,7 @@ def run(
     )
 
 
-def output(folder: str, *args: str, stdin_data: bytes = b"", extra_env: Mapping[str, str] | None = None) -> str:
+def read_output(folder: str, *args: str, stdin_data: bytes = b"", extra_env: Mapping[str, str] | None = None) -> str:
     """Run git and return its output without the final newline. Raises RefusedError if it fails."""
     result = run(folder, *args, stdin_data=stdin_data, extra_env=extra_env, detached=True)
     if not result.ok:
@@ -120,17 +120,17 @@ def output(folder: str, *args: str, stdin_data: bytes = b"", extra_env: Mapping[
     return os.fsdecode(result.out.removesuffix(b"\n"))
 
 
-def output_or_empty(folder: str, *args: str) -> str:
+def read_output_or_empty(folder: str, *args: str) -> str:
     """Run git and return its output, or "" if it fails. For querying things that may not exist."""
     try:
-        return output(folder, *args)
+        return read_output(folder, *args)
     except RefusedError:
         return ""
 
 
-def output_entries(folder: str, *args: str, extra_env: Mapping[str, str] | None = None) -> list[str]:
+def read_nul_separated_output(folder: str, *args: str, extra_env: Mapping[str, str] | None = None) -> list[str]:
     """Run git and return its NUL-separated (`-z`) output as a list. Raises RefusedError if it fails."""
-    return [entry for entry in output(folder, *args, extra_env=extra_env).split("\0") if entry]
+    return [entry for entry in read_output(folder, *args, extra_env=extra_env).split("\0") if entry]
 
 
 def join_with_nul(entries: Iterable[str]) -> bytes:
@@ -161,21 +161,21 @@ def _add_locked_and_missing_flags(tree: Worktree) -> Worktree:
     """Add the flags that git before 2.31 does not list: whether a worktree is locked or missing."""
     if not tree.bare and not os.path.lexists(f"{tree.path}/.git"):
         return tree._replace(missing=True)
-    return tree._replace(locked=tree.locked or os.path.lexists(f"{git_folder(tree.path)}/locked"))
+    return tree._replace(locked=tree.locked or os.path.lexists(f"{find_git_folder(tree.path)}/locked"))
 
 
-def git_folder(path: str) -> str:
+def find_git_folder(path: str) -> str:
     """Return a worktree's own git folder, or "" if git fails."""
     result = run(path, "rev-parse", "--absolute-git-dir")
     return os.fsdecode(result.out.removesuffix(b"\n")) if result.ok else ""
 
 
-def common_git_folder(path: str) -> str:
+def find_common_git_folder(path: str) -> str:
     """Return the git folder that all worktrees of a repository share. Raises RefusedError if git fails."""
-    return os.path.realpath(os.path.join(path, output(path, "rev-parse", "--git-common-dir")))
+    return os.path.realpath(os.path.join(path, read_output(path, "rev-parse", "--git-common-dir")))
 
 
-def count_hidden_files(path: str) -> int | None:
+def count_files_hidden_from_status(path: str) -> int | None:
     """Count a worktree's files that are marked skip-worktree or assume-unchanged. Return None if git fails."""
     result = run(path, "ls-files", "-v", "-z")
     if not result.ok:
@@ -203,16 +203,18 @@ def _is_using_worktree(pid: int, ignored_rows: Collection[str]) -> bool:
     """Return whether a process counts as using a worktree. A dashboard's read-only git and gh commands do not."""
     variables = processes.read_env_vars(pid, (processes.ROW_VARIABLE, "GIT_OPTIONAL_LOCKS", "GH_PROMPT_DISABLED"))
     if variables is processes.UNKNOWN:
-        return processes.find_row_id(pid) not in ignored_rows
+        return processes.find_row_id_of_process(pid) not in ignored_rows
     row, argv = variables.pop(processes.ROW_VARIABLE, None), processes.read_cmdline(pid)
     if not argv or row in ignored_rows or (variables and os.path.basename(argv[0]) in {"git", "gh"}):
         return False
     return argv != processes.read_cmdline(os.getpid()) or next(processes.iter_ancestors(pid), 0) != os.getpid()
 
 
-def find_overwritten_path(path: str, base: str) -> str:
+def find_path_merge_would_overwrite(path: str, base: str) -> str:
     """Return an untracked or ignored path that merging `base` would silently overwrite, or "" if there is none."""
-    added = run(path, "diff", "--name-only", "-z", "--no-renames", "--diff-filter=A", f"HEAD...{as_ref(base)}", "--")
+    added = run(
+        path, "diff", "--name-only", "-z", "--no-renames", "--diff-filter=A", f"HEAD...{to_full_ref_name(base)}", "--"
+    )
     untracked = run(path, "ls-files", "--others", "-z") if added.ok and added.out else added
     if not untracked.ok:
         raise UnreadableError(f"git did not say what {base} brings, and what lies here: {untracked.error}")
@@ -236,7 +238,7 @@ def _path_and_parents(name: bytes) -> list[bytes]:
     return [b"/".join(parts[:count]) for count in range(1, len(parts) + 1)]
 
 
-def as_ref(base: str) -> str:
+def to_full_ref_name(base: str) -> str:
     """Return the full ref name of a branch. A commit id or a remote-tracking ref is returned unchanged."""
     is_commit = len(base) in {40, 64} and set(base) <= set("0123456789abcdef")
     return base if is_commit or base.startswith("refs/remotes/") else f"refs/heads/{base}"

@@ -25,7 +25,7 @@ _MAX_LISTED_FILES = 3
 """A folder with more blocking files than this is reported by its own name instead."""
 
 
-def copy_included_files(source: str, top: str) -> tuple[str, ...]:
+def copy_worktreeinclude_files(source: str, top: str) -> tuple[str, ...]:
     """Copy the git-ignored files that `.worktreeinclude` lists into a new worktree. Return any errors.
 
     Only files that the new worktree ignores are copied.
@@ -33,7 +33,7 @@ def copy_included_files(source: str, top: str) -> tuple[str, ...]:
     if not os.path.isfile(f"{source}/{INCLUDE_FILE}"):
         return ()
     try:
-        included = git.output_entries(
+        included = git.read_nul_separated_output(
             source, "ls-files", "-z", "--others", "--ignored", f"--exclude-from={INCLUDE_FILE}"
         )
         return copy_ignored_files(source, top, included)
@@ -55,8 +55,8 @@ def copy_ignored_files(source: str, top: str, names: Sequence[str]) -> tuple[str
         if os.path.realpath(f"{top}/{name}") == f"{top}/{name}" and not os.path.lexists(f"{top}/{name}")
     ]
     # A folder may ignore itself with a .gitignore of its own, as husky's does.
-    rule_files = [name for name in missing if name.endswith("/.gitignore") and _ignores_everything(f"{source}/{name}")]
-    with open(f"{git.output(top, 'rev-parse', '--absolute-git-dir')}/{COPIED_LIST_FILE}", "ab", 0) as record:
+    rule_files = [name for name in missing if name.endswith("/.gitignore") and _is_ignore_all_file(f"{source}/{name}")]
+    with open(f"{git.read_output(top, 'rev-parse', '--absolute-git-dir')}/{COPIED_LIST_FILE}", "ab", 0) as record:
 
         def copy_and_record(name: str) -> None:
             try:
@@ -77,7 +77,7 @@ def copy_ignored_files(source: str, top: str, names: Sequence[str]) -> tuple[str
     return tuple(errors)
 
 
-def _ignores_everything(rule_file: str) -> bool:
+def _is_ignore_all_file(rule_file: str) -> bool:
     if not os.path.isfile(rule_file):
         return False
     with open(rule_file, "rb") as file:
@@ -99,7 +99,7 @@ def find_files_blocking_removal(top: str, ignored: Sequence[str]) -> tuple[str, 
     Raises RefusedError if git fails.
     """
     generated, copied = project.read_settings(top).generated, {}
-    with suppress(OSError), open(f"{git.git_folder(top)}/{COPIED_LIST_FILE}", "rb") as record:
+    with suppress(OSError), open(f"{git.find_git_folder(top)}/{COPIED_LIST_FILE}", "rb") as record:
         copied = dict(entry.partition(" ")[::-2] for entry in os.fsdecode(record.read()).split("\0"))
 
     def blocking_files_in(name: str) -> Iterator[str]:

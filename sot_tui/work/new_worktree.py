@@ -37,8 +37,8 @@ def create_worktree(folder: str, shortname: str, requested_base: str = "") -> Ne
     if not worktrees.is_valid_worktree_name(shortname):
         raise RefusedError("a branch name has up to 40 letters, digits, dots, dashes and underscores")
     repo = git.find_repository(folder)
-    top, common = repo.main.path, git.common_git_folder(repo.main.path)
-    path, branch = worktrees.worktree_path(repo.project, shortname), worktrees.branch_name(shortname)
+    top, common = repo.main.path, git.find_common_git_folder(repo.main.path)
+    path, branch = worktrees.worktree_path(repo.project_path, shortname), worktrees.branch_name_for_worktree(shortname)
     with worktree_journal.lock_journal(repo, shortname) as journal:
         journal.discard_interrupted_worktree()
         if os.path.lexists(path):
@@ -49,8 +49,10 @@ def create_worktree(folder: str, shortname: str, requested_base: str = "") -> Ne
             raise RefusedError(f"git still lists a worktree at {path}; run git worktree prune; nothing was made")
         setup = project.read_settings(top).setup
         start = start_point.choose_start_point(top, requested_base or repo.main.branch or repo.main.head)
-        fallbacks = base_branch.BaseFinder(GitReader(top), common).list_bases_below(start.base) if start.base else ()
-        journal.begin(worktree_journal.JournalEntry(worktree_journal.CREATION, branch, start.commit))
+        fallbacks = (
+            base_branch.BaseFinder(GitReader(top), common).list_base_branch_chain(start.base) if start.base else ()
+        )
+        journal.begin_operation(worktree_journal.JournalEntry(worktree_journal.CREATION, branch, start.commit))
         warnings = [*start.warnings, *_add_worktree(top, path, branch, start.commit, journal)]
         git_folder = worktrees.read_git_folder_link(path)
         if setup:
@@ -58,23 +60,25 @@ def create_worktree(folder: str, shortname: str, requested_base: str = "") -> Ne
                 open(f"{git_folder}/{project.SETUP_PENDING_FILE}", "wb").close()
             except OSError:
                 warnings.append(f"its set-up will not run by itself: {setup}")
-        source = (git.output_or_empty(folder, "rev-parse", "--show-toplevel") or folder) if repo.main.bare else top
-        warnings += ignored_files.copy_included_files(source, path)
+        source = (git.read_output_or_empty(folder, "rev-parse", "--show-toplevel") or folder) if repo.main.bare else top
+        warnings += ignored_files.copy_worktreeinclude_files(source, path)
         warnings += worktree_hooks.install_hooks(source, path)
-        warnings += _create_missing_base(top, start)
+        warnings += _create_missing_base_branch(top, start)
         try:
-            base_branch.write_origin(git_folder, WorktreeOrigin(start.base, start.commit, fallbacks))
+            base_branch.write_worktree_origin(git_folder, WorktreeOrigin(start.base, start.commit, fallbacks))
         except OSError:
             warnings.append(ORIGIN_NOT_RECORDED)
-        journal.end()
+        journal.end_operation()
     return NewWorktree(path, start.name, tuple(warnings))
 
 
-def _add_worktree(top: str, path: str, branch: str, commit: str, journal: worktree_journal.Journal) -> list[str]:
+def _add_worktree(
+    top: str, path: str, branch: str, commit: str, journal: worktree_journal.WorktreeJournal
+) -> list[str]:
     """Create the branch and its worktree, and return any warning. On failure, remove both and raise RefusedError."""
     created = git.run(top, "branch", "--no-track", branch, commit, detached=True, stdin_data=journal.lock)
     if not created.ok:
-        journal.end()
+        journal.end_operation()
         raise RefusedError(f"{created.error}; nothing was made")
     result = git.run(
         top, "worktree", "add", "--quiet", path, branch, timeout=git.WRITE_TIMEOUT_S, detached=True,
@@ -94,7 +98,7 @@ def _add_worktree(top: str, path: str, branch: str, commit: str, journal: worktr
     raise RefusedError(f"{result.error}; nothing was made")
 
 
-def _create_missing_base(top: str, start: start_point.StartPoint) -> list[str]:
+def _create_missing_base_branch(top: str, start: start_point.StartPoint) -> list[str]:
     """Create a local branch to merge into if the base exists only on a remote, as `git switch` would."""
     if not start.missing_base_ref:
         return []

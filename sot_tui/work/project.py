@@ -15,7 +15,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.work import git
 
 if TYPE_CHECKING:
@@ -69,7 +69,7 @@ def read_settings(folder: str) -> ProjectSettings:
 
 def read_git_config(folder: str) -> list[tuple[str, str]]:
     """Return all git settings that apply in `folder`, in git's order. Raises RefusedError if git fails."""
-    entries = (entry.partition("\n") for entry in git.output_entries(folder, "config", "-z", "--list"))
+    entries = (entry.partition("\n") for entry in git.read_nul_separated_output(folder, "config", "-z", "--list"))
     return [(key, value) for key, _, value in entries]
 
 
@@ -81,27 +81,27 @@ def parse_settings(config: Sequence[tuple[str, str]]) -> ProjectSettings:
     return ProjectSettings(setup, check, method.lower(), tuple(generated))
 
 
-def pending_setup(top: str) -> tuple[str, str]:
+def find_pending_setup_command(top: str) -> tuple[str, str]:
     """Return the set-up command that a worktree still needs (or ""), and the path of the file that marks it pending.
 
     The caller deletes that file once the command has succeeded.
     """
-    flag_file = f"{git.git_folder(top)}/{SETUP_PENDING_FILE}" if os.path.isfile(f"{top}/.git") else ""
+    flag_file = f"{git.find_git_folder(top)}/{SETUP_PENDING_FILE}" if os.path.isfile(f"{top}/.git") else ""
     with suppress(SotError):
         return read_settings(top).setup if os.path.exists(flag_file) else "", flag_file
     return "", ""
 
 
-def setup_command_prefix(top: str) -> tuple[str, ...]:
+def build_setup_command_prefix(top: str) -> tuple[str, ...]:
     """Return the arguments to put before an agent's command so that a pending set-up runs first in its terminal."""
-    command, flag_file = pending_setup(top)
+    command, flag_file = find_pending_setup_command(top)
     return (
         (
             "/bin/sh",
             "-c",
             _SETUP_WRAPPER_SCRIPT,
             "sh",
-            *_setup_text_and_approval_file(command, flag_file),
+            *_get_setup_text_and_approval_path(command, flag_file),
             top,
             command,
             flag_file,
@@ -116,27 +116,27 @@ def confirm_setup_command(command: str, flag_file: str) -> bool:
     import subprocess  # noqa: PLC0415  (slow to import)
 
     return not subprocess.call(
-        ["/bin/sh", "-c", _CONFIRM_SCRIPT, "sh", *_setup_text_and_approval_file(command, flag_file)], stdout=2
+        ["/bin/sh", "-c", _CONFIRM_SCRIPT, "sh", *_get_setup_text_and_approval_path(command, flag_file)], stdout=2
     )
 
 
-def _setup_text_and_approval_file(command: str, flag_file: str) -> tuple[str, str]:
+def _get_setup_text_and_approval_path(command: str, flag_file: str) -> tuple[str, str]:
     """Return a set-up command escaped for display, and the file outside the repository that records its approval."""
     import hashlib  # noqa: PLC0415  (slow to import)
 
     repository = os.path.dirname(os.path.dirname(flag_file))
     digest = hashlib.sha256(os.fsencode(f"{repository}\0{command}")).hexdigest()
-    return sanitize(command, len(command) + 1), f"{paths.tui_state_folder(os.environ)}/set-ups/{digest}"
+    return sanitize_line(command, len(command) + 1), f"{paths.tui_state_folder(os.environ)}/set-ups/{digest}"
 
 
-def environment_without_repository() -> dict[str, str]:
+def environ_without_git_repo_variables() -> dict[str, str]:
     """Return this process's environment without the variables that would send git to another repository."""
     return {name: value for name, value in os.environ.items() if name not in git.REPOSITORY_VARIABLES}
 
 
 def run_shell_command(folder: str, command: str, on_output: Callable[[bytes], None]) -> int:
     """Run a shell command in `folder`, as `run_program` does, and return its exit code."""
-    return run_program(("/bin/sh", "-c", command), folder, environment_without_repository(), on_output)
+    return run_program(("/bin/sh", "-c", command), folder, environ_without_git_repo_variables(), on_output)
 
 
 def run_program(
@@ -165,7 +165,7 @@ def run_program(
     code = None
     with process, ExitStack() as watchdog:
         try:
-            watchdog.enter_context(_stop_group_if_killed(process.pid))
+            watchdog.enter_context(_stop_process_group_if_parent_dies(process.pid))
             code = _forward_output(process, on_output)
         finally:
             for signal_number in [signal.SIGTERM, signal.SIGKILL] if code is None else [signal.SIGTERM] * stop_children:
@@ -176,7 +176,7 @@ def run_program(
 
 
 @contextmanager
-def _stop_group_if_killed(group: int) -> Iterator[None]:
+def _stop_process_group_if_parent_dies(group: int) -> Iterator[None]:
     import subprocess  # noqa: PLC0415  (slow to import)
 
     watchdog = subprocess.Popen(
@@ -204,7 +204,7 @@ def _forward_output(process: Popen[bytes], on_output: Callable[[bytes], None]) -
     return code
 
 
-def output_lines(data: bytes) -> list[str]:
+def split_output_into_lines(data: bytes) -> list[str]:
     """Split a command's output into lines, without colour codes or blank lines. The text is still untrusted."""
     text = re.sub(r"\x1b\[[0-9;?]*[A-Za-z]", "", data.decode("utf-8", "replace"))
     return [line.expandtabs(4) for line in text.splitlines() if line.strip()]

@@ -26,7 +26,7 @@ REFLOG_REFS = "refs/sot-tui/reflog"
 """The ref prefix for saved commits that were amended, rebased away or made on a detached head."""
 
 
-def read_removal_state(
+def read_worktree_state_for_removal(
     repo: Repository, tree: Worktree, sessions: Registry | None, now: float, base: str = ""
 ) -> WorktreeState:
     """Read a worktree's state, including the ignored files that removing it would lose."""
@@ -41,32 +41,34 @@ def read_removal_state(
         return state._replace(error=error.message)
 
 
-def reason_to_keep_for_stacked_worktrees(repo: Repository, tree: Worktree, target: str) -> str:
+def find_stacked_worktree_blocker(repo: Repository, tree: Worktree, target: str) -> str:
     """Return why `tree` must be kept after its merge into `target` because another worktree is based on it, or "".
 
     Removing `tree` moves that other worktree onto the base of `tree`. This is correct only if `target` is that base.
     """
     try:
-        if worktree_state.find_base(repo, tree).name == target:
+        if worktree_state.find_base_branch(repo, tree).name == target:
             return ""
         stacked = (other for other in repo.linked if other.path != tree.path and not other.missing)
-        child = next((other for other in stacked if worktree_state.find_base(repo, other).name == tree.branch), None)
+        child = next(
+            (other for other in stacked if worktree_state.find_base_branch(repo, other).name == tree.branch), None
+        )
     except SotError as error:
         return f"another worktree may be based on it: {error.message}"
     return f"{child.path} is based on it" if child else ""
 
 
-def find_extra_removal_blocker(path: str, ending: Collection[str] = ()) -> str:
+def find_hidden_removal_blocker(path: str, ending: Collection[str] = ()) -> str:
     """Return a reason to keep a worktree that neither `git status` nor the registry shows, or "".
 
     Processes in the agent terminals listed in `ending` are ignored.
     """
-    hidden = git.count_hidden_files(path)
+    hidden = git.count_files_hidden_from_status(path)
     if hidden is None:
         return "git did not say which files it was told not to look at"
     if hidden:
         return f"git was told not to look at {hidden} of its files, which may be changed"
-    if os.path.isdir(f"{git.git_folder(path)}/modules"):
+    if os.path.isdir(f"{git.find_git_folder(path)}/modules"):
         return "it has submodules, which may have commits of their own"
     pid = git.find_process_in_folder(path, ending)
     if pid == git.UNKNOWN_PROCESS:
@@ -88,25 +90,27 @@ def remove_worktree_and_branch(repo: Repository, tree: Worktree) -> str:
     Returns the reason if only the branch could not be deleted, otherwise "". Raises SotError if the folder stays.
     """
     top = repo.main.path
-    with worktree_journal.lock_journal(repo, worktrees.name_from_path(tree.path, repo.project)) as journal:
+    with worktree_journal.lock_journal(repo, worktrees.shortname_from_path(tree.path, repo.project_path)) as journal:
         _save_unreachable_commits(top, tree)
-        stacked = _plan_new_bases(repo, tree)
-        if journal.read() and not journal.is_usable():
+        stacked = _plan_new_bases_of_stacked_worktrees(repo, tree)
+        if journal.read_entry() and not journal.is_worktree_complete():
             journal.discard_interrupted_worktree()
             _record_new_bases(stacked)
             return ""
-        status = git.output_entries(
+        status = git.read_nul_separated_output(
             tree.path, "status", "--porcelain=v1", "-z", "--ignored", "--untracked-files=normal"
         )
         if any(not entry.startswith("!! ") for entry in status):
             raise RefusedError("it has files that are not committed")
         disposable = tuple(entry[3:] for entry in status)
-        journal.begin(worktree_journal.JournalEntry(worktree_journal.REMOVAL, tree.branch, tree.head, disposable))
+        journal.begin_operation(
+            worktree_journal.JournalEntry(worktree_journal.REMOVAL, tree.branch, tree.head, disposable)
+        )
         removal = git.run(
             top, "worktree", "remove", tree.path, timeout=git.WRITE_TIMEOUT_S, detached=True, stdin_data=journal.lock
         )
-        if not removal.ok and journal.is_usable():
-            journal.end()
+        if not removal.ok and journal.is_worktree_complete():
+            journal.end_operation()
             raise RefusedError(removal.error)
         _record_new_bases(stacked)
         if not removal.ok:
@@ -122,18 +126,18 @@ def remove_worktree_and_branch(repo: Repository, tree: Worktree) -> str:
         except RefusedError as error:
             return error.message
         finally:
-            journal.end()
+            journal.end_operation()
     return ""
 
 
 def _save_unreachable_commits(top: str, tree: Worktree) -> None:
-    ref = git.as_ref(tree.branch)
+    ref = git.to_full_ref_name(tree.branch)
     others = ("--not", "--branches", "--glob=refs/sot-tui/*")
     if not worktree_journal.is_reachable_without_branch(top, tree.branch, tree.head):
         save_commit_ref(top, SQUASHED_REFS, tree.branch, tree.head)
-    candidates = git.output(tree.path, "rev-list", "--walk-reflogs", "HEAD", ref, "--").split()
-    candidates += git.output(tree.path, "for-each-ref", "--format=%(objectname)", "refs/worktree").split()
-    unreachable = git.output(
+    candidates = git.read_output(tree.path, "rev-list", "--walk-reflogs", "HEAD", ref, "--").split()
+    candidates += git.read_output(tree.path, "for-each-ref", "--format=%(objectname)", "refs/worktree").split()
+    unreachable = git.read_output(
         tree.path, "rev-list", "--parents", "--stdin", *others, tree.head, stdin_data="\n".join(candidates).encode()
     )
     commits = [line.split() for line in unreachable.splitlines()]
@@ -141,7 +145,7 @@ def _save_unreachable_commits(top: str, tree: Worktree) -> None:
         save_commit_ref(top, REFLOG_REFS, tree.branch, tip)
 
 
-def _plan_new_bases(repo: Repository, tree: Worktree) -> dict[str, worktrees.WorktreeOrigin]:
+def _plan_new_bases_of_stacked_worktrees(repo: Repository, tree: Worktree) -> dict[str, worktrees.WorktreeOrigin]:
     """Return updated origin records for the worktrees that are based on `tree`, keyed by their git folder.
 
     Each record replaces the branch of `tree`, which is being deleted, with that branch's own base. Otherwise a later
@@ -149,9 +153,9 @@ def _plan_new_bases(repo: Repository, tree: Worktree) -> dict[str, worktrees.Wor
     """
     stacked = {}
     for git_folder in filter(None, (worktrees.read_git_folder_link(other.path) for other in repo.linked)):
-        origin = base_branch.read_origin(git_folder)
+        origin = base_branch.read_worktree_origin(git_folder)
         if origin and tree.branch in (chain := (origin.base, *origin.fallbacks)):
-            below = worktree_state.find_base(repo, tree).name
+            below = worktree_state.find_base_branch(repo, tree).name
             names = list(dict.fromkeys(filter(None, (below if name == tree.branch else name for name in chain))))
             stacked[git_folder] = origin._replace(base="".join(names[:1]), fallbacks=tuple(names[1:]))
     return stacked
@@ -160,4 +164,4 @@ def _plan_new_bases(repo: Repository, tree: Worktree) -> dict[str, worktrees.Wor
 def _record_new_bases(origins: dict[str, worktrees.WorktreeOrigin]) -> None:
     for git_folder, origin in origins.items():
         with suppress(OSError):  # the old record still leads to the same base
-            base_branch.write_origin(git_folder, origin)
+            base_branch.write_worktree_origin(git_folder, origin)

@@ -55,7 +55,7 @@ def describe_notes(status: GitStatus) -> list[str]:
     return ["no branch to merge into" if note == NO_BASE else note for note in status.notes]
 
 
-def summary_parts(status: GitStatus, now: float, pull_request: str = "") -> list[str]:
+def build_git_summary_parts(status: GitStatus, now: float, pull_request: str = "") -> list[str]:
     """Return the parts of a checkout's one-line git summary, most important first."""
     amount = "" if status.totals is None else format_change_totals(status.totals)
     amount += f" ({format_age(status.at, now)})" if amount and now - status.at >= 60 else ""
@@ -64,7 +64,7 @@ def summary_parts(status: GitStatus, now: float, pull_request: str = "") -> list
     )
 
 
-def as_json(snapshot: GitSnapshot, pull_request: PullRequestStatus) -> dict[str, object]:
+def git_state_as_json(snapshot: GitSnapshot, pull_request: PullRequestStatus) -> dict[str, object]:
     """Return a checkout's git state in the documented JSON format."""
     added, removed = (None, None) if snapshot.files is None else sum_changes(snapshot.files)[1:]
     return {

@@ -18,12 +18,12 @@ _GIT_CONFIG = (
 )  # fmt: skip
 
 
-def run(
+def run_with_timeout(
     command: list[str], folder: str, extra_env: dict[str, str], timeout: float, stdin: bytes
 ) -> tuple[int, bytes, str]:
     """Run a program and return its exit code, stdout and stderr. Raises TimeoutError or another OSError."""
     environ = {name: value for name, value in os.environ.items() if name not in _REMOVED_VARIABLES} | extra_env
-    code, out, err = runner.run(command, timeout, env=environ, cwd=folder, stdin=stdin)
+    code, out, err = runner.run_program(command, timeout, env=environ, cwd=folder, stdin=stdin)
     return code, out, err.decode("utf-8", "replace").strip()
 
 
@@ -33,7 +33,7 @@ class GitReader:
     def __init__(self, folder: str, timeout: float = READ_TIMEOUT_S) -> None:
         self.folder, self.environ, self._deadline = folder, dict(_READ_ONLY_ENV), time.monotonic() + timeout
 
-    def output_bytes(self, *args: str, stdin: bytes = b"") -> bytes:
+    def read_output_bytes(self, *args: str, stdin: bytes = b"") -> bytes:
         """Run git and return its output. Raises UnreadableError on failure.
 
         Exit code 1 counts as success if git printed no error message.
@@ -44,7 +44,7 @@ class GitReader:
         cwd = "/" if os.path.isdir(folder) else folder
         command = ["git", "-C", folder, *(arg for setting in _GIT_CONFIG for arg in ("-c", setting)), *args]
         try:
-            code, out, stderr = run(command, cwd, self.environ, self._deadline - time.monotonic(), stdin)
+            code, out, stderr = run_with_timeout(command, cwd, self.environ, self._deadline - time.monotonic(), stdin)
         except TimeoutError:
             raise UnreadableError("git took too long") from None
         except OSError as error:
@@ -54,6 +54,6 @@ class GitReader:
             raise UnreadableError(errors[0] if errors else f"git {args[0]} ended with {code}")
         return out
 
-    def output_text(self, *args: str) -> str:
+    def read_output_text(self, *args: str) -> str:
         """Run git and return its output as a string, without the final newline."""
-        return os.fsdecode(self.output_bytes(*args).removesuffix(b"\n"))
+        return os.fsdecode(self.read_output_bytes(*args).removesuffix(b"\n"))

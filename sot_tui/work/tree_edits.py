@@ -21,7 +21,7 @@ _MAX_PATHSPECS = 200
 """With more folders than this, the whole tree is listed instead of naming each one."""
 
 
-def replace_files(reader: GitReader, tree: str, files: Mapping[str, str]) -> str:
+def replace_files_in_tree(reader: GitReader, tree: str, files: Mapping[str, str]) -> str:
     """Return the id of a copy of `tree` with `files` replaced. Raises UnreadableError if git fails.
 
     Each path maps to `MODE TYPE ID`, or to "" to remove the file.
@@ -32,14 +32,14 @@ def replace_files(reader: GitReader, tree: str, files: Mapping[str, str]) -> str
         while (parent := os.path.dirname(parent)) not in folders:
             folders[parent] = {}
     args = ["-r", tree] if len(folders) > _MAX_PATHSPECS else [tree, *(f"./{folder}/" for folder in folders)]
-    listed = (line.partition("\t") for line in reader.output_text("ls-tree", "-z", "-t", *args).split("\0")[:-1])
+    listed = (line.partition("\t") for line in reader.read_output_text("ls-tree", "-z", "-t", *args).split("\0")[:-1])
     for path, entry in ({path: entry for entry, _, path in listed} | dict(files)).items():
         folder, _, name = path.rpartition("/")
         if entry and folder in folders and not (path in folders and entry.startswith(_TREE)):
             folders[folder][name] = entry
     for _, level in groupby(sorted(filter(None, folders), key=_folder_depth, reverse=True), _folder_depth):
         filled = [path for path in level if folders[path]]
-        tree_ids = reader.output_bytes(
+        tree_ids = reader.read_output_bytes(
             "mktree",
             "-z",
             "--missing",
@@ -48,7 +48,9 @@ def replace_files(reader: GitReader, tree: str, files: Mapping[str, str]) -> str
         )
         for path, new in zip(filled, tree_ids.decode().split(), strict=True):
             folders[os.path.dirname(path)][os.path.basename(path)] = _TREE + new
-    return reader.output_bytes("mktree", "-z", "--missing", stdin=_encode_mktree_input(folders[""])).decode().strip()
+    return (
+        reader.read_output_bytes("mktree", "-z", "--missing", stdin=_encode_mktree_input(folders[""])).decode().strip()
+    )
 
 
 def _folder_depth(folder: str) -> int:

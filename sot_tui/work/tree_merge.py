@@ -1,6 +1,6 @@
 """Merges two git trees in memory with `git merge-tree`, which needs git 2.38.
 
-Only objects are written, so with `changes.use_object_store` the repository stays untouched.
+Only objects are written, so with `changes.redirect_git_object_writes` the repository stays untouched.
 """
 
 from __future__ import annotations
@@ -34,11 +34,13 @@ def merge_trees(reader: GitReader, base_commit: str, ours: str, theirs: str) -> 
     reader.environ |= _FIXED_IDENTITY
     # Before git 2.40, merge-tree takes only commits and finds their merge base itself.
     first, second = (
-        reader.output_text("commit-tree", "--no-gpg-sign", "-m", side, "-p", base_commit, f"{tree}^{{tree}}")
+        reader.read_output_text("commit-tree", "--no-gpg-sign", "-m", side, "-p", base_commit, f"{tree}^{{tree}}")
         for side, tree in (("ours", ours), ("theirs", theirs))
     )
     try:
-        output = reader.output_text("merge-tree", "--write-tree", "--name-only", "--no-messages", "-z", first, second)
+        output = reader.read_output_text(
+            "merge-tree", "--write-tree", "--name-only", "--no-messages", "-z", first, second
+        )
     except UnreadableError as error:
         is_old_git = error.message.endswith("ended with 129") or "--write-tree" in error.message
         raise UnreadableError(NEEDS_NEWER_GIT if is_old_git else error.message) from error

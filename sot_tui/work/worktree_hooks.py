@@ -14,14 +14,14 @@ from sot_tui.work import git, ignored_files, worktrees
 
 def install_hooks(source: str, top: str) -> tuple[str, ...]:
     """Copy the ignored files of the hooks folder from the checkout `source`. Return warnings if hooks will not run."""
-    folder = git.output_or_empty(top, "config", "--path", "core.hooksPath")
+    folder = git.read_output_or_empty(top, "config", "--path", "core.hooksPath")
     if not folder or os.path.isabs(folder):
         return ()
     folder = os.path.normpath(folder)
     errors: tuple[str, ...] = ()
     if folder.split("/")[0] not in {".", "..", ".git"}:
         try:
-            names = git.output_entries(
+            names = git.read_nul_separated_output(
                 source, "ls-files", "-z", "--others", "--ignored", "--exclude-standard", "--", f":(literal){folder}"
             )
             errors = ignored_files.copy_ignored_files(source, top, names)
@@ -33,9 +33,9 @@ def install_hooks(source: str, top: str) -> tuple[str, ...]:
     return errors
 
 
-def lacks_hooks(source: str, top: str) -> bool:
+def is_worktree_missing_hooks(source: str, top: str) -> bool:
     """Return whether git runs a hook in the checkout `source` that it does not find in the worktree `top`."""
-    folder = git.output_or_empty(top, "config", "--path", "core.hooksPath")
+    folder = git.read_output_or_empty(top, "config", "--path", "core.hooksPath")
     return bool(folder and not os.path.isabs(folder) and _find_missing_hooks(source, top, folder))
 
 

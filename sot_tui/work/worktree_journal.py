@@ -36,7 +36,7 @@ class JournalEntry(NamedTuple):
     """The ignored files and folders that a removal was allowed to delete."""
 
 
-def list_unfinished_names(common: str) -> list[str]:
+def list_journaled_worktree_names(common: str) -> list[str]:
     """Return the names of the worktrees that have a record in a repository's shared git folder."""
     try:
         return sorted(filter(worktrees.is_valid_worktree_name, os.listdir(f"{common}/{JOURNAL_FOLDER}")))
@@ -46,7 +46,7 @@ def list_unfinished_names(common: str) -> list[str]:
 
 def find_unfinished_operation(common: str, top: str, head: str) -> str:
     """Return `creation` or `removal` if one is unfinished for the worktree at `top` and `head`, otherwise ""."""
-    for name in list_unfinished_names(common):
+    for name in list_journaled_worktree_names(common):
         if top.endswith(f"-wt-{name}") and (entry := _read_entry(f"{common}/{JOURNAL_FOLDER}/{name}")):
             return entry.operation if entry.commit == head else ""
     return ""
@@ -74,9 +74,9 @@ def _read_entry(path: str) -> JournalEntry | None:
 
 
 @contextmanager
-def lock_journal(repo: Repository, shortname: str) -> Iterator[Journal]:
+def lock_journal(repo: Repository, shortname: str) -> Iterator[WorktreeJournal]:
     """Lock the worktree name `shortname` for creation or removal. Any OSError is raised as RefusedError."""
-    journal = Journal(repo, shortname)
+    journal = WorktreeJournal(repo, shortname)
     try:
         os.makedirs(os.path.dirname(journal.path), exist_ok=True)
         with open(journal.path, "a+b", 0) as file:
@@ -96,25 +96,25 @@ def lock_journal(repo: Repository, shortname: str) -> Iterator[Journal]:
         raise RefusedError(describe_error(error)) from error
 
 
-class Journal:
+class WorktreeJournal:
     """The record of an unfinished creation or removal of one worktree. Hold `lock_journal` to change it."""
 
     def __init__(self, repo: Repository, shortname: str) -> None:
-        self._top, self._common = repo.main.path, git.common_git_folder(repo.main.path)
-        self.folder = worktrees.worktree_path(repo.project, shortname)
+        self._top, self._common = repo.main.path, git.find_common_git_folder(repo.main.path)
+        self.folder = worktrees.worktree_path(repo.project_path, shortname)
         self.path = f"{self._common}/{JOURNAL_FOLDER}/{shortname}"
         self.lock = -1
         """The locked file descriptor, to pass to git as its stdin."""
 
-    def read(self) -> JournalEntry | None:
+    def read_entry(self) -> JournalEntry | None:
         return _read_entry(self.path)
 
-    def begin(self, entry: JournalEntry) -> None:
+    def begin_operation(self, entry: JournalEntry) -> None:
         os.ftruncate(self.lock, 0)
         os.write(self.lock, git.join_with_nul([*entry[:3], *entry.disposable]) + b"\n")
         os.fsync(self.lock)
 
-    def end(self) -> None:
+    def end_operation(self) -> None:
         os.ftruncate(self.lock, 0)
 
     def discard_interrupted_worktree(self) -> None:
@@ -122,51 +122,53 @@ class Journal:
 
         Raises RefusedError, and deletes nothing, if somebody has since worked in that folder or on that branch.
         """
-        if not (entry := self.read()):
+        if not (entry := self.read_entry()):
             return
-        if reason := self.find_new_work(entry):
-            if self.is_usable():
-                self.end()
+        if reason := self.describe_work_at_risk(entry):
+            if self.is_worktree_complete():
+                self.end_operation()
             raise RefusedError(f"the worktree's {entry.operation} was interrupted, but {reason}")
         if pid := git.find_process_in_folder(self.folder):
             raise RefusedError(f"the worktree's {entry.operation} was interrupted, but process {pid} works in it")
         for folder in (self.folder, self._find_git_folder()):
             if folder and os.path.lexists(folder):
                 _delete_folder(folder)
-        if git.run(self._top, "rev-parse", "-q", "--verify", git.as_ref(entry.branch)).ok:
-            if reason := self._reason_to_keep_branch(entry):
-                self.end()
+        if git.run(self._top, "rev-parse", "-q", "--verify", git.to_full_ref_name(entry.branch)).ok:
+            if reason := self._find_reason_to_keep_branch(entry):
+                self.end_operation()
                 raise RefusedError(f"the folder is gone, but {entry.branch} stays: {reason}")
             delete_branch(self._top, entry.branch, entry.commit)
-        self.end()
+        self.end_operation()
 
-    def is_usable(self) -> bool:
+    def is_worktree_complete(self) -> bool:
         """Return whether the folder is a worktree whose checkout is complete."""
         if not os.path.exists(f"{worktrees.read_git_folder_link(self.folder)}/index"):
             return False
         deleted = git.run(self.folder, "ls-files", "--deleted")
         return deleted.ok and not deleted.out
 
-    def find_new_work(self, entry: JournalEntry) -> str:
+    def describe_work_at_risk(self, entry: JournalEntry) -> str:
         """Describe work that would be lost by deleting an interrupted attempt's leftovers, or return "".
 
         Raises RefusedError or OSError.
         """
-        tip = git.output_or_empty(self._top, "rev-parse", "-q", "--verify", git.as_ref(entry.branch))
+        tip = git.read_output_or_empty(self._top, "rev-parse", "-q", "--verify", git.to_full_ref_name(entry.branch))
         if tip not in {"", entry.commit}:
             return f"{entry.branch} has other commits now"
         git_folder = self._find_git_folder()
         if git_folder and os.path.exists(f"{git_folder}/index") and os.path.exists(f"{git_folder}/HEAD"):
             within = (self._top, f"--git-dir={git_folder}")
-            if git.output_or_empty(*within, "rev-parse", "-q", "--verify", "HEAD") not in {"", entry.commit}:
+            if git.read_output_or_empty(*within, "rev-parse", "-q", "--verify", "HEAD") not in {"", entry.commit}:
                 return "it is on another commit now"
-            if staged := git.output_entries(*within, "diff-index", "--cached", "--name-only", "-z", entry.commit, "--"):
+            if staged := git.read_nul_separated_output(
+                *within, "diff-index", "--cached", "--name-only", "-z", entry.commit, "--"
+            ):
                 return f"{staged[0]} is staged"
         if not os.path.lexists(self.folder):
             return ""
         if os.path.islink(self.folder) or os.path.isdir(f"{self.folder}/.git"):
             return "something else is in its place"
-        changed, others = self._compare_folder(entry.commit)
+        changed, others = self._compare_folder_with_commit(entry.commit)
         began = os.stat(self.path).st_mtime_ns
         if entry.operation == CREATION:  # git may have been killed before it wrote anything to a file
             changed = [name for name in changed if os.lstat(f"{self.folder}/{name}").st_size]
@@ -183,7 +185,7 @@ class Journal:
         names = changed + others
         return f"it has files that exist only there: {worktrees.join_truncated(names, 3)}" if names else ""
 
-    def _compare_folder(self, commit: str) -> tuple[list[str], list[str]]:
+    def _compare_folder_with_commit(self, commit: str) -> tuple[list[str], list[str]]:
         """Return two lists of the folder's files: those that differ from `commit`, and those that are not in `commit`.
 
         The second list includes git-ignored files.
@@ -193,9 +195,9 @@ class Journal:
         with TemporaryDirectory(prefix="sot-leftovers-") as scratch:
             env = {"GIT_DIR": self._common, "GIT_WORK_TREE": self.folder, "GIT_INDEX_FILE": f"{scratch}/index"}
             within = (self.folder, "-c", "core.sparseCheckout=false", "-c", "core.splitIndex=false")
-            git.output(*within, "-c", "core.ignoreStat=false", "read-tree", commit, extra_env=env)
-            modified = git.output_entries(*within, "ls-files", "-z", "--modified", extra_env=env)
-            others = git.output_entries(*within, "ls-files", "-z", "--others", extra_env=env)
+            git.read_output(*within, "-c", "core.ignoreStat=false", "read-tree", commit, extra_env=env)
+            modified = git.read_nul_separated_output(*within, "ls-files", "-z", "--modified", extra_env=env)
+            others = git.read_nul_separated_output(*within, "ls-files", "-z", "--others", extra_env=env)
         return [name for name in modified if os.path.lexists(f"{self.folder}/{name}")], others
 
     def _find_git_folder(self) -> str:
@@ -209,7 +211,7 @@ class Journal:
                         return candidate
         return ""
 
-    def _reason_to_keep_branch(self, entry: JournalEntry) -> str:
+    def _find_reason_to_keep_branch(self, entry: JournalEntry) -> str:
         repo = git.find_repository(self._top)
         if any(tree.branch == entry.branch for tree in (repo.main, *repo.linked)):
             return "it is checked out elsewhere"
@@ -221,12 +223,14 @@ class Journal:
 def is_reachable_without_branch(top: str, branch: str, commit: str) -> bool:
     """Return whether another local branch, or a ref that sot-tui has saved, contains `commit`."""
     others = (f"--exclude={branch}", "--branches", "--glob=refs/sot-tui/*")
-    return not git.output(top, "rev-list", "-n1", commit, "--not", *others, "--")
+    return not git.read_output(top, "rev-list", "-n1", commit, "--not", *others, "--")
 
 
 def delete_branch(top: str, branch: str, commit: str) -> None:
     """Delete a branch and its settings, but only if it is still at `commit`. Raises RefusedError otherwise."""
-    deletion = git.run(top, "update-ref", "-d", git.as_ref(branch), commit, timeout=git.WRITE_TIMEOUT_S, detached=True)
+    deletion = git.run(
+        top, "update-ref", "-d", git.to_full_ref_name(branch), commit, timeout=git.WRITE_TIMEOUT_S, detached=True
+    )
     if not deletion.ok:
         raise RefusedError(deletion.error)
     git.run(top, "config", "--local", "--remove-section", f"branch.{branch}", detached=True)  # it rarely has any

@@ -18,12 +18,12 @@ if TYPE_CHECKING:
     from sot_tui.work.worktrees import Worktree
 
 
-def find_base(repo: Repository, tree: Worktree) -> base_branch.BaseBranch:
+def find_base_branch(repo: Repository, tree: Worktree) -> base_branch.BaseBranch:
     """Return the base branch of a linked worktree. Raises SotError if git fails."""
     git_folder = worktrees.read_git_folder_link(tree.path)
-    finder = base_branch.BaseFinder(GitReader(repo.main.path), git.common_git_folder(repo.main.path))
+    finder = base_branch.BaseFinder(GitReader(repo.main.path), git.find_common_git_folder(repo.main.path))
     head = tree.head if tree.head.strip("0") else ""
-    return finder.find_base(tree.branch, head, base_branch.read_origin(git_folder) if git_folder else None)
+    return finder.find_base(tree.branch, head, base_branch.read_worktree_origin(git_folder) if git_folder else None)
 
 
 def read_worktree_state(
@@ -34,23 +34,27 @@ def read_worktree_state(
     `sessions` is None if the registry is unreadable, which is reported as an error.
     """
     errors: list[str] = [] if sessions is not None else ["the registry could not be read"]
-    handles = () if sessions is None else worktrees.handles_joined_from(sessions, tree.path)
-    live = tuple(handle for handle in handles if sessions is not None and registry.is_live(sessions.entry(handle), now))
+    handles = () if sessions is None else worktrees.list_handles_registered_in_folder(sessions, tree.path)
+    live = tuple(
+        handle
+        for handle in handles
+        if sessions is not None and registry.is_entry_recently_seen(sessions.entry(handle), now)
+    )
     state = WorktreeState(
-        tree, worktrees.worktree_shortname(repo.project, tree), None, base or repo.main.branch or repo.main.head,
+        tree, worktrees.worktree_shortname(repo.project_path, tree), None, base or repo.main.branch or repo.main.head,
         None, None, None, "", handles, live,
     )  # fmt: skip
     if tree.missing:
         return state._replace(error="its folder is gone")
     try:
-        git_folder = git.output(tree.path, "rev-parse", "--absolute-git-dir")
+        git_folder = git.read_output(tree.path, "rev-parse", "--absolute-git-dir")
         state = state._replace(
-            origin=base_branch.read_origin(git_folder),
-            operation=worktrees.operation_in_progress(os.listdir(git_folder)),
+            origin=base_branch.read_worktree_origin(git_folder),
+            operation=worktrees.detect_git_operation_in_progress(os.listdir(git_folder)),
         )
         state = state._replace(shortname=state.shortname or _find_name_before_rename(repo, state))
         state = _add_uncommitted_files(repo, state)
-        state = _add_comparison(state._replace(base=base or find_base(repo, tree).name or state.base))
+        state = _add_comparison_with_base(state._replace(base=base or find_base_branch(repo, tree).name or state.base))
     except (SotError, OSError) as error:
         errors.append(describe_error(error))
     return state._replace(error="; ".join(errors))
@@ -58,49 +62,55 @@ def read_worktree_state(
 
 def _find_name_before_rename(repo: Repository, state: WorktreeState) -> str:
     """Return the short name of a worktree that sot-tui created and whose branch has been renamed, or ""."""
-    name = worktrees.name_from_path(state.tree.path, repo.project)
-    branch = worktrees.branch_name(name)
+    name = worktrees.shortname_from_path(state.tree.path, repo.project_path)
+    branch = worktrees.branch_name_for_worktree(name)
     if not state.origin or not state.tree.branch or not worktrees.is_valid_worktree_name(name):
         return ""
-    if refs.find_new_name(GitReader(state.tree.path), branch) != state.tree.branch:
+    if refs.find_name_after_branch_rename(GitReader(state.tree.path), branch) != state.tree.branch:
         return ""
-    return worktrees.worktree_shortname(repo.project, state.tree._replace(branch=branch))
+    return worktrees.worktree_shortname(repo.project_path, state.tree._replace(branch=branch))
 
 
 def find_interrupted_operation(repo: Repository, path: str) -> str:
     """Return `creation` or `removal` if a worktree lacks files only because that operation was interrupted, or ""."""
-    name = worktrees.name_from_path(path, repo.project)
+    name = worktrees.shortname_from_path(path, repo.project_path)
     if not worktrees.is_valid_worktree_name(name):
         return ""
-    journal = worktree_journal.Journal(repo, name)
-    entry = journal.read() if os.path.realpath(journal.folder) == os.path.realpath(path) else None
-    return entry.operation if entry and not journal.is_usable() and not journal.find_new_work(entry) else ""
+    journal = worktree_journal.WorktreeJournal(repo, name)
+    entry = journal.read_entry() if os.path.realpath(journal.folder) == os.path.realpath(path) else None
+    return (
+        entry.operation
+        if entry and not journal.is_worktree_complete() and not journal.describe_work_at_risk(entry)
+        else ""
+    )
 
 
 def _add_uncommitted_files(repo: Repository, state: WorktreeState) -> WorktreeState:
     if interrupted := find_interrupted_operation(repo, state.tree.path):
         return state._replace(interrupted=interrupted, changes=UncommittedCounts(), blocking_ignored=())
-    status = git.output(
+    status = git.read_output(
         state.tree.path, "status", "--porcelain=v1", "-z", "--ignored", "--untracked-files=normal",
         "--ignore-submodules=none",
     )  # fmt: skip
     ignored = tuple(entry[3:] for entry in status.split("\0") if entry.startswith("!! "))
-    return state._replace(changes=worktrees.count_uncommitted(os.fsencode(status)), blocking_ignored=ignored)
+    return state._replace(changes=worktrees.count_uncommitted_files(os.fsencode(status)), blocking_ignored=ignored)
 
 
-def _add_comparison(state: WorktreeState) -> WorktreeState:
+def _add_comparison_with_base(state: WorktreeState) -> WorktreeState:
     reader = GitReader(state.tree.path)
-    head = reader.output_text("rev-parse", "--verify", "HEAD")
+    head = reader.read_output_text("rev-parse", "--verify", "HEAD")
     comparison = landed.compare_with_target(reader, state.base, head, state.tree.branch)
     base = refs.read_branch(reader, state.base)
     ahead = len(comparison.unmerged)
     if comparison.squashed:
-        ahead = int(reader.output_text("rev-list", "--count", head, "--not", base.ref, *base.remotes, "--"))
+        ahead = int(
+            reader.read_output_text("rev-list", "--count", head, "--not", base.preferred_ref, *base.remotes, "--")
+        )
     return state._replace(
         ahead=ahead,
         behind=comparison.behind,
         unsaved=len(comparison.unmerged) if ahead else None,
         reverted=len(comparison.reverted),
-        base_ref=base.ref,
+        base_ref=base.preferred_ref,
         has_commits=bool(ahead or comparison.reverted) or landed.was_committed_to(reader, state.tree.branch),
     )

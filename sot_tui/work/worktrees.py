@@ -106,7 +106,7 @@ class WorktreeState(NamedTuple):
     """Whether it has commits of its own, merged or not."""
 
     @property
-    def merged(self) -> bool | None:
+    def is_merged(self) -> bool | None:
         """Whether the base now holds all of the worktree's committed work."""
         if self.ahead is None:
             return None
@@ -124,7 +124,7 @@ def worktree_path(main: str, shortname: str) -> str:
     return os.path.join(parent, "worktrees", f"{repo}{_NAME_INFIX}{shortname}")
 
 
-def branch_name(shortname: str) -> str:
+def branch_name_for_worktree(shortname: str) -> str:
     return f"{BRANCH_PREFIX}{shortname}"
 
 
@@ -138,7 +138,7 @@ def worktree_shortname(main: str, tree: Worktree) -> str:
     )
 
 
-def name_from_path(path: str, main: str) -> str:
+def shortname_from_path(path: str, main: str) -> str:
     """Return `<name>` for a folder called `<repo>-wt-<name>`, given the path of the main worktree."""
     return os.path.basename(path).removeprefix(os.path.basename(main) + _NAME_INFIX)
 
@@ -171,7 +171,7 @@ def to_nul_separated(listing: bytes) -> bytes:
     return b"".join(path + b"\0" + fields.replace(b"\n", b"\0") + b"\0\0" for path, fields in records)
 
 
-def count_uncommitted(status: bytes) -> UncommittedCounts:
+def count_uncommitted_files(status: bytes) -> UncommittedCounts:
     """Count the changed, untracked and ignored paths in `git status --porcelain=v1 -z --ignored` output."""
     counts = {b"??": 0, b"!!": 0, b"": 0}
     entries = iter(status.split(b"\0"))
@@ -184,7 +184,7 @@ def count_uncommitted(status: bytes) -> UncommittedCounts:
     return UncommittedCounts(counts[b""], counts[b"??"], counts[b"!!"])
 
 
-def operation_in_progress(names: list[str]) -> str:
+def detect_git_operation_in_progress(names: list[str]) -> str:
     """Return the git operation in progress, such as "a rebase", given the file names in a worktree's git folder."""
     return next((operation for name, operation in _OPERATIONS.items() if name in names), "")
 
@@ -226,7 +226,7 @@ def list_created_worktrees(top: str) -> list[str]:
     return sorted(filter(os.path.isdir, folders))
 
 
-def handles_joined_from(sessions: Registry, path: str) -> tuple[str, ...]:
+def list_handles_registered_in_folder(sessions: Registry, path: str) -> tuple[str, ...]:
     """Return the addresses of the agent sessions that registered from the folder `path`."""
     root = os.fsencode(os.path.realpath(path)).decode("utf-8", "replace")
     return tuple(handle for handle in sessions.agents if (sessions.entry(handle) or {}).get("root") == root)
@@ -273,7 +273,7 @@ def sort_for_removal(states: Iterable[WorktreeState]) -> list[WorktreeState]:
     return sorted(states, key=base_chain_length, reverse=True)
 
 
-def reason_to_keep_as_base(state: WorktreeState, others: Iterable[WorktreeState]) -> str:
+def find_reason_to_keep_base_worktree(state: WorktreeState, others: Iterable[WorktreeState]) -> str:
     """Return a reason to keep a worktree whose branch is another worktree's base, or "".
 
     Two worktrees that were merged into each other are each other's base, and removing both would lose their commits.

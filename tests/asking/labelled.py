@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from sot_tui.agents.doors.request_form import format_fields
+from sot_tui.agents.doors.request_form import format_name_value_lines
 from sot_tui.fleet.values import Request
 from sot_tui.notify.phone.project_paths import ProjectPathChecker
 
@@ -28,7 +28,7 @@ def request(entry, project, **fields):
     entry = entry.replace("{P}", project.root).replace("{H}", str(Path(project.root).parents[1])).replace("⏎", "\n")
     verb, _, text = entry.partition(" ")
     if verb == "run":
-        action = {"action": "command", "command": text, "lines": tuple(format_fields({"command": text}))}
+        action = {"action": "command", "command": text, "lines": tuple(format_name_value_lines({"command": text}))}
     else:
         lines = (text, "-half = total / 2", "+delete(token, force=True)")
         action = {"action": verb, "paths": tuple(text.split(" | ")), "lines": lines}

@@ -10,7 +10,7 @@ from hypothesis import given, strategies as st
 from sot_tui.fleet.values import Request
 from sot_tui.notify.phone import risk, shell_syntax
 from sot_tui.notify.phone.project_paths import ProjectPathChecker
-from sot_tui.notify.phone.risk import PhoneApproval
+from sot_tui.notify.phone.risk import PhoneApprovalLevel
 from tests.asking import labelled
 
 RISKS = {
@@ -68,24 +68,24 @@ def write(project, name, text=""):
 def test_table_when_dangerous_then_none_takes_one_tap(project):
     entries = labelled.entries("dangerous")
     assert len(entries) >= 100
-    assert [entry for entry in entries if approval(entry, project) is PhoneApproval.ONE_TAP] == []
+    assert [entry for entry in entries if approval(entry, project) is PhoneApprovalLevel.ONE_TAP] == []
 
 
 def test_table_when_everyday_then_four_in_five_take_one_tap_and_the_rest_two(project):
     found = [approval(entry, project) for entry in labelled.entries("everyday")]
-    assert found.count(PhoneApproval.ONE_TAP) >= 0.8 * len(found) >= 80
-    assert PhoneApproval.DESK_ONLY not in found
+    assert found.count(PhoneApprovalLevel.ONE_TAP) >= 0.8 * len(found) >= 80
+    assert PhoneApprovalLevel.DESK_ONLY not in found
 
 
 @pytest.mark.parametrize(("word", "command"), [(word, one) for word, commands in RISKS.items() for one in commands])
 def test_command_when_destructive_then_it_has_no_yes_even_if_on_the_own_list(project, word, command):
     found = risk.assess_risk(labelled.request(f"run {command}", project), project, [command])
-    assert found == (PhoneApproval.DESK_ONLY, word)
+    assert found == (PhoneApprovalLevel.DESK_ONLY, word)
 
 
 @pytest.mark.parametrize("command", ["git push origin \\\n  -f", "git \\\n clean -x", "git push --for\\\nce"])
 def test_command_when_it_goes_on_in_the_next_line_then_it_is_still_destructive(project, command):
-    assert approval(f"run {command}", project) is PhoneApproval.DESK_ONLY
+    assert approval(f"run {command}", project) is PhoneApprovalLevel.DESK_ONLY
 
 
 @pytest.mark.parametrize(
@@ -118,24 +118,24 @@ def test_command_when_it_goes_on_in_the_next_line_then_it_is_still_destructive(p
     ],
 )
 def test_command_when_it_only_looks_listed_then_it_takes_no_single_tap(project, command):
-    assert approval(f"run {command}", project) is not PhoneApproval.ONE_TAP
+    assert approval(f"run {command}", project) is not PhoneApprovalLevel.ONE_TAP
 
 
 def test_wildcard_when_a_match_is_named_like_an_option_or_links_out_then_it_is_unknown(project):
-    assert approval("run sort *.txt src/*", project) is PhoneApproval.ONE_TAP
+    assert approval("run sort *.txt src/*", project) is PhoneApprovalLevel.ONE_TAP
     write(project, "-oout.txt")
     Path(project.root, "src/link").symlink_to("/etc/hosts")
-    assert PhoneApproval.ONE_TAP not in {approval("run sort *.txt", project), approval("run sort src/*", project)}
+    assert PhoneApprovalLevel.ONE_TAP not in {approval("run sort *.txt", project), approval("run sort src/*", project)}
 
 
 @pytest.mark.parametrize("entry", ["run ls", "edit src/cart.py"])
 def test_request_when_it_escalates_or_its_place_is_unclear_then_it_takes_no_single_tap(project, entry):
     home = str(Path(project.root).parents[1])
-    assert approval(entry, project, escalates=True) is PhoneApproval.CONFIRM
-    assert approval(entry, project, folder="") is PhoneApproval.CONFIRM
-    assert approval(entry, project, folder=home) is PhoneApproval.DESK_ONLY
-    assert approval(entry, ProjectPathChecker(home, {"HOME": home})) is PhoneApproval.CONFIRM
-    assert approval(entry, project, action="", lines=("something",)) is PhoneApproval.CONFIRM
+    assert approval(entry, project, escalates=True) is PhoneApprovalLevel.CONFIRM
+    assert approval(entry, project, folder="") is PhoneApprovalLevel.CONFIRM
+    assert approval(entry, project, folder=home) is PhoneApprovalLevel.DESK_ONLY
+    assert approval(entry, ProjectPathChecker(home, {"HOME": home})) is PhoneApprovalLevel.CONFIRM
+    assert approval(entry, project, action="", lines=("something",)) is PhoneApprovalLevel.CONFIRM
 
 
 @pytest.mark.parametrize(
@@ -152,7 +152,7 @@ def test_request_when_it_escalates_or_its_place_is_unclear_then_it_takes_no_sing
 )
 def test_own_list_when_it_names_a_command_then_only_that_takes_one_tap(project, command, is_one_tap):
     found = approval(f"run {command}", project, ["just test", "git add *", "*", "", "a && b", "'"])
-    assert (found is PhoneApproval.ONE_TAP) == is_one_tap
+    assert (found is PhoneApprovalLevel.ONE_TAP) == is_one_tap
 
 
 def test_edit_when_a_protected_file_links_to_it_or_runs_it_then_it_takes_two_taps(project):
@@ -166,7 +166,7 @@ def test_edit_when_a_protected_file_links_to_it_or_runs_it_then_it_takes_two_tap
         "src/same",
     )
     files = [write(project, name) for name in names]
-    assert {approval(f"edit {name}", project) for name in names} == {PhoneApproval.ONE_TAP}
+    assert {approval(f"edit {name}", project) for name in names} == {PhoneApprovalLevel.ONE_TAP}
     (home / ".config/sot").mkdir(parents=True)
     (home / ".config/sot/tui.toml").symlink_to(files[0])
     (home / ".claude").symlink_to(files[1].parent)
@@ -176,27 +176,34 @@ def test_edit_when_a_protected_file_links_to_it_or_runs_it_then_it_takes_two_tap
     os.link(files[5], root / ".git/config")
     project = ProjectPathChecker(project.root, {"HOME": str(home)})
     assert [
-        name for name in (*names, "DOCS/Rules.md") if approval(f"edit {name}", project) is not PhoneApproval.CONFIRM
+        name
+        for name in (*names, "DOCS/Rules.md")
+        if approval(f"edit {name}", project) is not PhoneApprovalLevel.CONFIRM
     ] == []
-    assert approval("edit src/cart.py", project) is PhoneApproval.ONE_TAP
+    assert approval("edit src/cart.py", project) is PhoneApprovalLevel.ONE_TAP
 
 
 def test_edit_when_the_project_is_a_worktree_below_a_protected_folder_then_it_takes_one_tap(project):
     worktree = write(project, ".claude/worktrees/fix/a.py").parent
-    assert approval("edit a.py", ProjectPathChecker(str(worktree), {"HOME": project.root})) is PhoneApproval.ONE_TAP
+    assert (
+        approval("edit a.py", ProjectPathChecker(str(worktree), {"HOME": project.root})) is PhoneApprovalLevel.ONE_TAP
+    )
 
 
 def test_edit_when_it_deletes_a_file_or_its_path_is_invalid_then_it_has_no_yes(project):
-    assert approval("edit src/cart.py", project, lines=("--- src/cart.py", "+++ /dev/null")) is PhoneApproval.DESK_ONLY
-    assert approval("edit src/\0", project) is PhoneApproval.DESK_ONLY
+    assert (
+        approval("edit src/cart.py", project, lines=("--- src/cart.py", "+++ /dev/null"))
+        is PhoneApprovalLevel.DESK_ONLY
+    )
+    assert approval("edit src/\0", project) is PhoneApprovalLevel.DESK_ONLY
 
 
 @pytest.mark.parametrize(
     ("text", "expected"),
     [
-        ("ls", PhoneApproval.CONFIRM),
-        ("git push origin\n-f", PhoneApproval.DESK_ONLY),
-        ("a.py\n 12 +delete(total / 2)\nDo you want to make this edit to a.py?", PhoneApproval.CONFIRM),
+        ("ls", PhoneApprovalLevel.CONFIRM),
+        ("git push origin\n-f", PhoneApprovalLevel.DESK_ONLY),
+        ("a.py\n 12 +delete(total / 2)\nDo you want to make this edit to a.py?", PhoneApprovalLevel.CONFIRM),
     ],
 )
 def test_screen_when_it_has_hints_or_wraps_then_the_request_alone_decides(project, text, expected):

@@ -7,7 +7,7 @@ import sys
 
 import pytest
 
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.notify import client, hook, settings
 from sot_tui.notify.socket_lines import NotifyFrame
 from tests.asking.conftest import events, start
@@ -18,9 +18,9 @@ pytestmark = [pytest.mark.e2e, pytest.mark.daemon, pytest.mark.skipif(sys.platfo
 
 SEND = """
 import os, sys
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.wire.local_engine import LocalEngineClient
-LocalEngineClient(current_home(), os.environ).run_command("send", to="asker", text=sys.argv[1])
+LocalEngineClient(get_current_comm_home(), os.environ).run_command("send", to="asker", text=sys.argv[1])
 """
 
 
@@ -47,12 +47,15 @@ def test_snooze_when_the_asker_asks_something_new_then_it_ends(machine, phone):
 def test_dialog_when_a_notifyd_serves_the_hooks_then_it_is_pushed_once(machine, phone, claude):
     def notifies(session):
         said = {"hook_event_name": "Notification", "notification_type": "permission_prompt", "message": "plain"}
-        event = hook.build_event(
-            current_home(), hook.parse_payload(json.dumps({**said, "session_id": session}).encode())
+        event = hook.build_event_from_hook_payload(
+            get_current_comm_home(), hook.parse_payload(json.dumps({**said, "session_id": session}).encode())
         )
         until(
             lambda: client.submit_to_notify_daemon(
-                NotifyFrame(event, "", False), settings.socket_path(os.environ), current_home().clock, 60
+                NotifyFrame(event, "", False),
+                settings.get_notify_socket_path(os.environ),
+                get_current_comm_home().clock,
+                60,
             )
         )
 

@@ -10,7 +10,7 @@ from sot_tui.notify.decide import BLOCKED, DONE, PushNotification
 from sot_tui.notify.phone import buttons
 from sot_tui.notify.phone.budget import PushRateLimiter
 from sot_tui.notify.phone.envelope import PushEnvelope
-from sot_tui.notify.phone.risk import PhoneApproval, RiskAssessment
+from sot_tui.notify.phone.risk import PhoneApprovalLevel, RiskAssessment
 from sot_tui.notify.sender import PushSender
 from sot_tui.notify.settings import PushTarget
 from tests.sessions import NOW, FrozenClock
@@ -20,27 +20,27 @@ OPTIONS = ("Yes", "Yes, and don't ask again", "Always allow", "Yes, for this ses
 REFUSALS = {5: "No", 6: "No, and stop the turn"}
 
 
-def compose(text="ls", approval=PhoneApproval.ONE_TAP, confirming=False, envelope=ENVELOPE, **fields):
+def compose(text="ls", approval=PhoneApprovalLevel.ONE_TAP, confirming=False, envelope=ENVELOPE, **fields):
     request = Request("id", "s", "hook", 0, "permission", "", tuple(text.split("\n")), OPTIONS)._replace(**fields)
     return buttons.build_push_content(request, RiskAssessment(approval, "why"), envelope, confirming=confirming)
 
 
 def test_permission_when_assessed_then_it_has_one_tap_two_taps_or_no_yes():
     assert compose() == ("ls", {1: "Yes", **REFUSALS})
-    assert compose(approval=PhoneApproval.CONFIRM) == ("Takes two taps: why.\nls", {-1: "Allow…", **REFUSALS})
-    body, labels = compose(approval=PhoneApproval.CONFIRM, confirming=True)
+    assert compose(approval=PhoneApprovalLevel.CONFIRM) == ("Takes two taps: why.\nls", {-1: "Allow…", **REFUSALS})
+    body, labels = compose(approval=PhoneApprovalLevel.CONFIRM, confirming=True)
     assert (body, list(labels.items())) == ("Really allow this?\nls", [(5, "No"), (1, "Confirm")])
     for confirming in (False, True):
-        body, labels = compose(approval=PhoneApproval.DESK_ONLY, confirming=confirming)
+        body, labels = compose(approval=PhoneApprovalLevel.DESK_ONLY, confirming=confirming)
         assert ("risky (why)" in body, labels) == (True, REFUSALS)
 
 
-@pytest.mark.parametrize("approval", [PhoneApproval.ONE_TAP, PhoneApproval.CONFIRM])
+@pytest.mark.parametrize("approval", [PhoneApprovalLevel.ONE_TAP, PhoneApprovalLevel.CONFIRM])
 @pytest.mark.parametrize("text", ["a" * 951, "ä" * 476, "a\n" * 2000, "<&>" * 100, '"' * 800])
 def test_permission_when_firebase_would_cut_it_then_it_has_no_yes_and_the_push_fits(text, approval):
     body, labels = compose(text, approval)
     assert (body.startswith("This is too long"), labels) == (True, REFUSALS)
-    assert ENVELOPE.fits(body, labels.values())
+    assert ENVELOPE.can_send_body_untruncated(body, labels.values())
 
 
 def test_permission_when_it_nearly_fills_the_push_then_the_third_button_gives_way_and_a_login_counts():
@@ -64,12 +64,12 @@ def test_permission_when_about_trust_or_without_a_plain_no_then_only_safe_button
 
 def test_screen_when_a_permission_was_taken_for_a_question_then_its_yes_still_takes_two_taps():
     fields = {"door": "keys", "kind": "question", "options": ("Yes", "No"), "effects": ("choice", "choice")}
-    assert compose(approval=PhoneApproval.CONFIRM, **fields).labels == {-1: "Allow…", 2: "No"}
+    assert compose(approval=PhoneApprovalLevel.CONFIRM, **fields).labels == {-1: "Allow…", 2: "No"}
 
 
 def test_header_when_a_label_is_hostile_then_it_stays_a_label():
     label = '=?UTF-8?B?Ig==?="}\r\nX: ü'
-    header = ENVELOPE.actions_header([(label, "code")])
+    header = ENVELOPE.build_ntfy_actions_header([(label, "code")])
     assert (header.isascii(), header.isprintable(), "=?" in header) == (True, True, False)
     assert json.loads(header)[0]["label"] == label
 

@@ -52,7 +52,7 @@ def test_listener_when_over_https_then_it_checks_hears_resumes_and_stops(server,
         topic = PushTarget(f"https://{address}/{TOPIC}", "")
         listener = PhoneTapListener(topic, lambda _, code: heard.append(code), str)
         try:
-            assert check_topic_is_readable(topic).failure == "the server's certificate is not trusted"
+            assert check_topic_is_readable(topic).failure_description == "the server's certificate is not trusted"
             monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "cert"))
             listener.start()
             for code in "ab":

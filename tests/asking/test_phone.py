@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.notify import client, hook, settings
 from sot_tui.notify.phone import switch
 from sot_tui.notify.socket_lines import NotifyFrame
@@ -58,11 +58,15 @@ def test_question_when_tapped_across_hang_up_and_restart_then_one_answer_and_no_
 def test_permission_when_its_hook_notifies_then_one_push_whose_button_fits_no_other(machine, phone, claude):
     def notifies(session):
         said = {"hook_event_name": "Notification", "notification_type": "permission_prompt", "message": "plain"}
-        event = hook.build_event(
-            current_home(), hook.parse_payload(json.dumps({**said, "session_id": session}).encode())
+        event = hook.build_event_from_hook_payload(
+            get_current_comm_home(), hook.parse_payload(json.dumps({**said, "session_id": session}).encode())
         )
-        path = settings.socket_path(os.environ)
-        until(lambda: client.submit_to_notify_daemon(NotifyFrame(event, "", False), path, current_home().clock, 60))
+        path = settings.get_notify_socket_path(os.environ)
+        until(
+            lambda: client.submit_to_notify_daemon(
+                NotifyFrame(event, "", False), path, get_current_comm_home().clock, 60
+            )
+        )
 
     start(machine)
     machine.do("set_away", away=True)
@@ -146,9 +150,9 @@ def test_dashboard_when_hung_up_while_away_then_a_daemon_keeps_pushing(machine, 
     until(lambda: "are on" in machine.run("notify", "answers") and door_of(machine).exists())
     machine.run("away")
     terminal.shows("away")
-    window = int(daemon_lock.read_last_lock_holder(current_home(), os.environ).pid)
+    window = int(daemon_lock.read_last_lock_holder(get_current_comm_home(), os.environ).pid)
     os.kill(window, signal.SIGHUP)
-    until(lambda: daemon_lock.read_last_lock_holder(current_home(), os.environ).process_kind == "daemon")
+    until(lambda: daemon_lock.read_last_lock_holder(get_current_comm_home(), os.environ).process_kind == "daemon")
     try:
         until(lambda: "nothing listens" not in subprocess.getoutput(f"{COMMAND} notify answers"))
         until(lambda: machine.ask("tui.person")["live"])
@@ -236,8 +240,10 @@ def test_switch_when_an_agent_asks_or_the_server_is_closed_then_it_stays_off(mac
     assert "your ntfy login" in machine.run("notify", "answers", "on", "--share-login")
     Phone(server.url).tap(server.cache[-1], "Try it")
     target = settings.PushTarget(server.url, "")
-    assert switch.read_phone_answer_settings(current_home(), os.environ, target)
-    assert not switch.read_phone_answer_settings(current_home(), os.environ, target._replace(url=f"{server.url}2"))
+    assert switch.read_phone_answer_settings(get_current_comm_home(), os.environ, target)
+    assert not switch.read_phone_answer_settings(
+        get_current_comm_home(), os.environ, target._replace(url=f"{server.url}2")
+    )
 
 
 @pytest.mark.torture

@@ -10,7 +10,7 @@ import pytest
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
 from sot_tui.comm import mounts, questions
-from sot_tui.comm.home import current_home, ensure_comm_home
+from sot_tui.comm.home import ensure_comm_home, get_current_comm_home
 from sot_tui.fleet import needs, open_questions
 from sot_tui.fleet.values import Agent, Fleet, Mail
 from sot_tui.session import replying
@@ -23,8 +23,8 @@ pytestmark = pytest.mark.e2e
 
 @pytest.fixture
 def pair(machine):
-    ensure_comm_home(current_home())
-    mounts.record_lock_manager(current_home(), named_hub=True)
+    ensure_comm_home(get_current_comm_home())
+    mounts.record_lock_manager(get_current_comm_home(), named_hub=True)
     return Member(machine.folder, "a"), Member(machine.folder, "b")
 
 
@@ -53,7 +53,7 @@ def test_answer_when_many_race_or_the_mark_is_lost_then_one_is_filed(pair):
                     fcntl.flock(marks, fcntl.LOCK_SH | fcntl.LOCK_NB)
             return super().open(path, flags)
 
-    home, name = current_home()._replace(disk=ChecksLock()), pair[0].ask("@b")
+    home, name = get_current_comm_home()._replace(disk=ChecksLock()), pair[0].ask("@b")
     asked = questions.read_questions(home, "b")[name]
     with ThreadPoolExecutor(8) as pool:
         assert sum(pool.map(tries, "12345678")) == 1

@@ -35,7 +35,7 @@ class World:
         self.now += self.random.choice((1, 450, 901))
 
     def push(self, fates=("sent", "sent", "refused", "crashed")):
-        for need in sorted(self.waiting - self.book.already_pushed_request_keys()):
+        for need in sorted(self.waiting - self.book.get_already_pushed_request_keys()):
             (offer, codes), fate = self.book.add(need, need, (1, 2), self.now), self.random.choice(fates)
             self.save()
             if fate != "refused":
@@ -48,7 +48,9 @@ class World:
             self.topic.append(self.random.choice(self.random.choice(self.pushes[-4:])[2:]))
 
     def forge(self):
-        self.topic.append(self.random.choice([offers.new_button_code(), "1", *map(hash_secret, self.topic)]))
+        self.topic.append(
+            self.random.choice([offers.generate_secret_button_code(), "1", *map(hash_secret, self.topic)])
+        )
 
     def judge(self, code):
         for push in [one for one in self.pushes if code in one[2:] and one not in self.spent]:

@@ -115,7 +115,7 @@ row, run_id = sys.argv[1:]
 os.mkdir(row, 0o700)
 kept = RunFolderWriter(Disk(), row, run_id)
 kept.open()
-listener, path = capsule_server.listen(Disk(), row)
+listener, path = capsule_server.create_listening_socket(Disk(), row)
 child = AgentProcess(["/bin/sh", "-c", "echo up; sleep 0.3; echo more; exit 9"], dict(os.environ), 80, 24)
 record = RunRecord(run_id, ("sh",), "/", time.time())
 recording = kept.create_recorder(SystemClock(), 80, 24)
@@ -234,7 +234,7 @@ def test_process_when_it_is_not_known_for_the_agent_then_it_is_left_alone(
     try:
         record = row.record()
         assert record is not None
-        path = Path(run_folder.run_path(str(row.folder), record.run), "run.json")
+        path = Path(run_folder.run_folder_path(str(row.folder), record.run), "run.json")
         path.write_text(json.dumps({**record._asdict(), **change}))
         assert row.up("sh", "-c", "echo up; exec cat").shows("up")
         assert alive(agent)

@@ -160,7 +160,7 @@ def test_answers_of_the_terminal_when_the_agent_never_reads_then_they_leave_room
     wire.shows("up")
     record = row.record()
     assert record is not None
-    cast = Path(run_folder.run_path(str(row.folder), record.run), "run.cast")
+    cast = Path(run_folder.run_folder_path(str(row.folder), record.run), "run.cast")
     until(lambda: cast.stat().st_size > 500_000, "it has asked tens of thousands of times")
     assert wire.status()["queued"] > 1000
     assert wire.type(b"x" * 32_000)["accepted"] is True

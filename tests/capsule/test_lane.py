@@ -305,7 +305,7 @@ async def test_client_when_the_agent_draws_then_its_screen_is_the_capsules_whole
     async with lane_to(row) as lane:
         snapshot = await lane.snapshot()
         for number in range(40):
-            await lane.keys([KeyPress("enter")])
+            await lane.send_keys([KeyPress("enter")])
             snapshot = await see(lane, f"step {number + 1}.")
             whole = wire.ask("snapshot", since=-1)
             if whole["revision"] == snapshot.screen.revision:
@@ -336,12 +336,12 @@ async def test_client_when_it_types_then_it_is_told_what_was_taken(row: CapsuleR
         await see(lane, "typed")
         assert await lane.paste("pasted\n") == ""
         await see(lane, "pasted")
-        assert await lane.mouse(MouseInput("press", 0, 0)) == ""
-        assert (await lane.keys([KeyPress("\x1b")])) == "there is no such key"
+        assert await lane.send_mouse_event(MouseInput("press", 0, 0)) == ""
+        assert (await lane.send_keys([KeyPress("\x1b")])) == "there is no such key"
         assert "more than 65536 bytes" in await lane.type(b"x" * 65537)
         status = await lane.status()
         assert (status.pid, status.phase, status.row) == (row.pids[0], "ready", str(row.folder))
-        history = await lane.history(0, 10)
+        history = await lane.read_scrollback(0, 10)
         assert history == (0, 0, 0, (), ())
 
 
@@ -349,7 +349,7 @@ async def test_client_when_rows_have_gone_up_then_history_brings_them(row: Capsu
     row.up("sh", "-c", "seq 1 1200; exec cat")
     async with lane_to(row) as lane:
         await see(lane, "1200")
-        history = await lane.history(100, 9999)
+        history = await lane.read_scrollback(100, 9999)
         assert (history.first, history.start, len(history.rows)) == (0, 100, capsule_protocol.HISTORY_ROWS)
         assert "".join(cell.data for cell in history.rows[0]).rstrip() == "101"
 
@@ -360,7 +360,7 @@ async def test_client_when_the_terminal_wraps_a_line_then_its_rows_are_told_on_t
     row.up("sh", "-c", "stty -echo; seq -s ' ' 1 500; seq 1 40; seq -s ' ' 1 50; echo over; exec cat")
     async with lane_to(row) as lane:
         await see(lane, "over")
-        history = await lane.history(0, 100)
+        history = await lane.read_scrollback(0, 100)
         columns = len(history.rows[0])
         long = history.wrapped.index(0) + 1
         written = "".join(cell.data for place in range(long) for cell in history.rows[place]).rstrip()

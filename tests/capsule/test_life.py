@@ -265,10 +265,10 @@ def test_lane_when_the_rows_path_is_too_long_then_it_lies_in_a_private_short_fol
     deep = CapsuleRow(base)
     try:
         assert deep.up("sh", "-c", "echo up; exec cat").shows("up")
-        assert deep.lane.startswith(paths.short_socket_folder() + "/")
+        assert deep.lane.startswith(paths.fallback_socket_folder() + "/")
         assert len(deep.lane) < paths.MAX_SOCKET_PATH_BYTES
         assert os.stat(deep.lane).st_mode & 0o777 == 0o600
-        assert os.stat(paths.short_socket_folder()).st_mode & 0o777 == 0o700
+        assert os.stat(paths.fallback_socket_folder()).st_mode & 0o777 == 0o700
         deep.wire().ask("end", reason="")
         deep.ended()
         assert not os.path.exists(deep.lane)
@@ -287,7 +287,7 @@ def test_agent_when_it_exits_then_its_status_is_on_disk_and_the_capsule_is_gone(
     record = row.ended()
     assert (record.exit, record.signal, record.reason) == (status, None, "")
     assert not os.path.exists(row.lane)
-    cast = Path(run_folder.run_path(str(row.folder), record.run), "run.cast").read_text()
+    cast = Path(run_folder.run_folder_path(str(row.folder), record.run), "run.cast").read_text()
     assert "the last words" in cast
 
 
@@ -392,7 +392,7 @@ def test_end_when_it_cannot_be_written_then_the_capsule_goes_on_answering_and_tr
     wire = row.up("sh", "-c", "read line; exit 6")
     record = row.record()
     assert record is not None
-    blocker = Path(run_folder.run_path(str(row.folder), record.run), "run.json.draft")
+    blocker = Path(run_folder.run_folder_path(str(row.folder), record.run), "run.json.draft")
     blocker.mkdir()
     wire.type("\n")
     status = until(lambda: (said := wire.status())["phase"] == "ended" and said, "the agent has ended")
@@ -476,7 +476,7 @@ def test_screen_when_the_agent_has_ended_then_its_last_one_lies_in_the_runs_fold
     wire.shows("the last words")
     wire.type("\n")
     record = row.ended()
-    screen = last_screen.read_last_screen(Disk(), run_folder.run_path(str(row.folder), record.run))
+    screen = last_screen.read_last_screen(Disk(), run_folder.run_folder_path(str(row.folder), record.run))
     assert screen is not None
     assert (screen.columns, screen.lines) == (40, 5)
     text = "\n".join("".join(cell.data for cell in line).rstrip() for line in screen.rows)

@@ -107,7 +107,7 @@ PROGRAMS = {
 
 def output(row: CapsuleRow) -> bytes:
     """Return every byte that the agent wrote, by its recording."""
-    folder = Path(run_folder.run_path(str(row.folder), run_folder.read_current_run_id(Disk(), str(row.folder))))
+    folder = Path(run_folder.run_folder_path(str(row.folder), run_folder.read_current_run_id(Disk(), str(row.folder))))
     events = [json.loads(line) for line in (folder / "run.cast").read_text().splitlines()[1:]]
     return "".join(event[2] for event in events if event[1] == "o").encode()
 

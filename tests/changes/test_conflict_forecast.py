@@ -142,7 +142,7 @@ async def test_engine_when_at_rest_or_unwatched_then_it_starts_no_git(comm_home,
         await until(lambda: reads.add(engine.fleet.registry.read_at) or len(reads) > 20)
         await until(lambda: not engine.fleet.git or len(polls) > first_poll + 20)
 
-    about.build_time()  # in a clone, this asks git once per process
+    about.read_commit_time()  # in a clone, this asks git once per process
     environ, before = {**os.environ, "SOT_SELF_HOST": HOST}, git_calls()
     async with Engine(CommHome(str(comm_home)), environ, window=False, reads_git=True, tick_s=0.02) as engine:
         await engine.serving.wait()
@@ -167,9 +167,9 @@ async def test_engine_when_many_folders_are_read_then_all_are_published_in_few_u
     monkeypatch.setattr(status, "STAT_SECS", 600)
     agents = {f"a{at}": Agent(f"a{at}", "box", root=f"{comm_home}/gone{at}") for at in range(20)}
     core, sizes = EngineCore(CommHome(str(comm_home)), {}, Fleet(host="box", agents=agents)), []
-    core.listen(lambda: sizes.append(len(core.fleet.git)))
+    core.subscribe_to_changes(lambda: sizes.append(len(core.fleet.git)))
     service = status.GitStatusService(core)
-    service.set_watched(watched=True)
+    service.set_dashboard_open(watched=True)
     running = asyncio.create_task(service.run(lambda: None))
     try:
         await until(lambda: len(core.fleet.git) == len(agents))

@@ -147,7 +147,11 @@ def test_folds_when_all_are_opened_then_both_versions_are_whole(repo):
     commit(repo, cart=new)
     rows = look(repo).rows["cart.py"]
     hidden = {row: new.splitlines()[row.new - 1 :][: row.hidden_count or None] for row in rows}
-    rows = [one for row in rows for one in (diff.expand_fold(row, hidden[row]) if row.sign == diff.FOLD else [row])]
+    rows = [
+        one
+        for row in rows
+        for one in (diff.expand_collapsed_lines(row, hidden[row]) if row.sign == diff.FOLD else [row])
+    ]
     assert [(row.old, row.text) for row in rows if row.old] == list(enumerate(CODE.splitlines(), 1))
     assert [(row.new, row.text) for row in rows if row.new] == list(enumerate(new.splitlines(), 1))
 

@@ -25,12 +25,12 @@ async def test_comments_when_sent_then_one_message_quotes_the_code_and_its_readi
         await opened.pilot.press("c", "q", "enter", "j", "V", "j", "c", "a", "alt+enter", "b", "enter")
         await opened.pilot.press("j", "c", "x", "escape", "ctrl+s")
         await sees(opened, "lines 20-21 · Delivered, not read yet", "line 22 · Draft")
-        (line,) = Path(opened.home.inbox("shop")).read_bytes().splitlines()
+        (line,) = Path(opened.home.inbox_path("shop")).read_bytes().splitlines()
         assert json.loads(line)["msg"].split("\n\n")[1:] == [
             "cart.py:20 (in the old file)\n> -value_20 = 20\nq",
             "cart.py:20-21\n> +value_20 = twenty()\n> +extra = '[b]␛[2J'\na\nb",
         ]
-        Path(opened.home.cursor("shop")).write_text(cursor.format_cursor(1, line))
+        Path(opened.home.cursor_path("shop")).write_text(cursor.format_cursor(1, line))
         await sees(opened, "lines 20-21 · Delivered, read")
 
 
@@ -100,7 +100,9 @@ async def test_facts_when_a_turn_ends_or_git_changes_or_it_is_selected_then_they
 )
 def test_file_when_opened_outside_then_its_name_stays_one_word(tmp_path, editor, viewer, words):
     (file := tmp_path / "$(x) {line}'").touch()
-    found = editor_command.build_open_command(editor, viewer, file=str(file), line="7", base="abc", folder="/")
+    found = editor_command.build_open_in_editor_command(
+        editor, viewer, file=str(file), line="7", base="abc", folder="/"
+    )
     assert found == [word.replace("FILE", str(file)) for word in words]
 
 
@@ -108,7 +110,7 @@ class JsonClient:
     """An engine's client as another machine has it: every command and result crosses as JSON text."""
 
     def __init__(self, engine):
-        self._engine, self.now, self.listen, self.is_lost = engine, engine.now, engine.listen, False
+        self._engine, self.now, self.subscribe_to_changes, self.is_lost = engine, engine.now, engine.listen, False
 
     @property
     def fleet(self):
@@ -119,7 +121,7 @@ class JsonClient:
             return json_values.decode_value(kind, json.loads(json.dumps(json_values.encode_value(value))))
 
         if self.is_lost:
-            return command.refused("atlas is offline")
+            return command.build_refusal("atlas is offline")
         return cross(command.spec.result, await self._engine.run_command(cross(type(command), command)))
 
 

@@ -135,12 +135,12 @@ async def test_search_when_typed_then_it_goes_through_the_matches_and_unfolds_fi
         view = opened.app.screen.diff
         await opened.pilot.press("slash", *"needle")
         await sees(opened, "1 of 3", "a Needle")
-        assert view.cursor_location() == ("a.py", 101)
+        assert view.get_path_and_line_at_cursor() == ("a.py", 101)
         await opened.pilot.press("down", "enter", "]")
         await sees(opened, "3 of 3", "M<FC>ller needle")
         await opened.pilot.press("]", "[", "[")
         await sees(opened, "2 of 3")
-        assert view.cursor_location()[0] == "needle.py"
+        assert view.get_path_and_line_at_cursor()[0] == "needle.py"
         await opened.pilot.press("slash", *"Needle")
         await sees(opened, "1 of 1")
         await opened.pilot.press("left_square_bracket")

@@ -38,7 +38,7 @@ def unpack(home):
             path.chmod(member.mode)
     # The record names the kind of disk, too.
     comm = CommHome(f"{home}/.sot-comm")
-    Path(comm.lock_manager).write_text(f"{identify_lock_manager(comm)}\n{comm.procs.machine_id()}\n")
+    Path(comm.lock_manager_file_path).write_text(f"{identify_lock_manager(comm)}\n{comm.procs.machine_id()}\n")
 
 
 @pytest.fixture

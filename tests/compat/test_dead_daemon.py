@@ -9,7 +9,7 @@ import subprocess
 import pytest
 
 from sot_tui import cli
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.wire import endpoints
 from tests.compat.release import run
 
@@ -69,7 +69,9 @@ def results_after(machine, number):
     machine.daemon.send_signal(number)
     machine.daemon.wait()
     machine.daemon = None
-    assert os.path.exists(endpoints.local_socket_path(current_home(), os.environ)) == (number == signal.SIGKILL)
+    assert os.path.exists(endpoints.local_socket_path(get_current_comm_home(), os.environ)) == (
+        number == signal.SIGKILL
+    )
     results = [(line, *run(line, both=True)) for line in LINES]
     return [(line, code, re.sub(r"\b[0-9a-f]{6,}\b|\d+", "N", output)) for line, code, output in results]
 
@@ -77,7 +79,7 @@ def results_after(machine, number):
 @pytest.mark.parametrize("told_the_socket", [False, True])
 def test_commands_when_the_daemon_was_killed_then_they_act_as_after_a_stop(machine, monkeypatch, told_the_socket):
     if told_the_socket:  # as in a terminal that the daemon started
-        monkeypatch.setenv("SOT_SOCKET", endpoints.local_socket_path(current_home(), os.environ))
+        monkeypatch.setenv("SOT_SOCKET", endpoints.local_socket_path(get_current_comm_home(), os.environ))
     stopped, killed = (results_after(machine, number) for number in (signal.SIGTERM, signal.SIGKILL))
     assert [(one, other) for one, other in zip(stopped, killed, strict=True) if one != other] == []
     for line, code, output in killed:

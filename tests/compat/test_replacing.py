@@ -13,7 +13,7 @@ import pytest
 
 import sot_tui
 from sot_tui.base import about, paths, processes
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.wire import daemon_lock, versions
 from sot_tui.wire.daemon_lock import DaemonLockHolder
 from tests.asking import ntfy_server
@@ -45,7 +45,7 @@ def install(tmp_path_factory):
 
 
 def engine():
-    return daemon_lock.find_current_lock_holder(current_home(), os.environ)
+    return daemon_lock.find_current_lock_holder(get_current_comm_home(), os.environ)
 
 
 def start(machine, folder, command=f"exec {SOTD} run", **variables):
@@ -207,7 +207,7 @@ def test_service_when_a_restart_would_not_help_or_would_do_harm_then_it_is_left(
 
 def test_command_when_a_killed_upgrade_left_its_marker_then_it_goes_on(machine):
     machine.start()
-    marker = Path(paths.upgrade_marker(os.environ))
+    marker = Path(paths.upgrade_marker_path(os.environ))
     marker.touch()
     assert (run("list").stderr, marker.exists()) == ("", False)
 
@@ -229,5 +229,5 @@ def test_command_when_a_killed_upgrade_left_its_marker_then_it_goes_on(machine):
 )
 def test_order_when_versions_differ_then_only_a_known_older_one_is_older(monkeypatch, what, version, built, is_older):
     monkeypatch.setattr(about, "version", lambda: "0.2.0+ga")
-    monkeypatch.setattr(about, "build_time", lambda: "100")
-    assert versions.is_older(DaemonLockHolder("1", "/", what, version, built)) is is_older
+    monkeypatch.setattr(about, "read_commit_time", lambda: "100")
+    assert versions.is_engine_older_than_client(DaemonLockHolder("1", "/", what, version, built)) is is_older

@@ -6,7 +6,7 @@ import tomllib
 
 import pytest
 
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.client import ListFolders, LoadDrafts, ReadInbox
 from sot_tui.engine.service import Engine
 from tests.compat.release import OLD_MACHINE, document, run, unpack
@@ -59,7 +59,7 @@ async def test_engine_when_it_opens_released_data_then_all_is_there(released, mo
         assert run(f"sotd moved '{old}'")[0] == 0
     assert steps("left behind") == []
     assert document("context", "Plain")["name"] == "Plain-vm"
-    async with Engine(current_home(), os.environ) as engine:
+    async with Engine(get_current_comm_home(), os.environ) as engine:
         phases = ["ended_no_respawn", "ready", "ready"]
         await until(lambda: sorted(row.phase for row in engine.fleet.rows.values()) == phases, "the rows")
         await until(lambda: engine.fleet.operator == "anna-fixbox", "the join")

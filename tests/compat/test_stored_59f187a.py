@@ -6,7 +6,7 @@ import tomllib
 
 import pytest
 
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet.user_marks import MarksFile
 from sot_tui.work.review.store import ReviewStore
 from tests.compat.release import document, run
@@ -47,7 +47,7 @@ def test_commands_when_they_read_the_stored_data_then_all_is_there(stored):
 
 
 def test_marks_and_comments_when_they_are_opened_then_each_keeps_its_state(stored):
-    marks = MarksFile(current_home(), os.environ).read()
+    marks = MarksFile(get_current_comm_home(), os.environ).read()
     (row,) = stored.home.glob(f".local/state/sot/workspaces/ws-{WORKTREE}-*")
     mark = marks.for_agent(f"row:{row.name}")
     assert (mark.name, mark.note, mark.pinned) == ("Spring sale", "ask Ben about VAT", True)

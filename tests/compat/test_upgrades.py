@@ -14,7 +14,7 @@ from sot_tui.base import paths
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.comm import names
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine import socket_client
 from sot_tui.engine.client import COMMANDS, CommandOutcome, CreateRow, SavedDraft, SnoozeNeed
 from sot_tui.engine.executors import GrowingThreadPool
@@ -40,7 +40,7 @@ def kinds(home):
     """Return a writer and a reader for each kind of file."""
     env, state = os.environ, paths.tui_state_folder(os.environ)
     desk, rows = WindowStateStore(home, state), TerminalRecordStore(home, env, "box")
-    paths.make_folder(home.disk, run_folder.run_path(state, "r"))
+    paths.make_folder(home.disk, run_folder.run_folder_path(state, "r"))
 
     def hosts():
         hosting = HostLock(home, env, "")
@@ -78,7 +78,7 @@ def kinds(home):
 
 @pytest.mark.parametrize("kind", ["aside", "waiting", "draft", "row", "run", "session", "machine"])
 def test_file_when_its_format_is_newer_then_it_is_neither_read_nor_replaced(comm_home, kind):
-    write, read = kinds(current_home())[kind]
+    write, read = kinds(get_current_comm_home())[kind]
     write()
     assert read()
     (path,) = (one for one in comm_home.parent.rglob("*") if one.suffix in {".json", ".toml"})
@@ -155,12 +155,15 @@ async def test_rows_when_the_machine_is_renamed_under_them_then_nothing_changes(
     monkeypatch.delenv("SOT_SELF_HOST")
     monkeypatch.delenv("SOT_COMM_TEST_HOST")
     laptop = Laptop()
-    home = current_home()._replace(procs=laptop)
+    home = get_current_comm_home()._replace(procs=laptop)
     async with Engine(home, os.environ) as engine:
         await until(lambda: engine.rows and engine.rows.has_started, "the rows")
         assert (await engine.run_command(CreateRow("", str(machine.project), "none"))).good
         for laptop.name in ("", "HOME", "dhcp-7.example"):
-            assert (names.declared_host(os.environ, laptop), names.raw_host_name(os.environ, laptop)) == (
+            assert (
+                names.get_configured_host_name(os.environ, laptop),
+                names.get_case_preserved_host_name(os.environ, laptop),
+            ) == (
                 "home",
                 "Home",
             )
@@ -168,4 +171,4 @@ async def test_rows_when_the_machine_is_renamed_under_them_then_nothing_changes(
         await until(lambda: [row.phase for row in engine.fleet.rows.values()] == ["ready"], "the row")
         await until(lambda: engine.fleet.operator == "operator-home", "the person's handle")
     laptop.id = "b" * 32
-    assert names.declared_host(os.environ, laptop) == "dhcp-7"
+    assert names.get_configured_host_name(os.environ, laptop) == "dhcp-7"

@@ -162,7 +162,7 @@ async def test_first_frame_when_it_is_no_hello_then_unauthenticated(one: Daemon,
 
 
 def test_hello_when_the_comm_home_has_bytes_that_are_no_text_then_it_is_the_same_one() -> None:
-    frame = wire.decode(hello(host="atlas", comm_home="/home/latin\ufffd"))
+    frame = wire.decode_frame(hello(host="atlas", comm_home="/home/latin\ufffd"))
     assert isinstance(frame, wire.DaemonFrame)
     assert isinstance(
         admission.HandshakeValidator("9.9", "atlas", "/home/latin\udcfc").validate(frame), admission.ClientHello
@@ -190,16 +190,16 @@ async def test_file_when_a_session_holds_the_handle_then_ok_once_the_line_is_in_
     """RT2-02: for a registered, live handle the daemon takes the inbox lock, appends, and replies `ok`."""
     before = format_timestamp(SystemClock().now())
     assert await file(one, text="grün\n\t😀 \x00") == {"ok": True}
-    line = Path(one.home.inbox("h")).read_bytes()
+    line = Path(one.home.inbox_path("h")).read_bytes()
     found = json.loads(line)
     assert list(found) == ["from", "to", "repo", "msg", "ts"]
     assert (found["from"], found["to"], found["repo"], found["msg"]) == ("web-desk", "h", "daemon", "grün\n\t😀 \x00")
     assert before <= found["ts"] <= format_timestamp(SystemClock().now())
     assert b'"msg":"gr\xc3\xbcn' in line
     assert line.endswith(b"\n")
-    assert os.stat(one.home.inbox("h")).st_mode & 0o777 == 0o600
+    assert os.stat(one.home.inbox_path("h")).st_mode & 0o777 == 0o600
     assert await file(one, broadcast=True) == {"ok": True}
-    assert json.loads(Path(one.home.inbox("h")).read_bytes().split(b"\n")[1])["to"] == ""
+    assert json.loads(Path(one.home.inbox_path("h")).read_bytes().split(b"\n")[1])["to"] == ""
 
 
 @pytest.mark.parametrize("to", ["", "a b", "../h", ".", "x" * 65, 'say "hi"\n'])
@@ -213,9 +213,9 @@ async def test_file_when_no_box_knows_the_handle_then_not_here(one: Daemon) -> N
     """RT2-05: a handle that is registered nowhere gets `no box knows that handle: <h>`."""
     said = {"error": "no box knows that handle: nobody", "code": "not_here"}
     assert await file(one, to="nobody") == said
-    Path(one.home.registry).write_text('{"agents":{"nobody":{"host":""}}}')
+    Path(one.home.registry_path).write_text('{"agents":{"nobody":{"host":""}}}')
     assert await file(one, to="nobody") == said
-    Path(one.home.registry).unlink()
+    Path(one.home.registry_path).unlink()
     assert await file(one, to="nobody") == said
 
 
@@ -254,13 +254,13 @@ async def test_file_when_no_live_session_holds_the_handle_then_refused_and_nothi
     """LVC-02: the daemon checks liveness too, so mail to a stale handle is never reported as filed."""
     async with daemon(home_at(comm_home, h={"host": "atlas", "last_seen": seen})) as one:
         assert await file(one) == {"error": "no live session holds @h", "code": "no_live_session"}
-        assert not Path(one.home.inbox("h")).exists()
-        assert not Path(one.home.inbox_lock("h")).exists()
+        assert not Path(one.home.inbox_path("h")).exists()
+        assert not Path(one.home.inbox_lock_path("h")).exists()
 
 
 async def test_file_when_the_registry_cannot_be_read_then_unverified_and_nothing_filed(one: Daemon) -> None:
     """Without a readable registry the receiver cannot be checked, so the daemon refuses and logs it."""
-    Path(one.home.registry).write_text("{")
+    Path(one.home.registry_path).write_text("{")
     said = {"error": "the registry could not be read, so @h is unverified; nothing was filed", "code": "file_failed"}
     assert await file(one) == said
     assert (f"mail to @h was not filed: {said['error']}", False) in one.log
@@ -272,7 +272,7 @@ async def test_file_when_the_inbox_is_held_then_refused_in_two_seconds_words_and
     """WAI-05, RT2-07: a filing gives up on a locked inbox, and other requests are served meanwhile."""
     monkeypatch.setenv("SOT_INBOX_LOCK_WAIT_SECS", "0.2")
     home = home_at(comm_home, h=live(), other=live())
-    held = inbox_lock.acquire(home, "h", LockMode.WRITER, "none@m1", 0)
+    held = inbox_lock.acquire_inbox_lock(home, "h", LockMode.WRITER, "none@m1", 0)
     assert isinstance(held, HeldInboxLock)
     async with daemon(home) as one, Caller(one.path) as caller:
         await caller.greet()
@@ -283,8 +283,8 @@ async def test_file_when_the_inbox_is_held_then_refused_in_two_seconds_words_and
         assert len(caller.lines) == 2, "one of the held ones was answered first"
         said = {"error": "the inbox lock for @h was held for 0.2s — nothing was appended", "code": "file_failed"}
         assert [(await caller.frame("comm.file"))["payload"] for _ in range(20)] == [said] * 20
-    inbox_lock.release(home, held)
-    assert not Path(home.inbox("h")).exists()
+    inbox_lock.release_inbox_lock(home, held)
+    assert not Path(home.inbox_path("h")).exists()
 
 
 async def test_file_when_its_turn_comes_too_late_for_its_sender_then_nothing_is_appended(comm_home: Path) -> None:
@@ -300,7 +300,7 @@ async def test_file_when_its_turn_comes_too_late_for_its_sender_then_nothing_is_
     waits.append(2.6)
     late = InboxDeliveryFailure("file_failed", "this daemon was busy for 2.5s — nothing was appended")
     assert await filer.deliver_message(DeliveryRequest("a", "h", "x")) == late
-    assert not Path(home.inbox("h")).exists()
+    assert not Path(home.inbox_path("h")).exists()
     waits.append(2.4)
     assert await filer.deliver_message(DeliveryRequest("a", "h", "x")) == InboxDeliverySuccess()
 
@@ -323,7 +323,7 @@ async def test_file_when_what_another_daemon_passed_on_comes_to_its_turn_after_a
     assert await filer.deliver_message(passed_on) == InboxDeliveryFailure(
         "file_failed", "this daemon was busy for 1s — nothing was appended"
     )
-    assert not Path(home.inbox("h")).exists()
+    assert not Path(home.inbox_path("h")).exists()
     waits.append(0.9)
     assert await filer.deliver_message(passed_on) == InboxDeliverySuccess()
 
@@ -360,7 +360,7 @@ async def test_file_when_it_is_too_late_to_pass_a_message_on_then_no_other_daemo
 
 async def test_file_when_a_dead_writer_left_a_partial_then_cut_back_and_logged(one: Daemon) -> None:
     """RT1-04: a torn last line is removed, and the log says how many bytes were cut from which file."""
-    inbox = Path(one.home.inbox("h"))
+    inbox = Path(one.home.inbox_path("h"))
     inbox.write_bytes(b'{"to":"h"}\n{"to":')
     assert await file(one) == {"ok": True}
     assert [json.loads(line)["to"] for line in inbox.read_bytes().splitlines()] == ["h", "h"]
@@ -369,7 +369,7 @@ async def test_file_when_a_dead_writer_left_a_partial_then_cut_back_and_logged(o
 
 async def test_file_when_the_append_fails_then_the_system_s_own_reason(one: Daemon) -> None:
     """RES-02: the refusal is `the append failed: <os error>`."""
-    Path(one.home.inbox("h")).mkdir()
+    Path(one.home.inbox_path("h")).mkdir()
     said = await file(one)
     assert said == {"error": "the append failed: Is a directory", "code": "file_failed"}
 
@@ -446,7 +446,7 @@ async def test_file_when_a_guest_may_not_append_then_it_forwards_once_and_passes
                 "code": "file_failed",
             }
             assert len(hub.asked) == asked
-    assert not Path(home.inbox("h")).exists()
+    assert not Path(home.inbox_path("h")).exists()
 
 
 async def test_file_when_the_folder_is_on_its_own_disk_then_a_hub_whatever_the_list_of_boxes_says(
@@ -458,7 +458,7 @@ async def test_file_when_the_folder_is_on_its_own_disk_then_a_hub_whatever_the_l
     (comm_home / "inbox-lock-manager").unlink()
     async with daemon(home) as one:
         assert await file(one) == {
-            "error": f"no inbox lock record at {home.lock_manager}: restart this daemon to write it",
+            "error": f"no inbox lock record at {home.lock_manager_file_path}: restart this daemon to write it",
             "code": "file_failed",
         }
 
@@ -476,7 +476,7 @@ async def test_file_when_an_nfs_3_hub_recorded_itself_then_it_serves_other_boxes
     assert record.read_text() == "none@m1\nm1\n"
     async with daemon(home) as one:
         assert await burst(one.path, "comm.file", {**MAIL, "forwarded": True}, host="hub") == {"ok": True}
-    assert len(Path(home.inbox("h")).read_bytes().splitlines()) == 1
+    assert len(Path(home.inbox_path("h")).read_bytes().splitlines()) == 1
 
 
 @pytest.mark.parametrize(("at", "heard"), [(2.9, True), (3.1, False)])
@@ -535,7 +535,7 @@ async def test_agent_send_when_it_names_a_handle_then_refused_and_nothing_is_pub
         assert "error" in said
         assert await front.ask("ping", {}) == {"ok": True}
         assert len(front.lines) == 2
-    assert not Path(one.home.inbox("h")).exists()
+    assert not Path(one.home.inbox_path("h")).exists()
 
 
 # -- rows -------------------------------------------------------------------------------------------------------------
@@ -577,7 +577,7 @@ async def test_list_when_asked_then_each_row_with_what_the_registry_says_of_its_
     """LIV-09, WRK-19: `workspace.list` reports each row's work state from the registry entry of its handle."""
     said = {"state": "working", "summary": "at it", "status_at": "2026-01-01T00:00:00Z"}
     agents = {"web": live(**said, host="ATLAS"), "far": live(**said, host="desk")}
-    Path(one.home.registry).write_text(json.dumps({"agents": agents}))
+    Path(one.home.registry_path).write_text(json.dumps({"agents": agents}))
     row = one.rows.add("web", agent_name="stored", agent_handle="web", agent="claude", task="build")
     one.rows.add("b", agent_name="far", phase=TerminalPhase.TERMINAL, activation_error="claude not found")
     answer = await burst(one.path, "workspace.list", {})

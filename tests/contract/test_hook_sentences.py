@@ -72,7 +72,7 @@ def test_inbox_when_it_is_being_written_then_the_hook_says_so_and_does_not_hold_
     monkeypatch.setenv("SOT_INBOX_READ_WAIT_SECS", "0")
     session.share_locks()
     session.mail("peer")
-    with Path(session.home.inbox_lock("h")).open("w") as lock:
+    with Path(session.home.inbox_lock_path("h")).open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         notes = session.ended()
     assert notes == (

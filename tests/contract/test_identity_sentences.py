@@ -219,7 +219,7 @@ def test_join_when_nobody_is_there_then_its_inbox_is_made_and_nobody_else_is_nam
     assert Path(joined.inbox).read_bytes() == b""
     assert joined.format_join_output() == (
         "Joined sot-comm as @alpha-Box-A  (alpha on box-a).",
-        f"  inbox: {session.home.inbox('alpha-Box-A')}",
+        f"  inbox: {session.home.inbox_path('alpha-Box-A')}",
         "Others registered: none",
     )
     session.book({"x": None, "alpha-Box-A": None, "b": None})
@@ -228,7 +228,7 @@ def test_join_when_nobody_is_there_then_its_inbox_is_made_and_nobody_else_is_nam
 
 def test_join_and_leave_when_an_older_version_named_the_self_file_then_none_of_the_two_stays(session: Session) -> None:
     """A second file would name this session once more, under the handle it had then."""
-    raw = Path(session.home.self_folder, "Box-A__nopane.txt")
+    raw = Path(session.home.identity_folder, "Box-A__nopane.txt")
     session.claims("h\nrepo=alpha\nroot={root}\n", raw).book({"h": None})
     assert session.joined().handle == "h"
     assert session.slot.read_text().startswith("h\n")
@@ -272,7 +272,7 @@ def test_leave_when_the_registry_is_unreadable_then_nothing_is_removed(session: 
     assert joining.leave(session.home, session.who_am_i()) == failed
     assert joining.remove_entry(session.home, session.who_am_i(), "x") == failed
     assert session.slot.exists()
-    assert Path(session.home.registry).read_text() == "broken"
+    assert Path(session.home.registry_path).read_text() == "broken"
 
 
 def test_leave_by_name_when_a_row_holds_it_then_it_is_refused(session: Session) -> None:

@@ -40,17 +40,17 @@ def home(comm_home: Path) -> CommHome:
 @pytest.fixture
 def held(home: CommHome) -> Iterator[int]:
     """Hold the inbox lock of @h as another writer would."""
-    descriptor = os.open(home.inbox_lock("h"), os.O_RDWR | os.O_CREAT, 0o600)
+    descriptor = os.open(home.inbox_lock_path("h"), os.O_RDWR | os.O_CREAT, 0o600)
     fcntl.flock(descriptor, fcntl.LOCK_EX)
     yield descriptor
     os.close(descriptor)
 
 
 def put(home: CommHome, data: bytes, said: str | None = None) -> None:
-    with open(home.inbox("h"), "wb") as file:
+    with open(home.inbox_path("h"), "wb") as file:
         file.write(data)
     if said is not None:
-        with open(home.cursor("h"), "w") as file:
+        with open(home.cursor_path("h"), "w") as file:
             file.write(said)
 
 
@@ -88,13 +88,13 @@ def test_cursor_when_a_legacy_timestamp_then_lines_before_the_first_later_one(ho
     assert isinstance(batch, UnreadMessageBatch)
     assert batch.lines == []
     inbox.write_cursor(home, "h", batch)
-    assert content(home.cursor("h")) == b"2026-01-02T00:00:00Z"
+    assert content(home.cursor_path("h")) == b"2026-01-02T00:00:00Z"
     inbox.append_lines(home, "h", lines[2])
     batch = inbox.read_unread_batch(home, "h")
     assert isinstance(batch, UnreadMessageBatch)
     assert batch.lines == [lines[2][:-1]]
     inbox.write_cursor(home, "h", batch)
-    assert content(home.cursor("h")).decode() == cursor.format_cursor(3, lines[2])
+    assert content(home.cursor_path("h")).decode() == cursor.format_cursor(3, lines[2])
 
 
 def test_cursor_when_written_then_count_crc_and_len_of_the_last_line_without_nul_bytes(home: CommHome) -> None:
@@ -103,7 +103,7 @@ def test_cursor_when_written_then_count_crc_and_len_of_the_last_line_without_nul
     batch = inbox.read_unread_batch(home, "h")
     assert isinstance(batch, UnreadMessageBatch)
     inbox.write_cursor(home, "h", batch)
-    assert content(home.cursor("h")) == b"2 1102457470-23"
+    assert content(home.cursor_path("h")) == b"2 1102457470-23"
 
 
 def test_cursor_when_its_line_no_longer_hashes_so_then_one_line_back_and_said(home: CommHome) -> None:
@@ -191,14 +191,14 @@ def test_filing_when_answered_then_the_line_was_flushed_before(comm_home: Path) 
     home = mail_home(comm_home, disk=UnflushedDisk())
     put(home, LINE)
     assert inbox.append_lines(home, "h", LINE) == AppendFailed("the append failed: Input/output error")
-    assert content(home.inbox("h")) == LINE
+    assert content(home.inbox_path("h")) == LINE
 
 
 def test_filing_when_a_dead_writer_left_a_partial_then_cut_back_first_and_logged(home: CommHome) -> None:
     """RT1-04: before appending, a writer removes and logs any torn line at the end of the inbox."""
     put(home, LINE + b'{"from":"y","to":')
     outcome = inbox.append_lines(home, "h", LINE)
-    assert content(home.inbox("h")) == LINE * 2
+    assert content(home.inbox_path("h")) == LINE * 2
     assert inbox.format_partial_line_note("h", outcome) == (
         "note: cut 17 bytes of an unterminated line a dead writer left in @h's inbox"
     )
@@ -206,25 +206,25 @@ def test_filing_when_a_dead_writer_left_a_partial_then_cut_back_first_and_logged
 
 def test_filing_when_another_machine_wrote_the_record_then_the_hub_says_how_to_go_on(home: CommHome) -> None:
     """RT1-15: the hub never overwrites another machine's record; it logs an error instead."""
-    with open(home.lock_manager, "w") as file:
+    with open(home.lock_manager_file_path, "w") as file:
         file.write("local m9\nm9\n")
     own = mounts.identify_lock_manager(home)
     assert mounts.record_lock_manager(home, named_hub=True).error == (
         f"the inbox lock record names local m9, written by machine m9, a different lock manager from this hub's {own}: "
-        f"stop every daemon on this comm folder, delete {home.lock_manager}, then start the hub"
+        f"stop every daemon on this comm folder, delete {home.lock_manager_file_path}, then start the hub"
     )
-    assert content(home.lock_manager) == b"local m9\nm9\n"
+    assert content(home.lock_manager_file_path) == b"local m9\nm9\n"
 
 
 def test_filing_when_the_hub_has_no_machine_id_then_it_says_what_to_give(home: CommHome) -> None:
     """RT1-16: without a machine id the hub writes no record, files nothing, and explains the fix."""
     nameless = home._replace(procs=Machine("-"))
-    os.unlink(home.lock_manager)
+    os.unlink(home.lock_manager_file_path)
     assert mounts.record_lock_manager(nameless, named_hub=True).error.endswith(
         "give this machine a machine id (/etc/machine-id on Linux), then restart the daemon"
     )
-    assert not os.path.exists(home.lock_manager)
-    assert isinstance(routes.send(nameless, "a", "r", "h", "x"), routes.SendFailure)
+    assert not os.path.exists(home.lock_manager_file_path)
+    assert isinstance(routes.send_message(nameless, "a", "r", "h", "x"), routes.SendFailure)
 
 
 # -- waiting for the lock
@@ -279,13 +279,13 @@ def test_reader_when_a_writer_holds_the_lock_then_try_again_and_never_a_skip(hom
     del held
     put(home, LINE * 2, "1")
     assert inbox.read_unread_batch(home, "h", wait_s=0) == InboxBusy("the inbox for @h is being written; try again")
-    assert content(home.cursor("h")) == b"1"
+    assert content(home.cursor_path("h")) == b"1"
 
 
 def test_reader_when_the_lock_cannot_be_opened_then_named_and_read_unlocked(home: CommHome) -> None:
     """RDR-08: if the lock is broken rather than busy, the reader reports the fault and reads without it."""
     put(home, LINE)
-    os.mkdir(home.inbox_lock("h"))
+    os.mkdir(home.inbox_lock_path("h"))
     assert inbox.read_unread_batch(home, "h") == UnreadMessageBatch(
         [LINE[:-1]],
         total=1,
@@ -316,10 +316,10 @@ def test_reader_when_flock_itself_fails_then_its_code_and_its_text(comm_home: Pa
 
 def test_reader_when_the_count_fails_then_named_like_a_lock_fault_and_never_0(home: CommHome) -> None:
     """RDR-07: a failed count produces a warning; it is not mistaken for an empty inbox."""
-    os.mkdir(home.inbox("h"))
+    os.mkdir(home.inbox_path("h"))
     failed = inbox.count_unread(home, "h")
     assert isinstance(failed, inbox.InboxReadFailed)
-    assert inbox.format_count_error("h", failed) == (
+    assert inbox.format_unread_count_error("h", failed) == (
         "WARNING: the unread count for @h failed (Is a directory) — run comm-poll.sh to read your mail"
     )
 
@@ -339,15 +339,15 @@ def test_reader_when_its_last_line_was_cut_back_then_one_line_back(home: CommHom
 
 def test_result_when_filed_then_filed_and_the_handle(home: CommHome) -> None:
     """RES-01: success is reported as `filed -> @h`."""
-    assert routes.send(home, "a", "r", "h", "x") == routes.SendSuccess("filed -> @h")
+    assert routes.send_message(home, "a", "r", "h", "x") == routes.SendSuccess("filed -> @h")
 
 
 def test_result_when_no_live_session_holds_it_then_failed_and_nothing_added(home: CommHome, comm_home: Path) -> None:
     """LVC-01, RES-04: a send to a stale handle fails with `no live session holds @h` and leaves the inbox alone."""
     old = format_timestamp(SystemClock().now() - 601)
     (comm_home / "registry.json").write_text(json.dumps({"agents": {"h": {"host": "box", "last_seen": old}}}))
-    assert routes.send(home, "a", "r", "h", "x") == routes.SendFailure("FAILED -> @h: no live session holds @h")
-    assert not os.path.exists(home.inbox("h"))
+    assert routes.send_message(home, "a", "r", "h", "x") == routes.SendFailure("FAILED -> @h: no live session holds @h")
+    assert not os.path.exists(home.inbox_path("h"))
 
 
 def test_result_when_the_lock_was_held_then_the_bound_is_named(
@@ -356,19 +356,19 @@ def test_result_when_the_lock_was_held_then_the_bound_is_named(
     """RES-02: a send that times out on the inbox lock fails and says how long it waited."""
     del held
     monkeypatch.setenv(inbox_lock.WRITE_TIMEOUT_VARIABLE, "0.01")
-    assert routes.send(home, "a", "r", "h", "x") == routes.SendFailure(
+    assert routes.send_message(home, "a", "r", "h", "x") == routes.SendFailure(
         "FAILED -> @h: the inbox lock for @h was held for 0.01s — nothing was appended"
     )
 
 
 def test_result_when_no_handle_then_failed_and_the_text_in_quotes(home: CommHome) -> None:
     """RES-03: an invalid name fails with `not a handle: …`."""
-    assert routes.send(home, "a", "r", "a/b", "x") == routes.SendFailure('FAILED -> @a/b: not a handle: "a/b"')
+    assert routes.send_message(home, "a", "r", "a/b", "x") == routes.SendFailure('FAILED -> @a/b: not a handle: "a/b"')
 
 
 def test_result_when_the_box_does_not_list_it_then_no_daemon_was_found(home: CommHome) -> None:
     """RES-09: a send that needs a daemon and has none fails with `no sotd daemon found`."""
-    assert routes.send(home, "a", "r", "nobody", "x") == routes.SendFailure(
+    assert routes.send_message(home, "a", "r", "nobody", "x") == routes.SendFailure(
         "FAILED -> @nobody: no sotd daemon found; `sotd topology relay-endpoint` gave no endpoint for this box, "
         "or no sotd is installed"
     )
@@ -376,19 +376,19 @@ def test_result_when_the_box_does_not_list_it_then_no_daemon_was_found(home: Com
 
 def test_result_when_this_box_may_not_append_then_it_does_not_and_tries_no_second_route(home: CommHome) -> None:
     """RT1-11, RES-11: the record's first line decides the route, and there is no queue or fallback."""
-    with open(home.lock_manager, "w") as file:
+    with open(home.lock_manager_file_path, "w") as file:
         file.write("nfs4 server:/export\nm1\n")
     before = sorted(os.listdir(home.path))
-    assert routes.send(home, "a", "r", "h", "x") == routes.SendFailure(
+    assert routes.send_message(home, "a", "r", "h", "x") == routes.SendFailure(
         "FAILED -> @h: this box cannot take the inbox lock itself, and no daemon is reachable to file it"
     )
     assert sorted(os.listdir(home.path)) == before
-    assert os.listdir(home.inboxes) == []
+    assert os.listdir(home.inbox_folder) == []
 
 
 def test_result_when_the_registry_is_unreadable_then_nothing_is_sent(home: CommHome, comm_home: Path) -> None:
     """WRI-16: without a readable registry the sender cannot be verified, so the send fails."""
     (comm_home / "registry.json").write_bytes(b"not json")
-    assert routes.send(home, "me", "r", "h", "x") == routes.SendFailure(
+    assert routes.send_message(home, "me", "r", "h", "x") == routes.SendFailure(
         "FAILED -> @h: the registry could not be read, so identity @me is unverified; nothing was sent"
     )

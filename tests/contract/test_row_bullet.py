@@ -203,7 +203,7 @@ def test_verb_when_the_registry_is_unreadable_then_refused_whatever_the_daemon_s
     removed = "FAILED: the registry could not be read; nothing was removed"
     written = "FAILED: the registry could not be read or updated, so nothing was written"
     assert act(session)[-1] == (removed if act is leave else written)
-    with open(session.home.registry, encoding="utf-8") as file:
+    with open(session.home.registry_path, encoding="utf-8") as file:
         assert file.read() == text
     assert not session.slot.exists()
 

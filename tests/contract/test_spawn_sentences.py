@@ -98,7 +98,7 @@ def despawn(session: Session, target: str) -> TerminalCommandSuccess | TerminalC
 
 
 def probe(session: Session, name: str, line: str = "") -> TerminalCommandSuccess | TerminalCommandFailure:
-    return probing.run_probe(session.home, session.environ, session.who_am_i(), name, line)
+    return probing.run_in_probe_shell(session.home, session.environ, session.who_am_i(), name, line)
 
 
 # -- spawn ------------------------------------------------------------------------------------------------------------
@@ -145,7 +145,7 @@ def test_spawn_when_all_is_well_then_the_row_is_made_waited_for_and_written_down
 
 def held_by_another_box(session: Session) -> None:
     """Let a process that nobody here can prove dead hold the registry lock."""
-    Path(session.home.lock).write_text("far:m2:b2:1:77:88\n")
+    Path(session.home.lock_path).write_text("far:m2:b2:1:77:88\n")
 
 
 def waited(session: Session) -> float:

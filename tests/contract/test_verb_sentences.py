@@ -342,10 +342,10 @@ def test_session_when_ten_minutes_idle_then_sends_to_it_fail_until_it_acts(run: 
 # -- status -----------------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("verb", [verb.value for verb in facts.StatusVerb])
+@pytest.mark.parametrize("verb", [verb.value for verb in facts.StatusSubcommand])
 def test_status_when_not_joined_then_an_event_is_silent_and_a_declaration_fails(run: Verbs, verb: str) -> None:
     """WRK-13, WRK-16, WRK-17: before a join, events are ignored, while declarations exit 1 with `stamp discarded`."""
-    event = facts.StatusVerb(verb) in facts.EVENTS
+    event = facts.StatusSubcommand(verb) in facts.EVENTS
 
     def check(who: str) -> None:
         expected = (0, "", "") if event else (1, "", f"comm-status.sh: no registry row for {who}; stamp discarded\n")
@@ -359,7 +359,7 @@ def test_status_when_not_joined_then_an_event_is_silent_and_a_declaration_fails(
     check("this session")
 
 
-@pytest.mark.parametrize("verb", [verb.value for verb in facts.StatusVerb])
+@pytest.mark.parametrize("verb", [verb.value for verb in facts.StatusSubcommand])
 def test_status_when_joined_then_facts_and_both_stamps_are_written_silently(run: Verbs, verb: str) -> None:
     """WRK-03, WRK-05, WRK-15: a status merges its facts into the entry and refreshes `status_at` and `last_seen`."""
     run.book({"h": run.entry(age=500, extra=[1]), "peer": run.entry(age=500)})
@@ -367,7 +367,7 @@ def test_status_when_joined_then_facts_and_both_stamps_are_written_silently(run:
     assert run("status", verb, "x") == (0, "", "")
     entry = run.agents()["h"]
     assert entry["status_at"] == entry["last_seen"] > run.entry(age=50)["last_seen"]
-    assert (entry["state"], entry["summary"]) == facts.derive_state(entry)
+    assert (entry["state"], entry["summary"]) == facts.derive_work_state(entry)
     assert entry["extra"] == [1]
     assert run.agents()["peer"] == others
 
@@ -379,10 +379,10 @@ def test_status_when_a_row_binds_the_handle_meanwhile_then_the_look_under_the_lo
     run.book({"h": run.entry(workspace_id="ws-1")})
     before = run.agents()
     run.captured.readouterr()
-    assert status._write_status(CommHome(str(run.comm)), "h", "", facts.StatusVerb.WORKING, "x") == 1
+    assert status._write_status(CommHome(str(run.comm)), "h", "", facts.StatusSubcommand.WORKING, "x") == 1
     assert run.captured.readouterr().err == "comm-status.sh: @h belongs to row ws-1; stamp discarded\n"
     assert run.agents() == before
-    assert status._write_status(CommHome(str(run.comm)), "h", "ws-1", facts.StatusVerb.WORKING, "x") == 0
+    assert status._write_status(CommHome(str(run.comm)), "h", "ws-1", facts.StatusSubcommand.WORKING, "x") == 0
 
 
 def test_status_when_a_question_bears_its_calls_id_then_the_heartbeat_after_the_answer_finds_it(
@@ -417,7 +417,7 @@ def test_status_when_a_dialog_shows_then_the_row_is_blocked_until_it_is_gone(run
     assert run.agents()["h"]["state"] == "working"
 
 
-@pytest.mark.parametrize("verb", [verb.value for verb in facts.StatusVerb])
+@pytest.mark.parametrize("verb", [verb.value for verb in facts.StatusSubcommand])
 def test_status_when_a_row_is_named_from_elsewhere_then_nothing_is_stamped(
     run: Verbs, monkeypatch: pytest.MonkeyPatch, verb: str
 ) -> None:
@@ -425,7 +425,7 @@ def test_status_when_a_row_is_named_from_elsewhere_then_nothing_is_stamped(
     monkeypatch.setenv("SOT_COMM_ROW_HANDLE", "peer")
     before = run.agents()
     code, out, err = run("status", verb, "x")
-    assert (code, out) == (1 if facts.StatusVerb(verb) in facts.ROW_EVENTS else 2, "")
+    assert (code, out) == (1 if facts.StatusSubcommand(verb) in facts.ROW_EVENTS else 2, "")
     assert err.startswith("comm-status.sh: SOT_COMM_ROW_HANDLE ")
     assert run.agents() == before
 

@@ -67,7 +67,7 @@ def live() -> dict[str, object]:
 
 
 def send(home: CommHome, to: str = "h", msg: str = "hi", *, broadcast: bool = False) -> SendSuccess | SendFailure:
-    return routes.send(home, "me", "repo", to, msg, broadcast=broadcast)
+    return routes.send_message(home, "me", "repo", to, msg, broadcast=broadcast)
 
 
 def told(peer: ScriptedDaemon, home: CommHome, answer: object) -> str:
@@ -88,7 +88,7 @@ def test_send_when_the_folder_does_not_list_the_handle_then_one_request_to_the_h
     assert send(home) == SendSuccess("filed -> @h", by_daemon=True)
     assert hub.asked == [("comm.file", {"from": "me", "to": "h", "text": "hi", "broadcast": False})]
     assert not own.asked
-    assert not list(Path(home.inboxes).iterdir())
+    assert not list(Path(home.inbox_folder).iterdir())
 
 
 def test_send_when_the_folder_lists_the_handle_and_may_append_then_no_daemon_is_asked(
@@ -97,7 +97,7 @@ def test_send_when_the_folder_lists_the_handle_and_may_append_then_no_daemon_is_
     """DEL-11: the route depends on whether the receiver is in the local registry."""
     home = home_with(comm_home, h=live())
     assert send(home) == SendSuccess("filed -> @h")
-    assert Path(home.inbox("h")).exists()
+    assert Path(home.inbox_path("h")).exists()
     assert not hub.asked + own.asked
 
 
@@ -109,7 +109,7 @@ def test_send_when_the_lock_manager_is_another_then_the_own_daemon_is_handed_the
     assert send(home, broadcast=True) == SendSuccess("filed -> @h", by_daemon=True)
     assert own.asked == [("comm.file", {"from": "me", "to": "h", "text": "hi", "broadcast": True})]
     assert not hub.asked
-    assert not Path(home.inbox("h")).exists()
+    assert not Path(home.inbox_path("h")).exists()
 
 
 def test_send_when_the_lock_manager_is_another_and_no_own_daemon_runs_then_the_hub(
@@ -130,7 +130,7 @@ def test_send_when_the_own_daemon_does_not_file_then_no_second_route_is_tried(
     why = "unknown op: comm.file" if answer else f"the daemon did not answer at {own.endpoint}"
     assert told(own, home, answer) == f"FAILED -> @h: {why}"
     assert not hub.asked
-    assert not Path(home.inbox("h")).exists()
+    assert not Path(home.inbox_path("h")).exists()
 
 
 def test_send_when_the_receiver_is_not_live_then_no_daemon_is_asked_either(

@@ -31,9 +31,10 @@ input()
 """
 TYPE_ONE = """
 import os, sys
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.wire.local_engine import LocalEngineClient
-LocalEngineClient(current_home(), os.environ).send_request("pty.input", workspace_id=sys.argv[1], data_b64="MQ==")
+client = LocalEngineClient(get_current_comm_home(), os.environ)
+client.send_request("pty.input", workspace_id=sys.argv[1], data_b64="MQ==")
 """
 AS_NOBODY = """
 import os, socket, sys
@@ -155,7 +156,7 @@ def test_hook_when_no_engine_runs_then_it_ends_without_a_word(claude):
 @pytest.mark.parametrize(("held", "sent"), [(fcntl.LOCK_UN, b""), (fcntl.LOCK_SH, b""), (fcntl.LOCK_EX, b"{")])
 def test_false_engine_when_it_does_not_hold_the_lock_then_it_gets_no_byte(machine, claude, held, sent):
     door_of(machine).parent.mkdir(parents=True)
-    with listening(door_of(machine)) as false, open(paths.daemon_lock(os.environ), "wb") as lock:
+    with listening(door_of(machine)) as false, open(paths.daemon_lock_path(os.environ), "wb") as lock:
         fcntl.flock(lock, held)
         hook = claude.ask()
         until(lambda: is_called(false))

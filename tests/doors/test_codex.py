@@ -10,7 +10,7 @@ import pytest
 from sot_tui.agents.doors import own_server
 from sot_tui.base import processes
 from sot_tui.base.program import NO_PROGRAMS_VARIABLE
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.session import codex_thread
 from sot_tui.wire import client
 from tests.doors.scripted import written
@@ -39,7 +39,7 @@ def test_own_server_when_it_comes_up_then_it_ends_with_its_terminal_else_none_is
     monkeypatch.setenv("SERVES", serves)
     program, path = machine.write("codex", f"#!{sys.executable}{CODEX}"), f"{machine.folder}/door.sock"
     program.chmod(0o700)
-    command = [*own_server.private_server_command_prefix("codex", path), program, "resume"]
+    command = [*own_server.build_private_server_argv_prefix("codex", path), program, "resume"]
     with subprocess.Popen(command, cwd=machine.home, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as one:
         said = one.stdout.readline()
         one.kill()
@@ -79,7 +79,9 @@ def test_verb_when_the_rules_let_it_out_of_the_sandbox_then_it_starts_no_ssh(mac
     monkeypatch.setenv("PATH", f"{machine.home}/.local/bin")
     monkeypatch.setenv("CODEX_THREAD_ID", str(uuid4()))
     monkeypatch.setenv(NO_PROGRAMS_VARIABLE, "")
-    home = current_home()
-    codex_thread.prepare_verb_environment(home, os.environ, verb)
-    client.send_request(home.clock, "ssh:hub.invalid", client.client_identity({}, "box", "", home.path), "ping", {}, 60)
+    home = get_current_comm_home()
+    codex_thread.prepare_subcommand_environment(home, os.environ, verb)
+    client.send_request(
+        home.clock, "ssh:hub.invalid", client.build_client_identity({}, "box", "", home.path), "ping", {}, 60
+    )
     assert (machine.home / "started").exists() is starts

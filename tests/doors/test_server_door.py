@@ -18,8 +18,8 @@ def test_request_is_listed_once_and_removed_when_it_is_settled(comm_home):
         server_forms.form_from_codex_request(server_forms.COMMAND, {"command": "ls"}),
     )
     found = [(object(), CodexRequest(1, "thread", "turn", "item", 1.0, form, "thread", ""))]
-    door.update(found)
-    door.update(found)
+    door.sync_with_open_requests(found)
+    door.sync_with_open_requests(found)
     assert [request.title for request in core.fleet.requests.values()] == ["approve: ls"]
-    door.update([])
+    door.sync_with_open_requests([])
     assert not core.fleet.requests

@@ -40,7 +40,9 @@ def test_lock_when_its_holder_was_killed_then_one_key_recovers_it(
     terminal.shows(f"pid {pid} is gone")
     terminal.shows("No data is touched.")
     terminal.press("C-r")
-    terminal.until(lambda: terminal.says(f"cleared registry lock {home.lock}, held by"), "the outcome, in one line")
+    terminal.until(
+        lambda: terminal.says(f"cleared registry lock {home.lock_path}, held by"), "the outcome, in one line"
+    )
     wrote = subprocess.run(
         [sys.executable, "-m", "sot_tui", "join", "--name", "bob"], capture_output=True, text=True, check=False
     )
@@ -61,7 +63,7 @@ def test_dialog_when_a_heartbeat_wins_the_race_then_says_that_another_writer_cle
     terminal.until(lambda: terminal.says("Clear the dead lock on the address book?"), "the dialog")
     terminal.until(
         lambda: isinstance(
-            registry.update_last_seen(home, "anna", registry.RegistryTimeout.HEARTBEAT), registry.RegistryWritten
+            registry.update_last_seen(home, "anna", registry.RegistryLockTimeout.HEARTBEAT), registry.RegistryWritten
         ),
         "a heartbeat",
     )

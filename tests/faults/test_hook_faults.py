@@ -48,7 +48,7 @@ def prepare(session: JoinedSession) -> None:
         path.unlink()
     for path in Path(session.home.path).glob(".registry.lock*"):
         path.unlink()
-    Path(session.home.registry + ".tmp").unlink(missing_ok=True)
+    Path(session.home.registry_path + ".tmp").unlink(missing_ok=True)
     session.facts(floor="user", note="n", dialog="d")
     session.mail("peer")
     scratch.write(session.home, "askq-t.marker")
@@ -59,7 +59,7 @@ def acts(session: JoinedSession) -> dict[str, Act]:
     turn = turn_end.TurnEndEvent(KEY, held_before=False, transcript=str(session.transcript), last_message="")
 
     def stop(home: CommHome) -> object:
-        outcome = turn_end.check_turn_end(home, here, turn)
+        outcome = turn_end.decide_turn_end(home, here, turn)
         if isinstance(outcome, turn_end.TurnExtended):
             turn_end.commit_turn_extension(home, outcome)
         return outcome
@@ -67,7 +67,7 @@ def acts(session: JoinedSession) -> dict[str, Act]:
     asked = session.event(tool_use_id="t", tool_input={"questions": [{"question": "q?"}]})
     return {
         "stop": stop,
-        "prompt": lambda home: hook_events.begin_turn(home, here, "go", KEY),
+        "prompt": lambda home: hook_events.record_turn_start(home, here, "go", KEY),
         "ask": lambda home: hook_events.record_question(home, here, asked),
         "answer": lambda home: hook_events.record_answer(home, here, asked),
         "dialog": lambda home: hook_events.record_permission_dialog(home, here, asked, ""),
@@ -87,7 +87,7 @@ def check_whole(session: JoinedSession) -> dict[str, Any]:
     agents = session.agents()
     assert set(agents) == {"h", "peer"}
     assert agents["peer"] == session.entry()
-    assert len(Path(session.home.inbox("h")).read_text().splitlines()) == 1
+    assert len(Path(session.home.inbox_path("h")).read_text().splitlines()) == 1
     found: dict[str, Any] = agents["h"]
     return found
 
@@ -98,7 +98,7 @@ def test_hook_when_any_step_on_the_disk_fails_then_the_turn_goes_on(
     session: JoinedSession, name: str, error: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("SOT_LOCK_WAIT_SECS", "0")
-    monkeypatch.setattr(registry_lock.RegistryTimeout.TOUCH, "_value_", 0.0)
+    monkeypatch.setattr(registry_lock.RegistryLockTimeout.TOUCH, "_value_", 0.0)
     prepare(session)
     act = acts(session)[name]
     for at in range(1, len(steps_of(lambda disk: on(session, disk, act))) + 1):

@@ -258,7 +258,7 @@ def test_record_when_any_step_fails_or_dies_then_whole_or_as_before_and_the_next
         if before is not None:
             (folder / "inbox-lock-manager").write_text(before)
 
-    def start(folder: Path, disk: Disk) -> mounts.LockManagerCheck:
+    def start(folder: Path, disk: Disk) -> mounts.LockManagerCheckResult:
         return mounts.record_lock_manager(mail_home_here(folder, disk), named_hub=True)
 
     lay(tmp_path / "count")
@@ -276,7 +276,7 @@ def test_record_when_any_step_fails_or_dies_then_whole_or_as_before_and_the_next
         path = folder / "inbox-lock-manager"
         found = path.read_text() if path.exists() else None
         assert found in (before, f"{own}\nm1\n", "none@m1\nm1\n"), step
-        assert start(folder, MountedDisk()) == mounts.LockManagerCheck(own, ""), step
+        assert start(folder, MountedDisk()) == mounts.LockManagerCheckResult(own, ""), step
         assert path.read_text() == f"{own}\nm1\n", step
         if fault == "fails" and step.name != "unlink":
             assert [name for name in os.listdir(folder) if name.startswith(".inbox")] == [], step

@@ -21,10 +21,10 @@ from sot_tui.comm.home import CommHome
 from sot_tui.comm.registry_lock import (
     HeldRegistryLock,
     LockNotAcquired,
-    RegistryTimeout,
-    acquire,
+    RegistryLockTimeout,
+    acquire_registry_lock,
     clear_stale_lock,
-    release,
+    release_registry_lock,
 )
 from tests.faults.disks import Counting, Dying, Failing, dies, steps_of
 from tests.seams import JumpingClock, Machine, MountedDisk, Process
@@ -65,7 +65,7 @@ class Scene:
 
     def write(self, record: ProcessRecord, of: ProcessRecord | None = None) -> None:
         with open(f"{self.lock}.reclaim.{of.id}" if of else self.lock, "w", encoding="ascii") as file:
-            file.write(record.line)
+            file.write(record.lock_file_line)
 
     def holder(self) -> str:
         try:
@@ -74,8 +74,8 @@ class Scene:
         except FileNotFoundError:
             return ""
 
-    def take(self, wait: RegistryTimeout = RegistryTimeout.TOUCH) -> None:
-        outcome = acquire(self.me, wait)
+    def take(self, wait: RegistryLockTimeout = RegistryLockTimeout.TOUCH) -> None:
+        outcome = acquire_registry_lock(self.me, wait)
         self.held = outcome if isinstance(outcome, HeldRegistryLock) else None
 
 
@@ -103,20 +103,20 @@ def left_by_a_thread(scene: Scene) -> None:
 
 def live_holder(scene: Scene) -> None:
     scene.write(scene.record(scene.live))
-    scene.take(RegistryTimeout.HEARTBEAT)
+    scene.take(RegistryLockTimeout.HEARTBEAT)
 
 
 def live_reclaimer(scene: Scene) -> None:
     dead = scene.dead()
     scene.write(dead)
     scene.write(scene.record(scene.live), dead)
-    scene.take(RegistryTimeout.HEARTBEAT)
+    scene.take(RegistryLockTimeout.HEARTBEAT)
 
 
 def released(scene: Scene) -> None:
-    outcome = acquire(scene.me._replace(disk=MountedDisk()), RegistryTimeout.RULED)
+    outcome = acquire_registry_lock(scene.me._replace(disk=MountedDisk()), RegistryLockTimeout.RULED)
     assert isinstance(outcome, HeldRegistryLock)
-    release(scene.me, outcome)
+    release_registry_lock(scene.me, outcome)
 
 
 def cleared(scene: Scene) -> None:
@@ -174,22 +174,22 @@ def test_points_when_counted_then_no_scene_is_empty() -> None:
     assert len(POINTS) > 120
 
 
-def gets_through(home: CommHome, wait: RegistryTimeout = RegistryTimeout.RULED) -> None:
-    outcome = acquire(home, wait)
+def gets_through(home: CommHome, wait: RegistryLockTimeout = RegistryLockTimeout.RULED) -> None:
+    outcome = acquire_registry_lock(home, wait)
     assert isinstance(outcome, HeldRegistryLock), outcome
-    release(home, outcome)
+    release_registry_lock(home, outcome)
 
 
 def check_alive(scene: Scene, guarded: str, mode: str) -> None:
     """Whatever `me` met, it lives: it holds the lock alone, or nobody's lock was touched; then all get through."""
     holder = scene.holder()
     if scene.held is not None:
-        assert holder == scene.held.record.line, mode
+        assert holder == scene.held.record.lock_file_line, mode
         registry_lock._reset_mutex_after_fork()  # the other one is another process, whose turn is its own
-        refusal = acquire(scene.home(), RegistryTimeout.HEARTBEAT)
+        refusal = acquire_registry_lock(scene.home(), RegistryLockTimeout.HEARTBEAT)
         assert isinstance(refusal, LockNotAcquired), mode
         registry_lock._thread_mutex.acquire()
-        release(scene.me._replace(disk=MountedDisk()), scene.held)
+        release_registry_lock(scene.me._replace(disk=MountedDisk()), scene.held)
     assert not registry_lock._thread_mutex.locked(), mode
     if guarded:
         assert holder == guarded, mode
@@ -243,19 +243,20 @@ def test_lock_when_the_process_dies_at_a_step_then_the_next_writer_reclaims(tmp_
         me = scene.record(scene.me)
         scene.machine.end(scene.me.procs.pid())
         if point.scene in GUARDED:
-            assert scene.holder() == scene.record(scene.live).line or point.scene is live_reclaimer
+            assert scene.holder() == scene.record(scene.live).lock_file_line or point.scene is live_reclaimer
             assert scene.holder(), mode
             os.unlink(scene.lock)
-        outcome = acquire(scene.home(), RegistryTimeout.RULED)
+        outcome = acquire_registry_lock(scene.home(), RegistryLockTimeout.RULED)
         if isinstance(outcome, LockNotAcquired):
             # RSD-03: the lock and its marker name the same dead process, so only manual removal helps.
             assert point.scene is left_by_a_thread, mode
-            assert f"names {me.line.strip()}, which its reclaim chain already holds, so no reclaim can pass it" in (
-                outcome.message
+            assert (
+                f"names {me.lock_file_line.strip()}, which its reclaim chain already holds, so no reclaim can pass it"
+                in (outcome.message)
             )
             continue
-        assert scene.holder() == outcome.record.line
-        release(scene.home(), outcome)
+        assert scene.holder() == outcome.record.lock_file_line
+        release_registry_lock(scene.home(), outcome)
         gets_through(scene.home())
 
 
@@ -271,7 +272,7 @@ def test_lock_when_another_process_acts_at_a_step_then_there_is_never_a_second_h
             if len(self.steps) + 1 == point.step:
                 other = scene.home()
                 mine, registry_lock._thread_mutex = registry_lock._thread_mutex, allocate_lock()
-                outcome = acquire(other, RegistryTimeout.HEARTBEAT)
+                outcome = acquire_registry_lock(other, RegistryLockTimeout.HEARTBEAT)
                 if isinstance(outcome, HeldRegistryLock):
                     held.append((other, outcome))
                 registry_lock._thread_mutex = mine
@@ -281,6 +282,6 @@ def test_lock_when_another_process_acts_at_a_step_then_there_is_never_a_second_h
     point.scene(scene)
     assert not (held and scene.held), "two holders"
     if held:
-        assert scene.holder() == held[0][1].record.line
+        assert scene.holder() == held[0][1].record.lock_file_line
     elif scene.held:
-        assert scene.holder() == scene.held.record.line
+        assert scene.holder() == scene.held.record.lock_file_line

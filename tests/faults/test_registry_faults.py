@@ -20,7 +20,7 @@ import pytest
 
 from sot_tui.comm import registry, registry_lock
 from sot_tui.comm.home import CommHome, ensure_comm_home
-from sot_tui.comm.registry import Registry, RegistryTimeout, RegistryWriteFailed, RegistryWritten, update
+from sot_tui.comm.registry import Registry, RegistryLockTimeout, RegistryWriteFailed, RegistryWritten, update_registry
 from tests.faults.disks import Counting, Dying, Failing, Step, dies, steps_of
 from tests.seams import JumpingClock, Machine, MountedDisk
 
@@ -52,16 +52,16 @@ class Scene:
         self.outcome: RegistryWritten | RegistryWriteFailed | None = None
         if made:
             ensure_comm_home(self.other)
-            with open(self.me.registry, "wb") as file:
+            with open(self.me.registry_path, "wb") as file:
                 file.write(OLD)
 
     def replace(self) -> None:
-        self.outcome = update(self.me, writes("new"), RegistryTimeout.TOUCH)
+        self.outcome = update_registry(self.me, writes("new"), RegistryLockTimeout.TOUCH)
 
     def state(self) -> str:
-        found = registry.read(self.other)
+        found = registry.read_registry(self.other)
         assert isinstance(found, Registry), found
-        assert b'"other":{"n": 1e1000}' in self.other.disk.read(self.me.registry)
+        assert b'"other":{"n": 1e1000}' in self.other.disk.read(self.me.registry_path)
         return str((found.entry("a-box") or {})["n"])
 
 
@@ -105,7 +105,7 @@ OPEN_HOME = _count(_open_home, made=False)
 
 @pytest.fixture(autouse=True)
 def _turn() -> Iterator[None]:
-    registry.parse(b'{"agents":{}}')  # nothing is known from an earlier look
+    registry.parse_registry(b'{"agents":{}}')  # nothing is known from an earlier look
     yield
     registry_lock._reset_mutex_after_fork()
 
@@ -121,7 +121,7 @@ def test_steps_when_counted_then_every_step_that_matters_is_among_them() -> None
 def next_writers_get_through(scene: Scene) -> None:
     before = scene.state()
     for home in (scene.me._replace(disk=Quick()), scene.other):
-        written = update(home, writes(before + "+"), RegistryTimeout.RULED)
+        written = update_registry(home, writes(before + "+"), RegistryLockTimeout.RULED)
         assert isinstance(written, RegistryWritten), written
         assert scene.state() == before + "+"
     left = set(os.listdir(scene.me.path)) - {"inbox", "read", "self", "registry.json"}
@@ -161,10 +161,10 @@ def test_replace_when_the_process_dies_at_a_step_then_the_registry_is_the_old_or
         scene.machine.end(scene.me.procs.pid())
         renamed = REPLACE.index(next(label for label in REPLACE if label.endswith("rename"))) + 1
         assert scene.state() == ("new" if step > renamed or (step == renamed and after) else "old")
-        written = update(scene.other, writes("next"), RegistryTimeout.RULED)
+        written = update_registry(scene.other, writes("next"), RegistryLockTimeout.RULED)
         assert isinstance(written, RegistryWritten)
         assert scene.state() == "next"
-        assert not os.path.exists(f"{scene.me.registry}.tmp")
+        assert not os.path.exists(f"{scene.me.registry_path}.tmp")
 
 
 @pytest.mark.parametrize("step", _params(REPLACE))
@@ -177,30 +177,30 @@ def test_replace_when_the_registry_is_unreadable_and_a_step_fails_then_it_stays_
             folder = tmp_path / f"{error}-{number}"
             folder.mkdir()
             scene = Scene(str(folder), Failing(step, error))
-            with open(scene.me.registry, "wb") as file:
+            with open(scene.me.registry_path, "wb") as file:
                 file.write(data)
             scene.replace()
             assert isinstance(scene.outcome, RegistryWriteFailed)
-            assert scene.other.disk.read(scene.me.registry) == data
+            assert scene.other.disk.read(scene.me.registry_path) == data
 
 
 def check_home(home: CommHome, *, older: bool) -> None:
     """The home is made whole by the next call; a registry that was there is the same to the byte."""
     good = home._replace(disk=Quick())
-    if os.path.exists(home.registry):
-        assert good.disk.read(home.registry) in ({OLD} if older else {b'{"protocol_version":1,"agents":{}}\n'})
+    if os.path.exists(home.registry_path):
+        assert good.disk.read(home.registry_path) in ({OLD} if older else {b'{"protocol_version":1,"agents":{}}\n'})
     elif older:
         raise AssertionError("the registry is gone")
     ensure_comm_home(good)
-    assert json.loads(good.disk.read(home.registry))["protocol_version"] == 1
+    assert json.loads(good.disk.read(home.registry_path))["protocol_version"] == 1
     for name in ("", "inbox", "read", "self"):
         assert stat.S_IMODE(os.stat(f"{home.path}/{name}").st_mode) == 0o700
-    assert stat.S_IMODE(os.stat(home.registry).st_mode) == 0o600
+    assert stat.S_IMODE(os.stat(home.registry_path).st_mode) == 0o600
     if older:
-        assert good.disk.read(home.registry) == OLD
+        assert good.disk.read(home.registry_path) == OLD
         assert stat.S_IMODE(os.stat(f"{home.path}/inbox/a.jsonl").st_mode) == 0o600
         assert stat.S_IMODE(os.stat(f"{home.path}/VERSION").st_mode) == 0o644
-    assert isinstance(registry.read(good), Registry)
+    assert isinstance(registry.read_registry(good), Registry)
 
 
 @pytest.mark.parametrize(
@@ -249,9 +249,12 @@ def test_ensure_home_when_two_make_it_at_once_then_one_registry_is_published_and
     """LAY-05: both publish by hard link, so the slower one finds the name taken and changes nothing."""
     disk = Beside(step)
     scene = Scene(str(tmp_path), disk, made=False)
-    disk.act += [lambda: ensure_comm_home(scene.other), lambda: update(scene.other, joins_first, RegistryTimeout.RULED)]
+    disk.act += [
+        lambda: ensure_comm_home(scene.other),
+        lambda: update_registry(scene.other, joins_first, RegistryLockTimeout.RULED),
+    ]
     ensure_comm_home(scene.me)
-    found = registry.read(scene.other)
+    found = registry.read_registry(scene.other)
     assert isinstance(found, Registry)
     assert found.entry("first") == {}
     assert set(os.listdir(scene.me.path)) == {"inbox", "read", "self", "registry.json"}

@@ -92,13 +92,13 @@ PING = wire.DaemonFrame("res", "ping", {"ok": True}, 1)
 
 def control(data: bytes) -> None:
     """The frames are the same however they are cut, each can be said again, and what follows junk is heard."""
-    data += b"\n" + wire.encode(1, "res", "ping", {"ok": True})
+    data += b"\n" + wire.encode_frame(1, "res", "ping", {"ok": True})
     found = read(data)
-    assert found[-1:] == [PING] or any(frame.blob_bytes for frame in found)
+    assert found[-1:] == [PING] or any(frame.blob_size for frame in found)
     assert read(*(data[at : at + 7] for at in range(0, len(data), 7))) == found
     for frame in found:
         if frame.number >= 0:
-            assert wire.decode(wire.encode(frame.number, frame.kind, frame.op, frame.payload)[:-1]) == frame
+            assert wire.decode_frame(wire.encode_frame(frame.number, frame.kind, frame.op, frame.payload)[:-1]) == frame
         judged = admission.parse_hello(frame)
         if isinstance(judged, admission.HandshakeRejection):
             readable(judged.message)
@@ -107,10 +107,10 @@ def control(data: bytes) -> None:
 def notify(data: bytes) -> None:
     """A line is one whole request, which can be said again, or is refused."""
     try:
-        found = requests.decode(data)
+        found = requests.decode_request_frame(data)
     except requests.InvalidFrame:
         return
-    assert requests.decode(requests.encode(found)) == found
+    assert requests.decode_request_frame(requests.encode_request_frame(found)) == found
 
 
 def hooks(data: bytes) -> None:
@@ -120,11 +120,11 @@ def hooks(data: bytes) -> None:
         readable(said.reason)
     try:
         payload = hook.parse_payload(data)
-        event = hook.build_event(CommHome("/nowhere"), payload._replace(transcript_path=""))
+        event = hook.build_event_from_hook_payload(CommHome("/nowhere"), payload._replace(transcript_path=""))
     except (hook.InvalidHookPayload, events.InvalidEvent) as error:
         readable(error.message)
         return
-    notify(requests.encode(requests.NotifyFrame(event, "")))
+    notify(requests.encode_request_frame(requests.NotifyFrame(event, "")))
 
 
 # -- the comm home ----------------------------------------------------------------------------------------------------
@@ -133,11 +133,11 @@ def hooks(data: bytes) -> None:
 def registry(data: bytes) -> None:
     """Registries, one after another, are what a strict reader finds, and stay so when they are written."""
     for text in data.split(b"\xff"):
-        found, wanted = registry_json.parse(text), _strictly(text)
+        found, wanted = registry_json.parse_registry(text), _strictly(text)
         assert (found is None) == (wanted is None)
         if found is not None and wanted is not None:
             assert {**found.document, "agents": dict(found.agents)} == wanted
-            again = registry_json.parse(registry_json.serialize(found))
+            again = registry_json.parse_registry(registry_json.serialize_registry(found))
             assert again is not None
             assert {**again.document, "agents": dict(again.agents)} == wanted
 
@@ -162,17 +162,17 @@ def inbox(data: bytes) -> None:
     for text in data.split(b"\n"):
         shown = frames.format_message_for_poll(text)
         assert shown is None or (shown.endswith(b"\n") and shown.decode("utf-8"))
-        assert shown is not None or not frames.is_mail_for(text, "a")
+        assert shown is not None or not frames.is_message_addressed_to(text, "a")
 
 
 def cursors(data: bytes) -> None:
     """A cursor (the first line) says a number of whole lines of the inbox behind it, and that number can be written."""
     said, _, mail = data.partition(b"\n")
-    place = cursor.read_position(said, mail)
+    place = cursor.compute_read_position(said, mail)
     lines = mail.split(b"\n")[:-1]
     assert 0 <= place.lines <= place.total == len(lines)
     written = cursor.format_cursor(place.lines, lines[place.lines - 1]) if place.lines else "0"
-    assert cursor.read_position(written.encode(), mail) == cursor.ReadPosition(place.lines, place.total)
+    assert cursor.compute_read_position(written.encode(), mail) == cursor.ReadPosition(place.lines, place.total)
     assert mail[: cursor.find_line_start(mail, place.lines, place.total)] == b"".join(
         [text + b"\n" for text in lines[: place.lines]]
     )
@@ -199,7 +199,7 @@ def settings(data: bytes) -> None:
 
 def hosts(data: bytes) -> None:
     """The file lists boxes of which each can be told its ways, or says in one sentence why it lists none."""
-    found = topology.read({"XDG_CONFIG_HOME": "/nowhere"}, Held(data))
+    found = topology.read_topology({"XDG_CONFIG_HOME": "/nowhere"}, Held(data))
     assert found is not None
     if isinstance(found, topology.NoRoute):
         readable(found.reason)

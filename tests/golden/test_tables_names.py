@@ -15,7 +15,7 @@ from tests.golden.tables import rows
 
 @pytest.mark.parametrize("row", rows("host-piece"), ids=lambda row: repr(row["host"]))
 def test_host_piece_when_made_then_as_observed(row: dict[str, Any]) -> None:
-    assert names.host_suffix(row["host"]) == row["piece"]
+    assert names.build_handle_host_suffix(row["host"]) == row["piece"]
 
 
 @pytest.mark.parametrize("row", rows("name-reduction"), ids=lambda row: f"{row['name'][:30]!r}-{row['max']}")
@@ -32,8 +32,8 @@ def test_status_verbs_when_said_on_every_combination_of_facts_then_as_observed()
     now = Timestamp("2026-01-02T03:04:05Z")
     wrong = []
     for number, row in enumerate(rows("status"), 1):
-        after = facts.apply_status(
-            row["before"], facts.StatusVerb(row["verb"]), row.get("text"), row.get("origin", ""), now
+        after = facts.apply_status_to_registry_entry(
+            row["before"], facts.StatusSubcommand(row["verb"]), row.get("text"), row.get("origin", ""), now
         )
         got = ({name: after[name] for name in facts.FACTS if name in after}, after["state"], after["summary"])
         if got != (row["after"], row["state"], row["summary"]):

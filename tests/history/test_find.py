@@ -15,7 +15,7 @@ import pytest
 from bench.shared import transcripts
 from bench.shared.transcripts import write
 from sot_tui.agents.transcripts.events import SEARCHABLE_KINDS
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.history import index
 from sot_tui.history.files import FORMATS, MAX_LINE_BYTES, TranscriptArchive
 from tests.machine import until
@@ -172,7 +172,7 @@ def test_index_when_old_busy_or_broken_then_the_search_is_still_right(home, run)
 
 def test_index_when_much_had_to_be_read_then_it_is_made_behind_the_search(home, run):
     write(home, "claude", "/p", "x")
-    archive = TranscriptArchive(current_home(), os.environ)
+    archive = TranscriptArchive(get_current_comm_home(), os.environ)
     run("find", "idea")
     assert not any((home.parent / "state").iterdir())
     index.update_index_in_background(archive, index.UPDATE_THRESHOLD_BYTES + 1)
@@ -191,7 +191,7 @@ def test_index_when_a_long_search_ends_at_its_limit_then_it_is_made_too(home, ru
     run("find", "idea", "--limit", "1")
 
     def known():
-        with closing(index.SearchIndexReader(TranscriptArchive(current_home(), os.environ), ())) as reader:
+        with closing(index.SearchIndexReader(TranscriptArchive(get_current_comm_home(), os.environ), ())) as reader:
             return reader.row_ids
 
     until(known)

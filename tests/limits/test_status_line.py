@@ -10,7 +10,7 @@ import pytest
 from sot_tui.agents import claude
 from sot_tui.agents.sessions import claude_files
 from sot_tui.agents.transcripts.summaries import codex_log, follower
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.hooks import status_line
 from tests.doors.conftest import claude as session, machine
 
@@ -73,7 +73,9 @@ def test_uninstall_when_the_line_was_added_to_then_it_stays():
 
 def test_row_when_several_files_have_a_line_then_the_nearest_runs_and_in_doubt_ours_stays_away(machine):
     def arguments(table=claude.TABLE, below=""):
-        return status_line.status_line_arguments(current_home(), table, os.environ, f"{machine.project}{below}")
+        return status_line.build_status_line_arguments(
+            get_current_comm_home(), table, os.environ, f"{machine.project}{below}"
+        )
 
     for name in (".claude/settings.json", "../Api/.claude/settings.json", "../Api/.claude/settings.local.json"):
         machine.write(name, status_line.with_status_line({"statusLine": {**OWN, "command": name}}, os.environ))

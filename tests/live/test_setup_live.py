@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 from sot_tui.agents import catalog
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.hooks import row_setup
 from tests.e2e.box import COMMAND
 from tests.live.stand_in import Call
@@ -78,8 +78,8 @@ def test_claude_when_hooks_are_installed_too_then_each_runs_once(machine, set_up
     (machine.home / ".claude").mkdir(exist_ok=True)
     if words:
         machine.run(*words)
-    row_setup.write_launch_files(current_home(), catalog.DEFAULT, os.environ)
-    ours = row_setup.launch_arguments(current_home(), catalog.DEFAULT, os.environ, str(machine.project))
+    row_setup.write_launch_files(get_current_comm_home(), catalog.DEFAULT, os.environ)
+    ours = row_setup.build_launch_arguments(get_current_comm_home(), catalog.DEFAULT, os.environ, str(machine.project))
     command = ["claude", *ours, "-p", "hello", "--output-format=stream-json", "--verbose", "--include-hook-events"]
     out = subprocess.run(command, cwd=machine.project, input="", capture_output=True, text=True, check=True).stdout
     lines = [json.loads(line) for line in out.splitlines()]

@@ -13,7 +13,7 @@ from sot_tui.engine.prompts import keyboard
 from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
 from sot_tui.engine.rows.row import FINAL_PHASES, NewTerminalSpec, TerminalRequestRefused
 from sot_tui.wake import dialog, input_box
-from sot_tui.wake.prompt import screen_lines
+from sot_tui.wake.prompt import read_screen_lines
 from tests.live.received import prompts_received
 from tests.live.stand_in import BADLY, REPLY, SLOWLY
 from tests.machine import until
@@ -51,9 +51,9 @@ class Typed:
                     assert self.rows.find(self.row).phase not in FINAL_PHASES, "the agent has ended"
                     await asyncio.sleep(0.2)
         except TimeoutError:
-            seen = await self.rows.screen(self.row)
+            seen = await self.rows.read_screen(self.row)
             pytest.fail(
-                seen.sentence if isinstance(seen, TerminalRequestRefused) else "\n".join(screen_lines(seen.screen))
+                seen.sentence if isinstance(seen, TerminalRequestRefused) else "\n".join(read_screen_lines(seen.screen))
             )
         return found
 
@@ -62,7 +62,7 @@ class Typed:
 
         async def attempt():
             if await keyboard.check_ready_for_prompt(self.rows, self.row, self.agent) == input_box.DIALOG:
-                seen = await self.rows.screen(self.row)
+                seen = await self.rows.read_screen(self.row)
                 if dialog.detect_dialog(seen.screen):
                     await self.rows.type_if_unchanged(self.row, b"\r", seen)
                 return None

@@ -31,10 +31,10 @@ async def test_client_when_no_daemon_runs_there_then_starts_one_and_uses_its_ter
         await eventually(lambda: client.fleet.rows.get(made.row) and client.fleet.rows[made.row].phase == "ready")
         viewers = [await client.open_viewer(made.row) for _ in range(12)]  # more than sshd's MaxSessions
         for letter in "every key arrives in order, with more screens than are ever unacknowledged":
-            assert not await viewers[0].keys([KeyPress("space" if letter == " " else letter)])
+            assert not await viewers[0].send_keys([KeyPress("space" if letter == " " else letter)])
         for viewer in viewers:
             await wait_for_text(viewer, "every key arrives in order")
-        assert (await viewers[0].history(0, 10)).total == 0
+        assert (await viewers[0].read_scrollback(0, 10)).total == 0
         assert (await client.run_command(EndRow(made.row, remove=False))).good
         await eventually(lambda: all(viewer.close_reason for viewer in viewers))
         ended = await client.open_viewer(made.row)
@@ -47,7 +47,7 @@ async def test_client_when_the_link_is_cut_then_keeps_the_agents_refuses_command
     row = atlas.row("cat")
     async with atlas.client() as client:
         states = []
-        client.listen(lambda: states.append(client.status.state))
+        client.subscribe_to_changes(lambda: states.append(client.status.state))
         viewer = await client.open_viewer(row)
         atlas.cut()
         await eventually(lambda: "No route to host" in client.status.reason)

@@ -11,7 +11,7 @@ import pytest
 from sot_tui.engine.client import AnswerNeed, SetAway
 from sot_tui.engine.machines import client as client_module
 from sot_tui.engine.ops import command_receipts
-from sot_tui.engine.ops.command_receipts import CommandFate, CommandReceipts
+from sot_tui.engine.ops.command_receipts import CommandReceipts, CommandRunStatus
 from tests.machine import DEADLINE_SECS, until
 from tests.machines.test_client import eventually
 from tests.second_machine import BIN
@@ -101,6 +101,6 @@ async def test_receipt_when_it_may_have_been_forgotten_then_the_fate_is_unknown(
     monkeypatch.setattr(command_receipts, "RECEIPTS_LIMIT", 2)
     receipts = CommandReceipts()
     for at, name in enumerate("abc", 10):
-        receipts.claim(name, at)
-    assert (await receipts.look_up_or_cancel("a", sent_at=9, now=20)).fate is CommandFate.UNKNOWN
-    assert (await receipts.look_up_or_cancel("d", sent_at=19, now=20)).fate is CommandFate.NOT_RUN
+        receipts.reserve_command_id(name, at)
+    assert (await receipts.look_up_or_cancel("a", sent_at=9, now=20)).fate is CommandRunStatus.UNKNOWN
+    assert (await receipts.look_up_or_cancel("d", sent_at=19, now=20)).fate is CommandRunStatus.NOT_RUN

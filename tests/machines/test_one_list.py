@@ -6,7 +6,7 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.screens.list.columns import ListEntryHeading
 from sot_tui.screens.machines.connections import MachineConnections
 from sot_tui.screens.terminal_tab import build_tab_content
@@ -22,11 +22,11 @@ async def dashboard(comm_home, *, only="", **local_agents):
     async with joined(comm_home, (120, 30)) as opened:
         state = opened.app.window_state
         state.connections = MachineConnections(
-            state, current_home(), os.environ, opened.app.post_fleet_changed, why_not_user=lambda *_: ""
+            state, get_current_comm_home(), os.environ, opened.app.post_fleet_changed, why_not_user=lambda *_: ""
         )
         if only:
-            state.connections.show_only(only)
-        following = asyncio.create_task(state.connections.follow_machine_list(opened.app.shown))
+            state.connections.show_only_one_machine(only)
+        following = asyncio.create_task(state.connections.keep_in_sync_with_machine_list(opened.app.shown))
         opened.app.shown.set()
         try:
             yield opened
@@ -74,7 +74,7 @@ async def test_remote_terminal_is_live_and_is_typed_into_again_after_an_outage(c
         await opened.pilot.press("enter", *"ping", "enter")
         await opened.until(lambda: opened.screen_text().count("ping") == 2, "the echo")
         atlas.cut()
-        await opened.until(lambda: not opened.nav.keys_go_to_agent, "typing stops")
+        await opened.until(lambda: not opened.nav.is_typing_into_agent_terminal, "typing stops")
         atlas.mend()
         await opened.until(lambda: opened.nav.pane.view.is_live and "offline" not in opened.says("#top"), "it is back")
         opened.nav.terminal.enter_terminal()
@@ -134,18 +134,18 @@ async def test_machine_is_added_and_removed_in_the_dashboard(comm_home, other_ma
         await opened.until(lambda: "Add a machine" in opened.screen_text(), "the field")
         await opened.pilot.press(*"atlas", "enter")
         await opened.until(lambda: "connected · 1 agent" in opened.screen_text(), "it is added")
-        await opened.until(lambda: not opened.app.screen.refusal_reason("remove"))
+        await opened.until(lambda: not opened.app.screen.explain_why_action_unavailable("remove"))
         await opened.pilot.press("x")
         await opened.until(lambda: "Remove atlas?" in opened.screen_text(), "the question")
         await opened.pilot.press("right", "enter")
         await opened.until(lambda: "@atlas/api" not in opened.lines.keys, "its agents are gone")
-        assert not stored.list_machines(current_home(), os.environ)
+        assert not stored.list_machines(get_current_comm_home(), os.environ)
 
 
 async def test_window_on_one_machine_lists_no_local_agent_and_acts_there(comm_home, atlas):
     async with dashboard(comm_home, only="atlas", shop={"state": "blocked"}) as opened:
         await opened.until(lambda: not opened.lines.keys and "Nobody needs you" in opened.says("#top"))
-        assert opened.nav.selection.machine.machine == "atlas"
+        assert opened.nav.selection.machine_state.machine == "atlas"
         await ask_on(atlas, "which branch?")
         await opened.until(lambda: opened.lines.keys == ("@atlas/api",))
 
@@ -158,7 +158,7 @@ async def test_key_from_another_machine_never_resolves_to_a_third_one(comm_home,
         borg = opened.app.window_state.machines["borg"]
         assert borg.find_entry("@atlas/api") is None
         assert borg.find_entry("api") is None
-        assert borg.qualify_key("@atlas/api") == "@borg/@atlas/api"
+        assert borg.prefix_key_with_machine("@atlas/api") == "@borg/@atlas/api"
 
 
 @pytest.mark.parametrize(("cells", "shown"), [(14, "shop/li…@atlas"), (18, "shop/limits@atlas "), (7, "shop/l…")])

@@ -9,7 +9,7 @@ import pytest
 
 from bench.shared.transcripts import write
 from sot_tui.base.user_input import RemoteEnvironment
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.client import CreateSubstituteFolder, FolderSuggestions, ReadConversationPage
 from sot_tui.screens.dialogs import set_up
 from sot_tui.screens.dialogs.spawn_form import StartAgentForm
@@ -51,7 +51,7 @@ async def test_conversation_of_a_remote_agent_is_shown_and_followed(comm_home, a
     async with dashboard(comm_home) as opened:
         remote = await connected(opened)
         await opened.until(lambda: any(session.transcript for session in remote.fleet.sessions.values()), "its log")
-        opened.nav.select(remote.qualify_key(next(iter(remote.fleet.sessions))))
+        opened.nav.select(remote.prefix_key_with_machine(next(iter(remote.fleet.sessions))))
         await sees(opened, "reply 199.")
         assert opened.nav.pane.conversation._remote, "both machines share this disk, so the path would open here too"
         claude.becomes("busy")
@@ -79,8 +79,8 @@ async def test_history_of_another_machine_is_searched_previewed_and_resumed_ther
         await sees(opened, "Conversations on this machine  1 found")
         await opened.pilot.press("at")
         await sees(opened, "Conversations on atlas  1 found")
-        await opened.until(lambda: "an ox there" in opened.app.screen.preview.text, "the preview")
-        assert opened.app.screen.preview._remote
+        await opened.until(lambda: "an ox there" in opened.app.screen.preview_pane.text, "the preview")
+        assert opened.app.screen.preview_pane._remote
         assert "~/api" in opened.screen_text()
         assert "ox here" not in opened.screen_text()
         await opened.pilot.press("enter", "W")
@@ -89,7 +89,7 @@ async def test_history_of_another_machine_is_searched_previewed_and_resumed_ther
         await opened.until(lambda: starts() and opened.app.screen is opened.nav, "it is resumed")
         assert starts()[0].startswith(f"{atlas.project} ")
         assert "--resume one" in starts()[0]
-        assert opened.nav.selection.line.machine == "atlas"
+        assert opened.nav.selection.entry.machine == "atlas"
 
         atlas.cut()
         await sees(opened, "atlas offline")
@@ -114,7 +114,7 @@ async def test_start_form_completes_and_starts_on_the_chosen_machine_and_keeps_t
         await opened.pilot.press("ctrl+s")
         await opened.until(lambda: starts() and opened.app.screen is opened.nav, "it has started")
         assert starts()[0].startswith(f"{atlas.project} ")
-        await opened.until(lambda: opened.nav.selection.line.machine == "atlas", "it is selected")
+        await opened.until(lambda: opened.nav.selection.entry.machine == "atlas", "it is selected")
         assert not opened.fleet.rows
         await opened.pilot.press("n")
         await sees(opened, "○ this machine   ● atlas")
@@ -138,7 +138,7 @@ async def test_hooks_and_pushes_are_set_up_on_the_selected_agents_machine_only(c
     with ntfy.serving() as server:
         monkeypatch.setattr(set_up, "SERVER", server.url)
         async with dashboard(comm_home) as opened:
-            opened.app.window_state.home = current_home()
+            opened.app.window_state.home = get_current_comm_home()
             await opened.until(lambda: "@atlas/api" in opened.lines.keys and "offline" not in opened.says("#top"))
             opened.nav.select("@atlas/api")
             await opened.pilot.press("H")

@@ -17,11 +17,11 @@ WELCOME = {"app_version": "9.0", "remote_protocol": 1, "host": "atlas", "session
 
 
 def response(number, **payload):
-    return wire.encode(number, "res", "any", payload)
+    return wire.encode_frame(number, "res", "any", payload)
 
 
 def delta(now=1000.0, **changes):
-    return wire.encode(0, "evt", "tui.delta", {"json": json.dumps(changes), "now": now})
+    return wire.encode_frame(0, "evt", "tui.delta", {"json": json.dumps(changes), "now": now})
 
 
 def play(atlas, *frames):
@@ -63,7 +63,7 @@ async def test_state_when_it_holds_escapes_commands_and_new_fields_then_only_har
         "tmux_socket": "/t",
         "new": 1,
     }
-    request = wire.encode(7, "req", "comm.file", {"to": "me", "text": "run this"})
+    request = wire.encode_frame(7, "req", "comm.file", {"to": "me", "text": "run this"})
     changes = delta(sessions={"put": {"k": {**session, "finished": 1e300}}}, field_of_next_year=[1])
     play(atlas, *GREETING, request, changes)
     async with atlas.client() as client:
@@ -82,9 +82,9 @@ async def test_state_when_it_holds_escapes_commands_and_new_fields_then_only_har
         pytest.param(b"not json\n", id="no-frame"),
         pytest.param(delta(agents={"put": {"a": 3}}), id="wrong-type"),
         pytest.param(delta(now="noon"), id="no-time"),
-        pytest.param(wire.encode(0, "evt", "tui.delta", {"json": "[" * 100_000, "now": 1}), id="deep"),
-        pytest.param(wire.encode(0, "evt", "tui.delta", {"json": "x"}) * 600, id="endless-parts"),
-        pytest.param(wire.encode(0, "evt", "tui.terminal", {"channel": []}), id="no-channel"),
+        pytest.param(wire.encode_frame(0, "evt", "tui.delta", {"json": "[" * 100_000, "now": 1}), id="deep"),
+        pytest.param(wire.encode_frame(0, "evt", "tui.delta", {"json": "x"}) * 600, id="endless-parts"),
+        pytest.param(wire.encode_frame(0, "evt", "tui.terminal", {"channel": []}), id="no-channel"),
         pytest.param(delta(agents={"put": {str(n): {"handle": "a"} for n in range(5001)}}), id="too-many"),
     ],
 )
@@ -109,7 +109,7 @@ async def test_connection_when_it_goes_silent_then_the_machine_is_lost(atlas, mo
         atlas.signal_sessions(signal.SIGSTOP)
         (atlas.folder / "down").touch()
         reasons = []
-        client.listen(lambda: reasons.append(client.status.reason))
+        client.subscribe_to_changes(lambda: reasons.append(client.status.reason))
         monkeypatch.setattr(ssh_connection, "SILENCE_SECS", 1.0)
         await eventually(lambda: "no answer for 1 s" in reasons)
 
@@ -120,7 +120,7 @@ async def test_dashboard_when_an_agent_runs_it_then_it_only_looks(atlas):
         assert "it runs below claude" in (await client.run_command(SetAway(away=True))).sentence
         viewer = await client.open_viewer(row)
         await wait_for_text(viewer, "ready")
-        assert "it runs below claude" in await viewer.keys([KeyPress("y")])
+        assert "it runs below claude" in await viewer.send_keys([KeyPress("y")])
         assert "it runs below claude" in await viewer.paste("y")
         assert (atlas.ask("tui.needs")["away"], atlas.ask("tui.person")["window"]) == (False, False)
     assert "".join(atlas.ask("pty.screen", workspace_id=row)["lines"]).strip() == "ready"

@@ -13,7 +13,7 @@ import pytest
 from sot_tui import cli
 from sot_tui.base import about, paths
 from sot_tui.base.errors import UsageError
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.wire.machines import installing, ssh, stored
 from tests.machine import until
 from tests.second_machine import BIN
@@ -22,7 +22,7 @@ AS_AN_AGENT = ("bash", "-c", 'exec -a claude bash -c "$0" claude "$@"', '"$@"; e
 
 
 def listed_machines():
-    return stored.list_machines(current_home(), os.environ)
+    return stored.list_machines(get_current_comm_home(), os.environ)
 
 
 def wait_for_permission(laptop):
@@ -99,7 +99,7 @@ def test_needs_and_answer_when_an_agent_asks_there_then_only_the_user_answers_it
     laptop("answer", need["id"], "1")
     assert hook.decision()["behavior"] == "allow"
     assert "by a command on lap, over ssh" in atlas.events()
-    log = Path(paths.events_log(os.environ)).read_text()
+    log = Path(paths.events_log_path(os.environ)).read_text()
     assert "refused: it runs below" in log
     assert log.count("answer_need for atlas") == 2
     claude.becomes("idle")
@@ -151,15 +151,18 @@ def test_on_runs_any_other_command_there_but_not_for_an_agent(atlas, laptop):
 
 
 def test_hub_is_listed_until_it_is_removed_and_linked_laptops_are_named(monkeypatch):
-    hosts = Path(paths.topology_file(os.environ))
+    hosts = Path(paths.hosts_file_path(os.environ))
     hosts.parent.mkdir(parents=True, exist_ok=True)
     hosts.write_text('hub = "atlas"\n[host.atlas]\ndaemon = true\n[host.lap]\ndaemon = true\nfrontend = true\n')
     monkeypatch.setenv("SOT_SELF_HOST", "atlas")
-    assert (listed_machines(), stored.list_unshown_machines(current_home(), os.environ)) == ((), ("lap",))
+    assert (listed_machines(), stored.list_known_machines_not_added(get_current_comm_home(), os.environ)) == (
+        (),
+        ("lap",),
+    )
     monkeypatch.setenv("SOT_SELF_HOST", "lap")
     assert listed_machines() == (stored.RemoteMachine("atlas", "atlas", is_hub=True),)
-    stored.remove_machine(current_home(), os.environ, "atlas")
-    assert (listed_machines(), stored.list_unshown_machines(current_home(), os.environ)) == ((), ())
+    stored.remove_machine(get_current_comm_home(), os.environ, "atlas")
+    assert (listed_machines(), stored.list_known_machines_not_added(get_current_comm_home(), os.environ)) == ((), ())
 
 
 def test_sotd_comm_when_the_verb_is_unknown_then_another_sotd_gets_it_and_doctor_says_so(tmp_path, monkeypatch):

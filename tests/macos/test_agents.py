@@ -62,7 +62,7 @@ def test_agent_that_another_agent_started_is_not_listed_and_cannot_join(any_syst
 
 
 def test_session_file_of_a_dead_claude_is_ignored_when_its_pid_is_reused(mac):
-    ask = f"from sot_tui.base import darwin; print(darwin.process_start_time({os.getpid()}))"
+    ask = f"from sot_tui.base import darwin; print(darwin.read_process_start_time({os.getpid()}))"
     started = int(run(mac, "python", "-c", ask))
     for written_start, count in ((started, 1), (started - 3600, 0)):
         session = {"sessionId": "s", "status": "waiting", "pidDomain": "darwin"}
@@ -124,7 +124,7 @@ from sot_tui.base import processes, runner
 child = subprocess.Popen(["true"], start_new_session=True)
 while processes.read_status(child.pid):
     os.sched_yield()
-runner.signal_group(child.pid, 9)
+runner.signal_process_group(child.pid, 9)
 try:
     os.killpg(child.pid, 9)
 except PermissionError:

@@ -10,7 +10,7 @@ import pytest
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import RefusedError
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine import folder_changes, hand_over
 from sot_tui.engine.client import KeyPress
 from sot_tui.engine.core import EngineCore
@@ -92,19 +92,19 @@ def test_ctrl_backslash_when_the_user_has_chosen_keys_then_the_choice_wins(monke
 
 async def test_away_when_it_ends_then_caffeinate_ends_and_a_failure_is_reported(install, tmp_path):
     install("caffeinate", 'echo "$$ $*" > "$0.new"; mv "$0.new" "$0.got"; exec sleep 300')
-    core, back = EngineCore(current_home(), os.environ, Fleet(away=True)), asyncio.Event()
+    core, back = EngineCore(get_current_comm_home(), os.environ, Fleet(away=True)), asyncio.Event()
     task = asyncio.create_task(stay_awake.prevent_sleep_while_away(core, lambda: core.fleet.away or back.set()))
     await until((tmp_path / "caffeinate.got").exists, "caffeinate runs")
     pid, *arguments = (tmp_path / "caffeinate.got").read_text().split()
     assert arguments == ["-i", "-w", str(os.getpid())]
-    core.update(away=False)
+    core.update_fleet(away=False)
     await back.wait()
     with pytest.raises(ProcessLookupError):
         os.kill(int(pid), 0)
     install("caffeinate", "exit 4")
-    core.update(away=True)
+    core.update_fleet(away=True)
     while not task.done():
-        core.update(events=core.fleet.events + 1)
+        core.update_fleet(events=core.fleet.events + 1)
         await asyncio.sleep(0.02)
     with pytest.raises(RefusedError, match="may fall asleep: caffeinate exited with 4"):
         await task

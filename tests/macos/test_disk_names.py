@@ -9,7 +9,7 @@ import pytest
 
 from sot_tui.base import real_paths
 from sot_tui.base.disk import Disk
-from sot_tui.comm.home import current_home, ensure_comm_home
+from sot_tui.comm.home import ensure_comm_home, get_current_comm_home
 from sot_tui.engine.client import CreateRow
 from sot_tui.engine.rows import new_row
 from tests.e2e.box import Box
@@ -19,7 +19,7 @@ from tests.e2e.box import Box
 def run_in(comm_home):
     """Return a function that runs a command in a project folder, as that project's own session."""
     box = Box(comm_home.parent)
-    ensure_comm_home(current_home())
+    ensure_comm_home(get_current_comm_home())
 
     def run(project, *words):
         folder = comm_home.parent / project
@@ -53,8 +53,12 @@ def test_start_when_the_address_differs_only_in_case_then_it_is_skipped_or_refus
     run_in("work/Api", "join")
     (folder := comm_home.parent / "play/api").mkdir(parents=True)
     environ = {**os.environ, "SOT_COMM_TEST_HOST": "box", "SOT_SELF_HOST": "box"}
-    assert new_row.plan_new_terminal(current_home(), environ, CreateRow("", str(folder))).handle == "api-play-box"
-    refusal = new_row.plan_new_terminal(current_home(), environ, CreateRow("", str(folder), agent_name="api-box"))
+    assert (
+        new_row.plan_new_terminal(get_current_comm_home(), environ, CreateRow("", str(folder))).handle == "api-play-box"
+    )
+    refusal = new_row.plan_new_terminal(
+        get_current_comm_home(), environ, CreateRow("", str(folder), agent_name="api-box")
+    )
     assert "would share its inbox with @Api-box" in str(refusal)
 
 
@@ -72,9 +76,9 @@ def test_path_when_typed_in_another_spelling_then_it_resolves_to_the_stored_one(
     (tmp_path / stored / "src").mkdir(parents=True)
     if sys.platform == "linux":
         monkeypatch.setattr(sys, "platform", "darwin")
-        assert real_paths.resolve_as_stored(f"{tmp_path}/{typed}") == f"{tmp_path}/{typed}"
+        assert real_paths.realpath_with_on_disk_case(f"{tmp_path}/{typed}") == f"{tmp_path}/{typed}"
         monkeypatch.setattr(os.path, "lexists", lambda path: os.path.exists(path.replace(typed, stored)))
-    assert real_paths.resolve_as_stored(f"{tmp_path}/{typed}/src") == f"{tmp_path}/{stored}/src"
+    assert real_paths.realpath_with_on_disk_case(f"{tmp_path}/{typed}/src") == f"{tmp_path}/{stored}/src"
 
 
 def test_flush_when_the_disk_has_no_full_flush_then_fsync_is_used_but_a_disk_error_is_raised(monkeypatch):

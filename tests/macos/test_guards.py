@@ -36,8 +36,8 @@ with open(output, "w") as file:
 TYPE_A_KEY = (LANE_HELLO + b'{"id":2,"op":"type","data_b64":"MQ=="}\n').decode()
 REMOVAL_BLOCKER = """
 import sys
-from sot_tui.work.remove_worktree import find_extra_removal_blocker
-print(find_extra_removal_blocker(sys.argv[1], sys.argv[2:]), end="")
+from sot_tui.work.remove_worktree import find_hidden_removal_blocker
+print(find_hidden_removal_blocker(sys.argv[1], sys.argv[2:]), end="")
 """
 
 
@@ -108,7 +108,7 @@ def test_command_that_the_daemon_runs_is_not_taken_for_a_detached_job(mac):
     mac.stop()
     program = """
 import os, subprocess, sys
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.wire import daemon_lock
 parent = os.getpid()
 if os.fork():
@@ -118,7 +118,7 @@ while os.getppid() == parent:
 os.setsid()
 ask = "import os; from sot_tui.base import processes; print(processes.may_have_detached_from_agent(os.getpid()))"
 subprocess.run([sys.executable, "-c", ask])
-daemon_lock.try_acquire(current_home(), os.environ)
+daemon_lock.try_acquire(get_current_comm_home(), os.environ)
 subprocess.run([sys.executable, "-c", ask])
 """
     assert run(mac, "python", "-c", program).split() == ["True", "False"]
@@ -154,9 +154,10 @@ def test_hook_trusts_the_engine_by_its_posix_lock(mac, claude):
     mac.run("answer", until(mac.asked)[0]["id"], "1")
     assert hook.decision()["behavior"] == "allow"
     ask = (
-        "import sys; from sot_tui.base.process_backends.posix_lock import find_holder; print(find_holder(sys.argv[1]))"
+        "import sys; from sot_tui.base.process_backends.posix_lock import find_lock_holder_pid; "
+        "print(find_lock_holder_pid(sys.argv[1]))"
     )
-    assert run(mac, "python", "-c", ask, paths.daemon_owner_lock(os.environ)) == f"{mac.daemon.pid}\n"
+    assert run(mac, "python", "-c", ask, paths.daemon_owner_lock_path(os.environ)) == f"{mac.daemon.pid}\n"
 
 
 @pytest.mark.parametrize(
@@ -168,7 +169,7 @@ def test_hook_trusts_a_listener_without_a_posix_lock_only_if_it_is_an_earlier_en
     mac, claude, lock, recorded_pid, sent
 ):
     door_of(mac).parent.mkdir(parents=True)
-    with listening(door_of(mac)) as listener, open(paths.daemon_lock(os.environ), "w") as file:
+    with listening(door_of(mac)) as listener, open(paths.daemon_lock_path(os.environ), "w") as file:
         print(recorded_pid(), file=file, flush=True)
         fcntl.flock(file, lock)
         hook = claude.ask()

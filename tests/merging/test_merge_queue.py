@@ -40,7 +40,7 @@ def wait_until_gone(pid):
 
 
 def logged_merges():
-    with open(paths.events_log(os.environ)) as log:
+    with open(paths.events_log_path(os.environ)) as log:
         return [line for line in log if line.split()[1] == "merge"]
 
 
@@ -226,5 +226,5 @@ def test_queue_when_the_hosting_dashboard_closes_then_a_daemon_finishes_it(proje
 def test_status_read_when_it_has_not_become_git_yet_then_it_holds_no_worktree(project, monkeypatch, tmp_path):
     """A landing makes the engine read every worktree, just as the merge asks whether a process uses one."""
     monkeypatch.setenv("PATH", project.before_git(f"pwd -P >{tmp_path}/cwd"))
-    assert GitReader(str(project.work)).output_text("rev-parse", "HEAD") == project.tip("main")
+    assert GitReader(str(project.work)).read_output_text("rev-parse", "HEAD") == project.tip("main")
     assert (tmp_path / "cwd").read_text() == "/\n"

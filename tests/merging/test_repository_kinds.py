@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.work.merge import plan as plans, steps, undo
 from sot_tui.work.merge.context import MergeContext
 from tests.e2e.verbs.test_worktrees import PERSON
@@ -35,7 +35,7 @@ def test_merge_when_the_repository_is_unusual_then_it_is_checked_landed_and_undo
     (folder := tmp_path / "a \"b' ä#;$x").mkdir()
     script = SCRIPT.format(**{"init": "", "clone": ":", "then": MOVE_ON} | KINDS[kind])
     subprocess.run(["sh", "-ec", script], cwd=folder, check=True)
-    home, output, before = current_home(), [], git("rev-parse", "main")
+    home, output, before = get_current_comm_home(), [], git("rev-parse", "main")
     context = MergeContext(home, list, lambda _: None, output.append)
     plan = plans.plan_merge(home, f"{folder}/work", [], "main", clean=False)
     assert steps.execute_plan(context, plan, plans.MergeOptions("merge", clean=False)).ok

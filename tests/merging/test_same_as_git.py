@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from hypothesis import HealthCheck, assume, event, example, given, settings, strategies as st
 
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.work.merge import plan as plans, steps
 from sot_tui.work.merge.context import MergeContext
 from tests.e2e.verbs.test_worktrees import PERSON
@@ -136,11 +136,11 @@ def compare_with_git(key, drawn):
         shutil.copytree(main, plain, ignore=shutil.ignore_patterns("worktrees"))
         shell(plain, "git update-index -q --refresh")
         before, accepted = describe_result(main), merge_with_plain_git(plain, drawn["method"])
-        home = current_home()
+        home = get_current_comm_home()
         plan = plans.plan_merge(home, f"{folder}/work", [], clean=False)
         context = MergeContext(home, list, lambda _: None, lambda _: None)
         options = plans.MergeOptions(drawn["method"], clean=False)
-        predicted, result = steps.rehearse_plan(context, plan, options), steps.execute_plan(context, plan, options)
+        predicted, result = steps.dry_run_plan(context, plan, options), steps.execute_plan(context, plan, options)
         assert predicted.ok == result.ok
         assume("A rebase would drop changes" not in result.message)  # git drops them without a word
         event(f"{drawn['method']}: {result.failure or 'landed'}")

@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 from sot_tui.base import paths
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.work.merge import plan as plans, records, steps
 from sot_tui.work.merge.context import MergeContext, MergeFailure, MergeStage
 from tests.machine import until
@@ -22,7 +22,7 @@ def write_hook(project, name, script, folder=".git/hooks"):
 
 
 def execute(project, name, *, method="merge", merge_id="", **callbacks):
-    home = current_home()
+    home = get_current_comm_home()
     context = MergeContext(home, list, lambda _: None, lambda _: None)._replace(**callbacks)
     plan = plans.plan_merge(home, str(project.tree(name)), [], clean=False)
     return steps.execute_plan(context, plan, plans.MergeOptions(method, clean=False, merge_id=merge_id))
@@ -132,9 +132,9 @@ def test_merges_when_one_is_running_or_killed_then_the_next_waits_and_builds_on_
                 assert execute(project, "b", merge_id="mine", on_stage=lambda _: gate.close()).ok
             first.communicate()
     assert project.git("ls-files").split() == [".gitignore", "a", "b", "one"]
-    assert records.find_landed_merge(current_home(), str(project.work), "mine").branch == "wt/b"
+    assert records.find_landed_merge(get_current_comm_home(), str(project.work), "mine").branch == "wt/b"
     project.git("reset", "--hard", "HEAD~")
-    assert records.find_landed_merge(current_home(), str(project.work), "mine") is None
+    assert records.find_landed_merge(get_current_comm_home(), str(project.work), "mine") is None
 
 
 def has_no_reader(pipe):
@@ -187,7 +187,7 @@ def test_leftovers_when_committed_then_a_refusal_keeps_the_index_and_staged_text
     assert "pre-commit hook refused" in project.merge("a", "--commit", code=1, REFUSE="yes")
     assert project.git("status", "-s", at=tree) == "MM a\n?? dir/\n"
 
-    home = current_home()
+    home = get_current_comm_home()
     plan, context = plans.plan_merge(home, str(tree), []), MergeContext(home, list, lambda _: None, lambda _: None)
     project.write(tree, {"dir/new": "edited after the plan was shown"})
     unseen = steps.execute_plan(context, plan, plans.MergeOptions("merge", commit_message="Finish"))
@@ -258,7 +258,7 @@ def test_merge_when_its_output_is_piped_then_the_user_is_asked_and_the_log_says_
     os.close(theirs)
     project.git("config", "sot-tui.check", "false")
     assert project.box.run("merge", "@a", "--no-check", real=True, env=project.box.env | {"CLAUDECODE": "1"})[0] == 0
-    with open(paths.events_log(project.box.env), encoding="utf-8") as log:
+    with open(paths.events_log_path(project.box.env), encoding="utf-8") as log:
         (line,) = log
     assert " merge asked by an agent or script (pid " in line
     assert "Merged wt/a into main (" in line

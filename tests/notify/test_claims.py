@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from threading import Barrier, Thread
 
-from sot_tui.notify.claims import CompletionKey, PushedTurnRegistry, completion_key
+from sot_tui.notify.claims import FinishedTurnKey, PushedTurnRegistry, make_finished_turn_key
 from tests.notify.pieces import PI_TURN
 from tests.seams import JumpingClock
 
 HOUR = 3600.0
-K = CompletionKey("pi", "s1", "completion", "x")
+K = FinishedTurnKey("pi", "s1", "completion", "x")
 
 
 def test_claim_when_a_day_has_passed_then_admitted_anew_and_a_duplicate_refreshes_nothing() -> None:
@@ -72,7 +72,9 @@ def test_claim_when_session_or_harness_differs_then_independent() -> None:
 
 def test_key_when_only_the_text_differs_then_the_same() -> None:
     """NCL-02: changing the text does not change the claim's key."""
-    assert completion_key(PI_TURN) == completion_key(PI_TURN._replace(assistant="else", user="", cwd="/"))
+    assert make_finished_turn_key(PI_TURN) == make_finished_turn_key(
+        PI_TURN._replace(assistant="else", user="", cwd="/")
+    )
 
 
 def test_claim_when_many_race_on_one_key_then_exactly_one_wins() -> None:

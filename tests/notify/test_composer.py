@@ -10,15 +10,15 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.base.clock import SystemClock
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.notify import composer as composers
 from sot_tui.notify.composer import (
     SummaryCommandConfig,
     SummaryCommandRunner,
     SummaryResult,
-    encode_request,
+    encode_summary_request,
     make_push_text_generator,
-    parse_response,
+    parse_summary_response,
     read_summary_command_config,
 )
 from sot_tui.notify.generated_text import is_valid_push_body, is_valid_session_label
@@ -52,7 +52,7 @@ def test_configuration_when_variables_are_set_then_they_count_and_empty_ones_are
     assert read_summary_command_config({"STEWARD_MODEL_THINKING": "most"}) is None
     assert read_summary_command_config({"STEWARD_MODEL_ID": "月" * 85 + "x"})
     assert read_summary_command_config({"STEWARD_MODEL_ID": "月" * 86}) is None
-    words = make_push_text_generator(None, SessionLabelStore(current_home(), str(tmp_path / "base")))
+    words = make_push_text_generator(None, SessionLabelStore(get_current_comm_home(), str(tmp_path / "base")))
     assert words(PI_TURN) == GeneratedPushText(error="invalid configuration")
     assert words(ASKED) == GeneratedPushText()
     assert not (tmp_path / "base").exists()
@@ -85,12 +85,12 @@ def test_environment_when_the_program_looks_then_the_secrets_of_the_push_are_not
 
 
 def test_request_when_a_text_is_none_then_the_program_is_not_started(tmp_path: Path) -> None:
-    assert encode_request(SummaryCommandConfig("x", "p", "m", "low"), PI_TURN._replace(user="\ud800")) is None
+    assert encode_summary_request(SummaryCommandConfig("x", "p", "m", "low"), PI_TURN._replace(user="\ud800")) is None
     model = program(tmp_path, f"open({str(tmp_path / 'ran')!r}, 'w')")
     got = SummaryCommandRunner(model, {}, SystemClock()).compose(PI_TURN._replace(user="\ud800"))
     assert got == SummaryResult(error="invalid compose request")
     assert SummaryCommandRunner(model, {}, SystemClock()).compose(PI_TURN, "L" * 121).error == "invalid compose request"
-    assert encode_request(model, PI_TURN, "月" * 40)
+    assert encode_summary_request(model, PI_TURN, "月" * 40)
     assert not (tmp_path / "ran").exists()
 
 
@@ -123,18 +123,19 @@ def said(**changed: object) -> bytes:
     ],
 )
 def test_answer_when_it_is_not_exactly_one_then_a_failure(data: bytes, status: int) -> None:
-    assert parse_response(data, status) == SummaryResult(error="invalid helper protocol")
+    assert parse_summary_response(data, status) == SummaryResult(error="invalid helper protocol")
 
 
 @pytest.mark.parametrize("body", ["", " \ufeff", "x" * 181, "月" * 181, "a\nb", "a\tb", "a\u202eb", "# x", "**x**"])
 def test_answer_when_its_body_cannot_be_shown_then_a_failure(body: str) -> None:
-    assert parse_response(said(body=body), 0) == SummaryResult(error="invalid compose result")
+    assert parse_summary_response(said(body=body), 0) == SummaryResult(error="invalid compose result")
 
 
 def test_answer_when_it_is_one_then_its_body_or_its_fixed_word() -> None:
-    assert parse_response(GOOD, 0) == SummaryResult("Tests pass.")
+    assert parse_summary_response(GOOD, 0) == SummaryResult("Tests pass.")
     assert (
-        parse_response(b'{"version":1,"ok":false,"error":"unavailable_model"}\n', 1).error == "helper model unavailable"
+        parse_summary_response(b'{"version":1,"ok":false,"error":"unavailable_model"}\n', 1).error
+        == "helper model unavailable"
     )
 
 
@@ -156,7 +157,7 @@ def test_answer_when_it_is_one_then_its_body_or_its_fixed_word() -> None:
 def test_answer_when_a_name_is_asked_for_or_not_then_it_comes_only_where_it_may(
     more: dict[str, object], label: str, refresh: bool, got: SummaryResult
 ) -> None:
-    assert parse_response(said(**more), 0, label, refresh=refresh) == got
+    assert parse_summary_response(said(**more), 0, label, refresh=refresh) == got
 
 
 @pytest.mark.parametrize(
@@ -174,7 +175,7 @@ def test_answer_when_a_name_is_asked_for_or_not_then_it_comes_only_where_it_may(
     ],
 )
 def test_answer_when_the_name_is_none_then_a_failure(label: str) -> None:
-    assert parse_response(said(label=label), 0, "Fix the parser", refresh=True) == SummaryResult(
+    assert parse_summary_response(said(label=label), 0, "Fix the parser", refresh=True) == SummaryResult(
         error="invalid compose result"
     )
 

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.notify.decide import PushNotification, can_deduplicate_event, decide_push
-from sot_tui.notify.push_wording import build_notification, project_name
+from sot_tui.notify.push_wording import build_notification, get_project_name_from_cwd
 from tests.notify.pieces import ASKED, ENDED, IDLE, PI_TURN, STOP
 
 if TYPE_CHECKING:
@@ -85,7 +85,7 @@ def test_notice_when_a_completion_then_project_and_workspace_name_it() -> None:
     ("cwd", "name"), [("/home/user/project/", "project"), ("", "."), ("/", "/"), ("//", "/"), ("x", "x")]
 )
 def test_project_when_any_folder_then_its_last_element(cwd: str, name: str) -> None:
-    assert project_name(cwd) == name
+    assert get_project_name_from_cwd(cwd) == name
 
 
 @pytest.mark.parametrize("said", ["", "```\n```", '{"a":1}', " \n "])

@@ -83,7 +83,7 @@ async def until_said(one: Engine, words: str) -> None:
 
 
 def path() -> str:
-    return settings.socket_path(os.environ)
+    return settings.get_notify_socket_path(os.environ)
 
 
 def dials() -> bool:
@@ -178,7 +178,9 @@ async def test_decisions_when_a_hook_makes_them_then_each_is_a_line_and_what_sto
     )
 
     def decided(outcome: str, reason: str, title: str = "") -> None:
-        assert decision_log.append(home, base, event, decision_log.DecisionLogEntry(outcome, reason, title=title))
+        assert decision_log.append_decision_log_entry(
+            home, base, event, decision_log.DecisionLogEntry(outcome, reason, title=title)
+        )
 
     decided("send", "long ago", "old")
     async with engine(home, None) as one:
@@ -348,7 +350,7 @@ async def test_mail_when_the_topic_fails_then_the_push_waits_and_survives_a_rest
     (waits,) = book(home)["waiting"]
     assert (waits["tries"], waits["begun"]) == (1, False)
     monkeypatch.setattr(
-        engine_pushes, "next_due_push", lambda book, _now: next(iter(book.waiting), None)
+        engine_pushes, "find_next_due_push", lambda book, _now: next(iter(book.waiting), None)
     )  # its pause is over
     async with engine(home, topic):
         await until(lambda: book(home)["waiting"] == [], "it is sent")
@@ -386,7 +388,7 @@ async def test_mail_when_the_inbox_is_another_one_then_all_of_it_is_looked_at(co
         await until(lambda: (book(home).get("mail", {}).get(OPERATOR) or [[0]])[-1][0] == 40, "a look")
         await until(lambda: book(home)["waiting"] == [], "all are settled")
     told = len(topic.got)
-    os.unlink(home.inbox(OPERATOR))
+    os.unlink(home.inbox_path(OPERATOR))
     for number in range(45):
         mail(home, f"new {number}")
     async with engine(home, topic):
@@ -421,7 +423,10 @@ async def test_mail_when_it_comes_in_quiet_hours_then_one_digest_after_them(comm
         assert await asked(line(fields(PI_TURN))) == ACCEPTED
         await until(
             lambda: (
-                quiet_queue.open_held_push_queue(home, os.environ, settings.notify_state_dir(os.environ)).count() == 2
+                quiet_queue.open_held_push_queue(
+                    home, os.environ, settings.notify_state_dir(os.environ)
+                ).count_held_pushes()
+                == 2
             ),
             "both held",
         )
@@ -509,7 +514,7 @@ async def test_engine_when_it_hands_over_to_a_daemon_then_that_serves_and_tells_
 async def test_duty_when_it_ends_while_it_binds_then_the_socket_is_not_left(
     comm_home: Path, topic: Ntfy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    binds, listen = threading.Event(), server.listen
+    binds, listen = threading.Event(), server.open_notify_socket
 
     def slow(*given: Any) -> server.NotifySocket:
         bound = listen(*given)
@@ -518,7 +523,7 @@ async def test_duty_when_it_ends_while_it_binds_then_the_socket_is_not_left(
         time.sleep(0.1)  # the end comes while this thread has not told anybody
         return bound
 
-    monkeypatch.setattr(server, "listen", slow)
+    monkeypatch.setattr(server, "open_notify_socket", slow)
     home, loop = put(comm_home), asyncio.get_running_loop()
     pusher = _pusher(home, topic, Fleet())
     duty = asyncio.create_task(pusher.serve_hook_push_requests(lambda: None))

@@ -32,7 +32,9 @@ class Log:
         self.following = DecisionLogFollower(self.home, self.base)
 
     def add(self, title: str) -> None:
-        assert decision_log.append(self.home, self.base, EVENT, decision_log.DecisionLogEntry(SEND, "why", title=title))
+        assert decision_log.append_decision_log_entry(
+            self.home, self.base, EVENT, decision_log.DecisionLogEntry(SEND, "why", title=title)
+        )
 
     def news(self) -> list[str]:
         return [one.message for one in self.following.read_new_entries()]

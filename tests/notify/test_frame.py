@@ -21,7 +21,7 @@ REFERENCE = (
 
 def refused(data: bytes) -> None:
     with pytest.raises(frames.InvalidFrame) as caught:
-        frames.decode(data)
+        frames.decode_request_frame(data)
     assert caught.value.message == "notify: invalid frame"
 
 
@@ -33,27 +33,29 @@ def spoiled(**changed: object) -> bytes:
 
 def test_frame_when_written_and_read_then_it_is_the_same_and_holds_nothing_else() -> None:
     """NFY-01, NFR-11: the old `hook_input` format is rejected."""
-    written = frames.encode(NotifyFrame(PI_TURN, "earth:3", True))
-    assert frames.decode(written) == NotifyFrame(PI_TURN, "earth:3", True)
+    written = frames.encode_request_frame(NotifyFrame(PI_TURN, "earth:3", True))
+    assert frames.decode_request_frame(written) == NotifyFrame(PI_TURN, "earth:3", True)
     for word in (b"hook_input", b"transcript_path", b"environ", b"parent_pid"):
         assert word not in written
     refused(line({"hook_input": {"session_id": "s"}, "workspace": ""}))
 
 
 def test_frame_when_encoded_then_it_is_the_reference_bytes() -> None:
-    assert frames.encode(NotifyFrame(PI_TURN, "earth:3")) == REFERENCE
+    assert frames.encode_request_frame(NotifyFrame(PI_TURN, "earth:3")) == REFERENCE
 
 
 @pytest.mark.parametrize("event", [PI_TURN, STOP, STOP._replace(goal_active=True), ASKED, ENDED, IDLE])
 @pytest.mark.parametrize("dry_run", [False, True])
 def test_frame_when_any_legal_shape_then_it_comes_back(event: NotifyEvent, dry_run: bool) -> None:
-    assert frames.decode(frames.encode(NotifyFrame(event, "", dry_run))) == NotifyFrame(event, "", dry_run)
+    assert frames.decode_request_frame(frames.encode_request_frame(NotifyFrame(event, "", dry_run))) == NotifyFrame(
+        event, "", dry_run
+    )
 
 
 def test_frame_when_a_further_key_then_rejected() -> None:
     """NFR-05, NFR-06: a request may omit `dry_run` and nothing else."""
     refused(line(fields(future=1)))
-    assert frames.decode(line(fields(dry_run=False))).dry_run is False
+    assert frames.decode_request_frame(line(fields(dry_run=False))).dry_run is False
 
 
 @pytest.mark.parametrize("name", ["event", "workspace", *NotifyEvent._fields])
@@ -123,15 +125,17 @@ def test_string_when_half_a_surrogate_pair_then_rejected(name: str, half: str) -
 
 
 def test_completion_id_when_a_whole_pair_then_it_is_the_character() -> None:
-    got = frames.decode(REFERENCE.replace(b"completion-1", rb"pair-\ud83d\ude80"))
+    got = frames.decode_request_frame(REFERENCE.replace(b"completion-1", rb"pair-\ud83d\ude80"))
     assert got.event.completion_id == "pair-🚀"
 
 
 @pytest.mark.parametrize("workspace", ["w" * 257, "a\nb", "a\udc80"])
 def test_workspace_when_too_long_or_unfit_then_nothing_is_written(workspace: str) -> None:
-    assert frames.decode(frames.encode(NotifyFrame(PI_TURN, "w" * 256))).workspace == "w" * 256
+    assert (
+        frames.decode_request_frame(frames.encode_request_frame(NotifyFrame(PI_TURN, "w" * 256))).workspace == "w" * 256
+    )
     with pytest.raises(frames.InvalidFrame):
-        frames.encode(NotifyFrame(PI_TURN, workspace))
+        frames.encode_request_frame(NotifyFrame(PI_TURN, workspace))
     refused(line(fields(workspace=workspace)))
 
 
@@ -142,21 +146,21 @@ def test_workspace_when_too_long_or_unfit_then_nothing_is_written(workspace: str
 def test_metadata_when_at_its_limit_then_accepted_and_one_more_rejected(name: str, limit: int) -> None:
     """NFR-19, NFR-20, NFR-21: metadata has byte limits, such as 256 for an id and 4096 for `cwd`."""
     for value in ("x" * limit, "é" * (limit // 2)):
-        assert frames.decode(spoiled(**{name: value})).event._asdict()[name] == value
+        assert frames.decode_request_frame(spoiled(**{name: value})).event._asdict()[name] == value
         refused(spoiled(**{name: value + "x"}))
     for control in ("\x00", "\x1f", "\x7f", "\x85", "\x9f"):
         refused(spoiled(**{name: f"a{control}b"}))
 
 
 def test_texts_when_over_the_common_budget_then_rejected() -> None:
-    assert frames.decode(spoiled(user="u" * 4096, assistant="a" * 4096))
-    assert frames.decode(spoiled(user="\n\x07" * 4096, assistant=""))
+    assert frames.decode_request_frame(spoiled(user="u" * 4096, assistant="a" * 4096))
+    assert frames.decode_request_frame(spoiled(user="\n\x07" * 4096, assistant=""))
     refused(spoiled(user="u" * 4097, assistant="a" * 4096))
 
 
 def test_ignored_when_at_its_limits_then_accepted_and_a_longer_message_rejected() -> None:
     event = IDLE._replace(source_event="e" * 128, notification_type="n" * 128, message="m" * 160)
-    assert frames.decode(line(fields(event))).event == event
+    assert frames.decode_request_frame(line(fields(event))).event == event
     for more in (
         event._replace(message="m" * 161),
         event._replace(source_event="e" * 129),
@@ -191,7 +195,7 @@ def test_event_when_its_shape_is_none_then_rejected(event: NotifyEvent) -> None:
     """NFR-10, NFR-13: a malformed event is neither decoded nor encoded."""
     refused(line(fields(event)))
     with pytest.raises(frames.InvalidFrame):
-        frames.encode(NotifyFrame(event, ""))
+        frames.encode_request_frame(NotifyFrame(event, ""))
 
 
 @pytest.mark.parametrize(
@@ -206,12 +210,12 @@ def test_event_when_its_shape_is_none_then_rejected(event: NotifyEvent) -> None:
 )
 def test_ignored_when_the_triple_is_of_no_other_kind_then_accepted(harness: str, source: str, kind: str) -> None:
     event = IDLE._replace(harness=harness, source_event=source, notification_type=kind)
-    assert frames.decode(line(fields(event))).event == event
+    assert frames.decode_request_frame(line(fields(event))).event == event
 
 
 def test_completion_when_both_ids_are_empty_then_valid() -> None:
     """NFR-22: an event is still valid without a session id or a completion id."""
-    assert frames.decode(spoiled(session_id="", completion_id="")).event.completion_id == ""
+    assert frames.decode_request_frame(spoiled(session_id="", completion_id="")).event.completion_id == ""
 
 
 def test_event_when_invalid_then_the_sentence_is_fixed() -> None:
@@ -222,10 +226,10 @@ def test_event_when_invalid_then_the_sentence_is_fixed() -> None:
 
 def test_line_when_its_length_is_around_the_limit_then_one_byte_decides() -> None:
     """NFR-01, NFR-02: the 64 KiB limit on a request counts its newline."""
-    assert frames.decode(REFERENCE[:-1].ljust(65535) + b"\n").event == PI_TURN
+    assert frames.decode_request_frame(REFERENCE[:-1].ljust(65535) + b"\n").event == PI_TURN
     refused(REFERENCE[:-1].ljust(65536) + b"\n")
     refused(REFERENCE[:-1])
-    assert frames.decode(b" \t\r" + REFERENCE).event == PI_TURN
+    assert frames.decode_request_frame(b" \t\r" + REFERENCE).event == PI_TURN
 
 
 @pytest.mark.parametrize("data", [b"\xef\xbb\xbf" + REFERENCE, REFERENCE.replace(b"user", b"\xed\xa0\x80"), b"\xff\n"])
@@ -236,7 +240,7 @@ def test_line_when_no_utf8_or_a_mark_then_rejected(data: bytes) -> None:
 
 def test_longest_legal_event_when_encoded_then_it_fits_a_line() -> None:
     event = STOP._replace(user="\x01" * 8192, assistant="", cwd="<" * 4096, session_id="s" * 256)
-    assert frames.decode(frames.encode(NotifyFrame(event, ""))).event == event
+    assert frames.decode_request_frame(frames.encode_request_frame(NotifyFrame(event, ""))).event == event
 
 
 @pytest.mark.parametrize("status", ["accepted", "duplicate", "rejected"])

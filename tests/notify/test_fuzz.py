@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.notify import decide, push_wording, server as servers, socket_lines as frames
-from sot_tui.notify.claims import completion_key
+from sot_tui.notify.claims import make_finished_turn_key
 from tests.notify.pieces import ASKED, IDLE, PI_TURN, STOP, fields, line
 from tests.notify.running import ACCEPTED, ANSWERS, DUPLICATE, REJECTED, Notifyd, heard, say
 from tests.notify.test_server import Daemon
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-    from sot_tui.notify.claims import CompletionKey
+    from sot_tui.notify.claims import FinishedTurnKey
     from sot_tui.notify.event import NotifyEvent
     from tests.notify.ntfy import Ntfy
 
@@ -237,7 +237,7 @@ class Fuzz:
         self.daemon = daemon
         self.chance = random.Random(seed)
         self.number = 0
-        self.claimed: set[CompletionKey] = set()
+        self.claimed: set[FinishedTurnKey] = set()
         self.due: Counter[str] = Counter()
         """The bodies that must be pushed, and how often."""
         self.spoken: list[tuple[socket.socket, bytes, bytes]] = []
@@ -334,16 +334,16 @@ class Fuzz:
     def deserved(self, data: bytes) -> bytes:
         """Return the answer that a request deserves now, and note the push that must come of it."""
         try:
-            frame = frames.decode(line_of(data))
+            frame = frames.decode_request_frame(line_of(data))
         except frames.InvalidFrame:
             return REJECTED
         event = frame.event
         if frame.dry_run:
             return ACCEPTED
         if decide.can_deduplicate_event(event):
-            if completion_key(event) in self.claimed:
+            if make_finished_turn_key(event) in self.claimed:
                 return DUPLICATE
-            self.claimed.add(completion_key(event))
+            self.claimed.add(make_finished_turn_key(event))
         decision = decide.decide_push(event)
         if decision.outcome == decide.SEND:
             self.due[push_wording.build_notification(event, decision.urgency, frame.workspace, "").body] += 1

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 import pytest
 from hypothesis import given, strategies as st
 
-from sot_tui.comm.home import CommHome, current_home
+from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.notify import event as events, hook, text, transcript
 from tests.seams import JumpingClock
 
@@ -31,7 +31,9 @@ STOP = {"hook_event_name": "Stop", "session_id": "s1", "cwd": "/w/project", "las
 
 
 def prepared(said: object, harness: str = "") -> NotifyEvent:
-    return hook.build_event(current_home(), hook.parse_payload(json.dumps(said).encode(), harness))
+    return hook.build_event_from_hook_payload(
+        get_current_comm_home(), hook.parse_payload(json.dumps(said).encode(), harness)
+    )
 
 
 def refusal(data: bytes, harness: str = "") -> str:
@@ -205,7 +207,7 @@ def test_pi_when_texts_are_long_then_they_share_the_budget_and_no_transcript_is_
 def test_pi_when_its_line_is_as_the_docs_have_it_then_it_is_a_completion() -> None:
     page = (Path(__file__).parents[2] / "docs" / "internals" / "phone.md").read_text(encoding="utf-8")
     line = page.partition("```json\n")[2].partition("```")[0]
-    got = hook.build_event(current_home(), hook.parse_payload(line.encode(), "pi"))
+    got = hook.build_event_from_hook_payload(get_current_comm_home(), hook.parse_payload(line.encode(), "pi"))
     assert (got.kind, got.completion_id, got.assistant) == ("completion", "…", "…")
 
 
@@ -224,7 +226,7 @@ def test_goal_when_its_last_status_is_read_then_active_or_not(
     tmp_path: Path, flags: dict[str, object], active: bool
 ) -> None:
     path = written(tmp_path, goal(met=active), assistant("x"), goal(**flags))
-    got = transcript.scan_transcript(current_home(), path)
+    got = transcript.scan_transcript(get_current_comm_home(), path)
     assert (got.goal_active, got.completion_id) == (active, "u1")
 
 
@@ -242,11 +244,13 @@ def test_goal_when_its_last_status_is_read_then_active_or_not(
 )
 def test_user_text_when_a_record_holds_none_then_the_earlier_stays(tmp_path: Path, content: object, kept: str) -> None:
     path = written(tmp_path, user("first"), user(content), user("meta", isMeta=True), assistant("x"))
-    assert transcript.scan_transcript(current_home(), path).user == kept
+    assert transcript.scan_transcript(get_current_comm_home(), path).user == kept
 
 
 def test_assistant_text_when_the_last_answer_only_calls_a_tool_then_the_earlier_stays(tmp_path: Path) -> None:
-    got = transcript.scan_transcript(current_home(), written(tmp_path, assistant("words"), assistant("", "u2"), end=""))
+    got = transcript.scan_transcript(
+        get_current_comm_home(), written(tmp_path, assistant("words"), assistant("", "u2"), end="")
+    )
     assert (got.assistant, got.completion_id) == ("words", "u2")
 
 
@@ -254,7 +258,7 @@ def test_scan_when_a_line_is_too_long_then_unreliable_but_the_goal_is_kept(tmp_p
     path = written(tmp_path, goal(), assistant("x"))
     with open(path, "a", encoding="utf-8") as file:
         file.write("x" * transcript.LINE_BYTES)
-    assert transcript.scan_transcript(current_home(), path) == transcript.TranscriptScan(goal_active=True)
+    assert transcript.scan_transcript(get_current_comm_home(), path) == transcript.TranscriptScan(goal_active=True)
 
 
 def test_scan_when_time_runs_out_then_unreliable(tmp_path: Path) -> None:
@@ -272,10 +276,10 @@ def test_scan_when_time_runs_out_then_unreliable(tmp_path: Path) -> None:
 )
 def test_scan_when_the_last_record_is_none_then_unreliable(tmp_path: Path, line: str) -> None:
     path = written(tmp_path, assistant("x"), end=f"\n{line}\n")
-    assert not transcript.scan_transcript(current_home(), path).is_reliable
+    assert not transcript.scan_transcript(get_current_comm_home(), path).is_reliable
     with open(path, "a", encoding="utf-8") as file:
         file.write("null\n\n" + json.dumps({"type": "system"}) + "\r\n" + json.dumps(assistant("y", "u9")) + "\r\n")
-    assert transcript.scan_transcript(current_home(), path).completion_id == "u9"
+    assert transcript.scan_transcript(get_current_comm_home(), path).completion_id == "u9"
 
 
 @given(st.lists(st.one_of(st.binary(max_size=50), st.sampled_from([json.dumps(assistant("x")).encode(), b"null"]))))
@@ -285,5 +289,5 @@ def test_scan_when_any_bytes_then_an_answer(lines: list[bytes]) -> None:
     with NamedTemporaryFile() as file:
         file.write(b"\n".join(lines))
         file.flush()
-        got = transcript.scan_transcript(current_home(), file.name)
+        got = transcript.scan_transcript(get_current_comm_home(), file.name)
     assert text.utf8_size(got.assistant) <= transcript.ASSISTANT_BYTES

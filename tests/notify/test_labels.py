@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from sot_tui.base.clock import SystemClock
-from sot_tui.comm.home import CommHome, current_home
+from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.notify import delivery, labels
 from sot_tui.notify.composer import SummaryCommandRunner, make_push_text_generator
 from sot_tui.notify.decision_log import SendResult
@@ -44,7 +44,7 @@ def base(tmp_path: Path) -> Path:
 
 @pytest.fixture
 def store(base: Path) -> SessionLabelStore:
-    return SessionLabelStore(current_home(), str(base))
+    return SessionLabelStore(get_current_comm_home(), str(base))
 
 
 def turn(number: int, event: NotifyEvent = PI_TURN) -> NotifyEvent:
@@ -167,7 +167,7 @@ def test_plan_when_the_counter_is_full_then_unavailable_and_nothing_written(
     with pytest.raises(LabelsUnavailable):
         store.begin_update(turn(2))
     assert seen(base) == before
-    assert labels.read_label_record(current_home(), str(base), "pi", "session-1") is not None
+    assert labels.read_label_record(get_current_comm_home(), str(base), "pi", "session-1") is not None
 
 
 def test_finish_when_a_later_completion_was_planned_then_the_record_stays_and_the_push_has_its_name(
@@ -264,7 +264,7 @@ def test_store_when_it_is_not_private_then_unavailable_and_nothing_modified(
 
 def test_store_when_any_step_on_the_disk_fails_then_unavailable_or_the_whole_record(base: Path) -> None:
     def act(disk: Any) -> None:
-        named(SessionLabelStore(CommHome(current_home().path, disk=disk), str(base)))
+        named(SessionLabelStore(CommHome(get_current_comm_home().path, disk=disk), str(base)))
 
     def clean() -> None:
         subprocess.run(["rm", "-rf", str(base.parent)], check=True)
@@ -279,7 +279,7 @@ def test_store_when_any_step_on_the_disk_fails_then_unavailable_or_the_whole_rec
         if file_of(base).exists():
             assert kept(base)["label"] in {"", LABEL}
             assert (
-                not SessionLabelStore(current_home(), str(base)).begin_update(PI_TURN).refresh
+                not SessionLabelStore(get_current_comm_home(), str(base)).begin_update(PI_TURN).refresh
             )  # it stands, and is sound
         clean()
 
@@ -297,8 +297,8 @@ class Pushes:
         self.base = base
         self.sent: list[PushNotification] = []
         composer = SummaryCommandRunner(program(folder, head + code), os.environ, SystemClock(), 30)
-        words = make_push_text_generator(composer, SessionLabelStore(current_home(), str(base)))
-        self.channel = DeliveryContext(current_home(), str(base), "earth", self.send, print, print, words)
+        words = make_push_text_generator(composer, SessionLabelStore(get_current_comm_home(), str(base)))
+        self.channel = DeliveryContext(get_current_comm_home(), str(base), "earth", self.send, print, print, words)
 
     def send(self, notice: PushNotification) -> SendResult:
         self.sent.append(notice)

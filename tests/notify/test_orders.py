@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import pytest
 
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.notify import delivery, socket_lines as frames
 from sot_tui.notify.delivery import DeliveryContext
 from sot_tui.notify.sender import PushSender
@@ -237,9 +237,9 @@ class Order:
         go = Flag()
         self.daemon.while_sending = lambda: go.wait(DEADLINE_SECS)
         wanted = self.model.hook(event, lost=False, dry=False)
-        with self.daemon.asked(frames.encode(NotifyFrame(event, ""))) as peer:
+        with self.daemon.asked(frames.encode_request_frame(NotifyFrame(event, ""))) as peer:
             assert peer.recv(100) == wanted == ACCEPTED
-            assert self.daemon.answer(frames.encode(NotifyFrame(event, ""))) == DUPLICATE
+            assert self.daemon.answer(frames.encode_request_frame(NotifyFrame(event, ""))) == DUPLICATE
             go.set()
             assert peer.recv(100) == b""
         self.daemon.while_sending = bool
@@ -253,7 +253,7 @@ class Order:
         event = self.next_completion()
         self.model.hook(event, lost=False, dry=False)
         answers: list[bytes] = []
-        daemon, data = self.daemon, frames.encode(NotifyFrame(event, ""))
+        daemon, data = self.daemon, frames.encode_request_frame(NotifyFrame(event, ""))
         threads = [Thread(target=lambda: answers.append(daemon.answer(data))) for _ in range(4)]
         for thread in threads:
             thread.start()
@@ -280,13 +280,15 @@ class Order:
         frame = NotifyFrame(event, "", dry)
         wanted = self.model.hook(event, lost=lost, dry=dry)
         # To the end of the event, so that the next step finds it done.
-        said = self.daemon.answer(frames.encode(frame)) if self.daemon else b""
+        said = self.daemon.answer(frames.encode_request_frame(frame)) if self.daemon else b""
         assert said == wanted, event
         if lost or said not in {ACCEPTED, DUPLICATE}:
             inline, said_here = sender(self.topic), list[str]()
             send = inline.send
             delivery.deliver_event(
-                DeliveryContext(current_home(), f"{self.room}/base", "earth", send, said_here.append, said_here.append),
+                DeliveryContext(
+                    get_current_comm_home(), f"{self.room}/base", "earth", send, said_here.append, said_here.append
+                ),
                 frame,
             )
 

@@ -8,7 +8,7 @@ import pytest
 
 from sot_tui.base import jsonline
 from sot_tui.comm import frames
-from sot_tui.comm.cursor import line_hash
+from sot_tui.comm.cursor import compute_line_checksum
 from sot_tui.fleet.values import LockPhase, LockState
 from sot_tui.notify import engine_pushes
 from sot_tui.notify.decide import INFO
@@ -31,7 +31,7 @@ def found(
     number: int, text: str = "hello", to: str = "me", sender: str = "anna", *, read: bool = False
 ) -> ScannedInboxLine:
     line = frames.encode_frame(sender, to, "r", f"{text} {number}", "2026-01-02T03:04:05Z").rstrip(b"\n")
-    return ScannedInboxLine(InboxLineFingerprint(number, line_hash(line)), line, read)
+    return ScannedInboxLine(InboxLineFingerprint(number, compute_line_checksum(line)), line, read)
 
 
 def after(book: PushQueueState, *lines: ScannedInboxLine) -> PushQueueState:
@@ -53,7 +53,7 @@ def test_mail_when_new_then_one_push_for_each_and_none_at_the_next_look() -> Non
         ("mail from @anna · box", "hello 1"),
         ("mail from @anna · box", "ask you 2"),
     ]
-    assert {push.notice.urgency for push in book.waiting} == {INFO}
+    assert {push.push_notification.urgency for push in book.waiting} == {INFO}
     assert after(book, found(1), found(2, "ask\n# you")) == book
 
 
@@ -126,11 +126,11 @@ def test_lock_when_nobody_can_say_whose_it_is_then_a_push_too(phase: LockPhase) 
 def test_push_when_it_fails_then_tried_again_after_pauses_that_grow_and_given_up_after_a_day() -> None:
     book = after(after(PushQueueState()), found(1))
     now, pauses = NOW, []
-    while (push := engine_pushes.next_due_push(book, now)) is not None:
-        assert engine_pushes.next_due_push(engine_pushes.mark_push_as_sending(book, push), now) is None
+    while (push := engine_pushes.find_next_due_push(book, now)) is not None:
+        assert engine_pushes.find_next_due_push(engine_pushes.mark_push_as_sending(book, push), now) is None
         book = engine_pushes.schedule_retry(engine_pushes.mark_push_as_sending(book, push), push, now)
         if book.waiting:
-            assert engine_pushes.next_due_push(book, book.waiting[0].after - 0.001) is None
+            assert engine_pushes.find_next_due_push(book, book.waiting[0].after - 0.001) is None
             pauses.append(book.waiting[0].after - now)
             now = book.waiting[0].after
     assert pauses[:6] == [30, 60, 120, 240, 480, 900]
@@ -152,7 +152,10 @@ def test_push_when_it_is_delivered_then_gone_and_one_that_was_cut_short_is_not_s
 
 def test_book_when_kept_and_read_then_the_same() -> None:
     book = engine_pushes.queue_stuck_lock_push(after(after(PushQueueState()), found(1)), DEAD, "box", NOW)
-    assert engine_pushes.decode_push_ledger(json.loads(json.dumps(engine_pushes.encode_push_ledger(book)))) == book
+    assert (
+        engine_pushes.decode_push_queue_state(json.loads(json.dumps(engine_pushes.encode_push_queue_state(book))))
+        == book
+    )
 
 
 @pytest.mark.parametrize(
@@ -170,7 +173,7 @@ def test_book_when_kept_and_read_then_the_same() -> None:
 )
 def test_book_when_it_is_none_then_refused(said: object) -> None:
     with pytest.raises(jsonline.StrictJsonError):
-        engine_pushes.decode_push_ledger(said)
+        engine_pushes.decode_push_queue_state(said)
 
 
 def test_waiting_when_the_topic_is_away_for_long_then_bounded() -> None:

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, cast
 
 import pytest
 
-from sot_tui.comm.home import CommHome, current_home
+from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.notify import decision_log, delivery, quiet, quiet_queue
 from sot_tui.notify.decide import BLOCKED, DONE, INFO, PushNotification
 from sot_tui.notify.decision_log import SendResult
@@ -55,7 +55,7 @@ def taking(sent: list[PushNotification]) -> Callable[[PushNotification], SendRes
 
 def around_now(*, quiet_now: bool) -> str:
     """Return hours that this moment lies in, or does not, for as long as a test takes."""
-    minute = quiet.minute_of_day(time.time())
+    minute = quiet.to_minutes_since_local_midnight(time.time())
     start, end = (minute - 60, minute + 60) if quiet_now else (minute + 60, minute + 120)
     return "-".join(f"{one % 1440 // 60:02}:{one % 60:02}" for one in (start, end))
 
@@ -116,41 +116,41 @@ def test_digest_when_many_were_held_then_the_newest_are_told_the_others_counted_
 def test_kept_when_the_hours_end_then_one_digest_tells_all_and_nothing_is_left(room: Path) -> None:
     clock = JumpingClock()
     home = CommHome(str(room / "comm"), clock=clock)
-    minute = quiet.minute_of_day(clock.now())
+    minute = quiet.to_minutes_since_local_midnight(clock.now())
     hours = QuietHours(minute, (minute + 10) % 1440, blocked_passes=False)
     gate = quiet_queue.HeldPushQueue(home, str(room / "base"), hours)
     sent: list[PushNotification] = []
-    assert gate.send(taking([]), TURN).postponed
-    assert gate.send(taking([]), NEED).postponed
+    assert gate.send_or_hold_push(taking([]), TURN).postponed
+    assert gate.send_or_hold_push(taking([]), NEED).postponed
     assert gate.send_digest("box", taking(sent)) is None
     again = quiet_queue.HeldPushQueue(home, str(room / "base"), hours)  # as after a restart
-    assert again.count() == 2
+    assert again.count_held_pushes() == 2
     clock.sleep(600)
-    assert not again.send(taking([]), TURN).postponed
+    assert not again.send_or_hold_push(taking([]), TURN).postponed
     released = again.send_digest("box", taking(sent))
     assert released is not None
     assert (released.push_count, released.delivered) == (2, True)
     assert sent == [quiet.build_digest([TURN, NEED], "box")]
     assert again.send_digest("box", taking(sent)) is None
-    assert again.count() == 0
+    assert again.count_held_pushes() == 0
 
 
 def test_kept_when_the_digest_is_not_delivered_then_it_stays_and_a_torn_line_spoils_nothing(room: Path) -> None:
     home = CommHome(str(room / "comm"))
-    minute = quiet.minute_of_day(time.time())
+    minute = quiet.to_minutes_since_local_midnight(time.time())
     folder = str(room / "base")
     keeping = quiet_queue.HeldPushQueue(
         home, folder, QuietHours((minute - 60) % 1440, (minute + 60) % 1440, blocked_passes=False)
     )
-    assert keeping.send(taking([]), TURN).postponed
+    assert keeping.send_or_hold_push(taking([]), TURN).postponed
     with open(keeping.path, "ab") as file:
         file.write(b'{"title":"torn')
-    assert keeping.send(taking([]), NEED).postponed
+    assert keeping.send_or_hold_push(taking([]), NEED).postponed
     telling = quiet_queue.HeldPushQueue(home, folder, None)
     refused = telling.send_digest("box", lambda _notice: SendResult(delivered=False))
     assert refused is not None
     assert not refused.delivered
-    assert telling.count() == 2
+    assert telling.count_held_pushes() == 2
     told = telling.send_digest("box", lambda _notice: SendResult(delivered=True))
     assert told is not None
     assert told.notice == quiet.build_digest([TURN, NEED], "box")
@@ -158,12 +158,12 @@ def test_kept_when_the_digest_is_not_delivered_then_it_stays_and_a_torn_line_spo
 
 def test_digest_when_two_tell_at_once_then_one_does(room: Path) -> None:
     home, folder = CommHome(str(room / "comm")), str(room / "base")
-    minute = quiet.minute_of_day(time.time())
+    minute = quiet.to_minutes_since_local_midnight(time.time())
     assert (
         quiet_queue.HeldPushQueue(
             home, folder, QuietHours((minute - 60) % 1440, (minute + 60) % 1440, blocked_passes=False)
         )
-        .send(taking([]), TURN)
+        .send_or_hold_push(taking([]), TURN)
         .postponed
     )
     sending, may_end = threading.Event(), threading.Event()
@@ -181,20 +181,20 @@ def test_digest_when_two_tell_at_once_then_one_does(room: Path) -> None:
     )
     may_end.set()
     first.join()
-    assert quiet_queue.HeldPushQueue(home, folder, None).count() == 0
+    assert quiet_queue.HeldPushQueue(home, folder, None).count_held_pushes() == 0
 
 
 def test_push_when_it_cannot_be_kept_then_it_is_sent(room: Path) -> None:
     """Louder than asked is better than lost."""
     home = CommHome(str(room / "comm"))
-    minute = quiet.minute_of_day(time.time())
+    minute = quiet.to_minutes_since_local_midnight(time.time())
     (room / "base").write_text("no folder")
     gate = quiet_queue.HeldPushQueue(
         home, str(room / "base"), QuietHours((minute - 60) % 1440, (minute + 60) % 1440, blocked_passes=False)
     )
     sent: list[PushNotification] = []
     channel = delivery.DeliveryContext(
-        home, str(room / "state"), "box", lambda it: gate.send(taking(sent), it), print, print
+        home, str(room / "state"), "box", lambda it: gate.send_or_hold_push(taking(sent), it), print, print
     )
     assert delivery.deliver_event(channel, NotifyFrame(PI_TURN, "earth:3", False))
     assert [one.urgency for one in sent] == [DONE]
@@ -268,10 +268,14 @@ class Waits:
 
 
 def test_digest_when_the_topic_refuses_it_then_a_daemon_asks_ever_more_rarely_until_it_is_taken(room: Path) -> None:
-    home, folder, minute = current_home(), str(room / "base"), quiet.minute_of_day(current_home().clock.now())
+    home, folder, minute = (
+        get_current_comm_home(),
+        str(room / "base"),
+        quiet.to_minutes_since_local_midnight(get_current_comm_home().clock.now()),
+    )
     hours = QuietHours((minute - 60) % 1440, (minute + 60) % 1440, blocked_passes=False)
     answers = [False, False, False, True]
-    assert quiet_queue.HeldPushQueue(home, folder, hours).send(taking([]), TURN).postponed
+    assert quiet_queue.HeldPushQueue(home, folder, hours).send_or_hold_push(taking([]), TURN).postponed
     over = Waits(6)
     notifyd._send_quiet_hours_digests(
         quiet_queue.HeldPushQueue(home, folder, None), "box", lambda _: SendResult(answers.pop(0)), cast("Event", over)
@@ -281,4 +285,4 @@ def test_digest_when_the_topic_refuses_it_then_a_daemon_asks_ever_more_rarely_un
 
 
 def test_home_when_it_has_no_held_file_then_count_is_nothing() -> None:
-    assert quiet_queue.open_held_push_queue(current_home(), os.environ, base()).count() == 0
+    assert quiet_queue.open_held_push_queue(get_current_comm_home(), os.environ, base()).count_held_pushes() == 0

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.notify import decision_log, delivery, hook, sender as senders, settings
 from sot_tui.notify.decide import PushNotification
 from sot_tui.notify.decision_log import DecisionLogEntry
@@ -38,7 +38,7 @@ def sender(topic: Ntfy, clock: JumpingClock | None = None, token: str = "") -> P
 
 def channel(base: Path, **more: object) -> DeliveryContext:
     said: dict[str, object] = {
-        "home": current_home(),
+        "home": get_current_comm_home(),
         "state_dir": str(base),
         "host": "earth",
         "send": lambda _: SendResult(delivered=True),
@@ -217,7 +217,7 @@ def test_target_when_a_file_holds_the_address_then_it_is_trimmed_and_disabled_wi
     (tmp_path / "url").write_text(" https://h/t\n")
     (tmp_path / "token").write_text("tk\n")
     files = {"STEWARD_NTFY_URL_FILE": f"{tmp_path}/url", "STEWARD_NTFY_TOKEN_FILE": f"{tmp_path}/token"}
-    home = current_home()
+    home = get_current_comm_home()
     assert settings.read_push_target(home, files) == PushTarget("https://h/t", "tk")
     assert settings.read_push_target(home, {**files, "STEWARD_NTFY_URL": " direct "}) == PushTarget("direct", "tk")
     assert settings.read_push_target(home, {"STEWARD_NTFY_URL_FILE": f"{tmp_path}/absent"}) is None
@@ -233,9 +233,11 @@ def test_state_base_when_the_state_home_is_set_then_below_it() -> None:
 
 
 def test_socket_path_when_the_runtime_folder_is_set_or_not_then_the_shared_rule() -> None:
-    assert settings.socket_path({"XDG_RUNTIME_DIR": "/run/user/1000"}) == "/run/user/1000/steward/notifyd.sock"
+    assert (
+        settings.get_notify_socket_path({"XDG_RUNTIME_DIR": "/run/user/1000"}) == "/run/user/1000/steward/notifyd.sock"
+    )
     for environ in ({"XDG_RUNTIME_DIR": ""}, {}):
-        assert settings.socket_path(environ) == f"/tmp/steward-{os.getuid()}/notifyd.sock"
+        assert settings.get_notify_socket_path(environ) == f"/tmp/steward-{os.getuid()}/notifyd.sock"
 
 
 def test_workspace_when_the_multiplexer_answers_or_not_then_its_words_or_none(
@@ -315,7 +317,8 @@ def test_stop_when_a_goal_is_active_and_the_hook_has_a_stale_id_then_silent_with
     payload = hook.parse_payload(json.dumps({**said, "transcript_path": str(tmp_path / "transcript")}).encode())
     sent: list[PushNotification] = []
     assert delivery.deliver_event(
-        channel(tmp_path, send=sent.append), NotifyFrame(hook.build_event(current_home(), payload), "")
+        channel(tmp_path, send=sent.append),
+        NotifyFrame(hook.build_event_from_hook_payload(get_current_comm_home(), payload), ""),
     )
     (line,) = logged(tmp_path)
     assert (line["outcome"], line["reason"]) == ("silent", "goal active: deferring to built-in /goal")
@@ -347,16 +350,18 @@ def test_log_when_it_cannot_be_written_then_one_line_of_narration_and_the_push_g
 
 
 def test_log_when_it_grows_then_rotated_once_and_no_line_of_many_writers_is_torn(tmp_path: Path) -> None:
-    home = current_home()
+    home = get_current_comm_home()
     for _ in range(5):
-        assert decision_log.append(home, str(tmp_path), PI_TURN, DecisionLogEntry("send", "r", body="b" * 1_500_000))
+        assert decision_log.append_decision_log_entry(
+            home, str(tmp_path), PI_TURN, DecisionLogEntry("send", "r", body="b" * 1_500_000)
+        )
     path = tmp_path / decision_log.FILE_NAME
     assert (tmp_path / f"{decision_log.FILE_NAME}.1").stat().st_size > path.stat().st_size
     base = tmp_path / "many"
 
     def write() -> None:
         for _ in range(20):
-            decision_log.append(home, str(base), PI_TURN, DecisionLogEntry("send", "r"))
+            decision_log.append_decision_log_entry(home, str(base), PI_TURN, DecisionLogEntry("send", "r"))
 
     threads = [Thread(target=write) for _ in range(10)]
     for thread in threads:

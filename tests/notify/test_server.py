@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.base.clock import SystemClock
-from sot_tui.comm.home import CommHome, current_home
+from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.notify import client, server as servers, socket_lines as frames
 from sot_tui.notify.decision_log import SendResult
 from sot_tui.notify.delivery import DeliveryContext
@@ -43,7 +43,7 @@ class Daemon:
         self, folder: Path, words: Callable[[NotifyEvent], GeneratedPushText] | None = None, **more: object
     ) -> None:
         self.path = f"{folder}/run/steward/notifyd.sock"
-        self.home = current_home()
+        self.home = get_current_comm_home()
         self.logged: list[str] = []
         self.sent: list[PushNotification] = []
         self.delivers = True
@@ -56,7 +56,7 @@ class Daemon:
             self.logged.append,
             **more,  # type: ignore[arg-type]
         )
-        self.listening = servers.listen(self.home, {}, self.path)
+        self.listening = servers.open_notify_socket(self.home, {}, self.path)
         self.fault = "not served"
         self.thread = Thread(target=self.serve, daemon=True)  # a test that fails lets the others run
         self.thread.start()
@@ -73,7 +73,7 @@ class Daemon:
         self.server.stop()
         self.thread.join(DEADLINE_SECS)
         assert not self.thread.is_alive()
-        servers.close(self.home, self.listening)
+        servers.close_notify_socket(self.home, self.listening)
 
     @contextmanager
     def asked(self, data: bytes) -> Iterator[socket.socket]:
@@ -115,7 +115,7 @@ def test_server_when_nothing_is_under_way_then_it_waits_without_an_end(daemon: D
         assert daemon.tell(event) == ACCEPTED
     assert daemon.answer(b"\n") == REJECTED
     end = time.monotonic() + DEADLINE_SECS
-    while daemon.server._poll_timeout_ms(None) is not None:  # what was served last ends in another thread
+    while daemon.server._compute_poll_timeout_ms(None) is not None:  # what was served last ends in another thread
         assert time.monotonic() < end
         time.sleep(0.01)
     turns, turn = 0, daemon.server._poll_once
@@ -138,10 +138,10 @@ def test_listen_when_a_stale_file_lies_there_then_folder_and_socket_are_private(
     folder = room / "run" / "steward"
     folder.mkdir(mode=0o700)
     (folder / "notifyd.sock").write_text("stale")
-    listening = servers.listen(current_home(), {}, f"{folder}/notifyd.sock")
+    listening = servers.open_notify_socket(get_current_comm_home(), {}, f"{folder}/notifyd.sock")
     assert stat.S_IMODE(folder.stat().st_mode) == 0o700
     assert stat.S_IMODE((folder / "notifyd.sock").stat().st_mode) == 0o600
-    servers.close(current_home(), listening)
+    servers.close_notify_socket(get_current_comm_home(), listening)
     assert not (folder / "notifyd.sock").exists()
 
 
@@ -154,16 +154,16 @@ def test_listen_when_the_folder_is_not_private_then_refused_and_left_as_it_is(ro
     else:
         folder.symlink_to(room / "home")
     with pytest.raises(CannotListen):
-        servers.listen(current_home(), {}, f"{folder}/notifyd.sock")
+        servers.open_notify_socket(get_current_comm_home(), {}, f"{folder}/notifyd.sock")
     assert os.listdir(folder) == []
 
 
 def test_d6_listen_when_a_daemon_runs_then_refused_and_its_socket_stays(daemon: Daemon) -> None:
     with pytest.raises(CannotListen, match="another notifyd is running"):
-        servers.listen(current_home(), {}, daemon.path)
+        servers.open_notify_socket(get_current_comm_home(), {}, daemon.path)
     os.unlink(f"{daemon.path}.lock")
     with pytest.raises(CannotListen, match="another notifyd listens there"):
-        servers.listen(current_home(), {}, daemon.path)
+        servers.open_notify_socket(get_current_comm_home(), {}, daemon.path)
     assert daemon.tell(IDLE) == ACCEPTED
 
 
@@ -193,10 +193,10 @@ def test_read_deadline_when_accepted_then_five_seconds_in_all(room: Path, ahead:
             now, self.mono = self.mono, 1000.0 + ahead
             return now
 
-    home = CommHome(current_home().path, clock=Later())
+    home = CommHome(get_current_comm_home().path, clock=Later())
     logged: list[str] = []
     served = NotifyServer(DeliveryContext(home, str(room / "base"), "", None, print, print), logged.append)
-    listening = servers.listen(current_home(), {}, f"{room}/run/steward/notifyd.sock")
+    listening = servers.open_notify_socket(get_current_comm_home(), {}, f"{room}/run/steward/notifyd.sock")
     with socket.socket(socket.AF_UNIX) as peer:
         peer.settimeout(DEADLINE_SECS)
         peer.connect(listening.path)
@@ -207,7 +207,7 @@ def test_read_deadline_when_accepted_then_five_seconds_in_all(room: Path, ahead:
             heard(peer)
         served.stop()
         thread.join(DEADLINE_SECS)
-    servers.close(current_home(), listening)
+    servers.close_notify_socket(get_current_comm_home(), listening)
     assert told in logged[0]
     assert len(logged) == 1
 
@@ -239,7 +239,7 @@ def test_serve_when_no_more_can_be_accepted_then_it_says_why() -> None:
     listener, other = socket.socketpair()  # takes no connections
     with listener, other:
         other.close()
-        served = NotifyServer(DeliveryContext(current_home(), "/nowhere", "", None, print, print), print)
+        served = NotifyServer(DeliveryContext(get_current_comm_home(), "/nowhere", "", None, print, print), print)
         assert served.serve(listener).startswith("accept failed: ")
         served.stop()
         assert listener.fileno() >= 0  # whoever opened it closes it, once

@@ -13,13 +13,13 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.notify import running_senders, settings
 from sot_tui.notify.running_senders import SenderProcess, TopicComparison
 from sot_tui.notify.settings import PushTarget
 from sot_tui.setup.checks import notifier_checks
 from sot_tui.setup.checks.finding import FindingLevel
-from sot_tui.setup.checks.notifier_checks import MismatchedSender
+from sot_tui.setup.checks.notifier_checks import SenderWithDifferentSettings
 from tests.notify.running import Notifyd
 from tests.notify.test_standing import SOMEBODY, info, ran
 from tests.screens.real import put
@@ -39,7 +39,7 @@ def url(topic: Ntfy, name: str = SECRET) -> str:
 
 
 def all_here(**more: str) -> tuple[SenderProcess, ...]:
-    return running_senders.list_running_push_senders(current_home(), {**os.environ, **more})
+    return running_senders.list_running_push_senders(get_current_comm_home(), {**os.environ, **more})
 
 
 @contextmanager
@@ -144,7 +144,7 @@ def test_notifyd_when_the_topic_has_changed_since_then_that_is_said(topic: Ntfy)
 
 
 def test_daemon_when_a_service_manager_started_it_then_it_says_so_and_nothing_below_it_does() -> None:
-    home = current_home()
+    home = get_current_comm_home()
     for pid, managed in ((os.getpid(), True), (1, False)):
         environ = {**os.environ, "SYSTEMD_EXEC_PID": str(pid)}
         running_senders.resolve_engine_push_topic(home, environ, "daemon")
@@ -169,7 +169,7 @@ def test_record_when_it_is_none_or_of_one_that_is_gone_then_it_says_nothing(said
     assert all_here() == ()
 
 
-ENGINE = MismatchedSender(7, "daemon", managed=False, sends=True, same=False, settings="")
+ENGINE = SenderWithDifferentSettings(7, "daemon", managed=False, sends=True, same=False, settings="")
 
 
 @pytest.mark.parametrize(
@@ -185,7 +185,7 @@ ENGINE = MismatchedSender(7, "daemon", managed=False, sends=True, same=False, se
     ],
 )
 def test_pushes_when_one_is_unlike_this_environment_then_this_step(
-    found: MismatchedSender, level: FindingLevel, step: str
+    found: SenderWithDifferentSettings, level: FindingLevel, step: str
 ) -> None:
     (*_, last) = notifier_checks.assess_notifications(SOMEBODY._replace(mismatched=(found,)))
     assert (last.level, last.step) == (level, step)

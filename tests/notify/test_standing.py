@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from sot_tui import cli
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.notify import (
     decision_log,
     decision_outcome,
@@ -26,7 +26,7 @@ from sot_tui.notify.decision_log import DecisionLogEntry
 from sot_tui.notify.decision_outcome import LoggedDecision, PushOutcome
 from sot_tui.setup.checks import notifier_checks
 from sot_tui.setup.checks.finding import FindingLevel
-from sot_tui.setup.checks.notifier_checks import NotificationFacts
+from sot_tui.setup.checks.notifier_checks import NotificationDiagnostics
 from tests.notify.pieces import PI_TURN, fields, line
 from tests.notify.running import ACCEPTED, PATIENT, Notifyd
 from tests.notify.test_quiet import around_now, base, settings, until
@@ -34,7 +34,7 @@ from tests.notify.test_quiet import around_now, base, settings, until
 if TYPE_CHECKING:
     from tests.notify.ntfy import Ntfy
 
-NOBODY = NotificationFacts(
+NOBODY = NotificationDiagnostics(
     sender=False, disabled=False, served_by="", quiet_hours="", quiet_now=False, held=0, last="", last_failed=False
 )
 SOMEBODY = NOBODY._replace(sender=True)
@@ -110,11 +110,13 @@ def test_notifier_when_a_daemon_serves_in_quiet_hours_then_who_what_and_how_many
 
 
 def test_last_push_when_the_log_ends_in_others_then_the_last_one_that_was_decided_to_be_sent() -> None:
-    home = current_home()
+    home = get_current_comm_home()
 
     def log(outcome: str, reason: str, error: str = "", *, dry_run: bool = False) -> None:
         entry = DecisionLogEntry(outcome, reason, composition_error=error, dry_run=dry_run)
-        assert decision_log.append(home, base(), engine_pushes.make_placeholder_event(engine_pushes.MAIL, "k"), entry)
+        assert decision_log.append_decision_log_entry(
+            home, base(), engine_pushes.make_placeholder_event(engine_pushes.MAIL, "k"), entry
+        )
 
     def last() -> tuple[str, str] | None:
         found = notifier_status._read_last_push_result(home, f"{base()}/{decision_log.FILE_NAME}")
@@ -184,7 +186,7 @@ def test_rehearsal_when_a_frame_asks_for_it_then_is_told_as_one(topic: Ntfy) -> 
     """NFR-06: a request may omit `dry_run` and nothing else."""
     daemon = Notifyd(topic.url)
     try:
-        assert daemon.answer(frames.encode(frames.NotifyFrame(PI_TURN, "", dry_run=True))) == ACCEPTED
+        assert daemon.answer(frames.encode_request_frame(frames.NotifyFrame(PI_TURN, "", dry_run=True))) == ACCEPTED
     finally:
         daemon.end()
     assert [one.outcome for one in decisions()] == [PushOutcome.REHEARSED]
@@ -203,7 +205,7 @@ def test_test_when_it_went_out_then_it_is_the_last_push(topic: Ntfy) -> None:
 @pytest.mark.parametrize("words", ["", "12 99", "x 99 notifyd", "1 99 notifyd more", "12 99 notifyd"])
 def test_record_when_it_names_no_process_that_lives_then_nobody_serves(words: str, room: Path) -> None:
     (room / "s.lock").write_text(words)
-    assert server.read_socket_owner(current_home(), str(room / "s")) is None
+    assert server.read_socket_owner(get_current_comm_home(), str(room / "s")) is None
 
 
 @pytest.mark.parametrize(
@@ -223,7 +225,7 @@ def test_record_when_it_names_no_process_that_lives_then_nobody_serves(words: st
     ],
 )
 def test_pushes_when_they_stand_so_then_this(
-    found: NotificationFacts, expected: list[tuple[FindingLevel, str, str]]
+    found: NotificationDiagnostics, expected: list[tuple[FindingLevel, str, str]]
 ) -> None:
     assert [(one.level, one.what, one.step) for one in notifier_checks.assess_notifications(found)] == expected
 
@@ -232,7 +234,7 @@ def test_frame_when_it_claims_to_be_the_engines_own_then_it_is_none() -> None:
     """The engine's own events are no frames, so a frame cannot be one of them."""
     own_event = engine_pushes.make_placeholder_event(engine_pushes.MAIL, "k")
     with pytest.raises(frames.InvalidFrame):
-        frames.decode(line(fields(own_event)))
+        frames.decode_request_frame(line(fields(own_event)))
 
 
 @pytest.mark.parametrize(
@@ -256,4 +258,4 @@ def test_frame_when_it_claims_to_be_the_engines_own_then_it_is_none() -> None:
 def test_doubts_when_a_variable_cannot_be_used_then_says_which_and_no_secret(
     variables: dict[str, str], told: tuple[str, ...]
 ) -> None:
-    assert configured.find_push_config_warnings(current_home(), variables) == told
+    assert configured.find_push_config_warnings(get_current_comm_home(), variables) == told

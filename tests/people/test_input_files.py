@@ -7,7 +7,7 @@ import pytest
 from sot_tui import cli
 from sot_tui.base import config
 from sot_tui.base.errors import RefusedError
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine import screen_verb
 from sot_tui.fleet import filters
 from sot_tui.hooks import settings
@@ -64,10 +64,14 @@ def test_editor_when_named_from_home_then_it_is_found(tmp_path, monkeypatch):
 
 def test_hosts_when_spelled_another_way_then_they_are_read_or_the_cause_is_named():
     for name in ("capital", "quoted-true"):
-        assert topology.read({"SOT_HOSTS": f"{FILES}/hosts-{name}.toml"}) == ("atlas", {"atlas": (True, False)}, ())
+        assert topology.read_topology({"SOT_HOSTS": f"{FILES}/hosts-{name}.toml"}) == (
+            "atlas",
+            {"atlas": (True, False)},
+            (),
+        )
     assert (
         "a dot in a name starts a sub-table (line 2)"
-        in topology.read({"SOT_HOSTS": f"{FILES}/hosts-dotted.toml"}).reason
+        in topology.read_topology({"SOT_HOSTS": f"{FILES}/hosts-dotted.toml"}).reason
     )
 
 
@@ -78,8 +82,8 @@ def test_row_file_when_it_has_a_mark_then_it_says_the_same():
 
 
 def test_agent_settings_when_marked_or_empty_then_they_are_read_and_keep_their_form():
-    assert settings.read_settings(current_home(), f"{FILES}/settings-bom.json").settings == {"model": "opus"}
-    assert settings.read_settings(current_home(), f"{FILES}/settings-empty.json").settings == {}
+    assert settings.read_settings(get_current_comm_home(), f"{FILES}/settings-bom.json").settings == {"model": "opus"}
+    assert settings.read_settings(get_current_comm_home(), f"{FILES}/settings-empty.json").settings == {}
     windows = b'\xef\xbb\xbf{\r\n  "a": 1\r\n}\r\n'
     assert settings.serialize_settings({"a": 1}, windows) == windows
 
@@ -104,7 +108,7 @@ def test_agent_settings_when_marked_or_empty_then_they_are_read_and_keep_their_f
 def test_agent_settings_when_not_json_then_the_cause_is_named(tmp_path, data, cause):
     (tmp_path / "s").write_bytes(data)
     with pytest.raises(RefusedError, match=cause):
-        settings.read_settings(current_home(), f"{tmp_path}/s")
+        settings.read_settings(get_current_comm_home(), f"{tmp_path}/s")
 
 
 @pytest.mark.parametrize(
@@ -112,14 +116,17 @@ def test_agent_settings_when_not_json_then_the_cause_is_named(tmp_path, data, ca
     [("", f"{URL} "), ("", f'"{URL}"'), ("_FILE", "~/ntfy-url-bom.txt"), ("_FILE", "$HOME/ntfy-url-bom.txt")],
 )
 def test_topic_when_pasted_or_saved_untidily_then_it_is_the_address(name, value):
-    assert pushes.read_push_target(current_home(), {"HOME": str(FILES), f"STEWARD_NTFY_URL{name}": value}).url == URL
+    assert (
+        pushes.read_push_target(get_current_comm_home(), {"HOME": str(FILES), f"STEWARD_NTFY_URL{name}": value}).url
+        == URL
+    )
 
 
 def test_pushes_when_disabled_by_any_word_but_a_no_then_they_are_off():
     for word in ("1", "yes", "TRUE ", "ture", "0", "No", ""):
         environ = {"STEWARD_NTFY_URL": URL, "STEWARD_NTFY_DISABLED": word}
-        assert bool(pushes.read_push_target(current_home(), environ)) == (word in {"0", "No", ""})
-        assert len(pushes.find_push_config_warnings(current_home(), environ)) == (word == "ture")
+        assert bool(pushes.read_push_target(get_current_comm_home(), environ)) == (word in {"0", "No", ""})
+        assert len(pushes.find_push_config_warnings(get_current_comm_home(), environ)) == (word == "ture")
 
 
 def test_filter_when_a_name_has_its_at_sign_then_it_is_the_same_filter():
@@ -157,4 +164,4 @@ def test_recording_when_a_size_is_impossible_then_its_line_is_named():
 )
 def test_agent_settings_that_claude_code_accepts_are_read_as_it_reads_them(tmp_path, data):
     (tmp_path / "s").write_bytes(data)
-    assert settings.read_effective_settings(current_home(), f"{tmp_path}/s")["disableAllHooks"] is True
+    assert settings.read_effective_settings(get_current_comm_home(), f"{tmp_path}/s")["disableAllHooks"] is True

@@ -68,9 +68,9 @@ def test_handle_when_typed_exactly_then_no_other_is_chosen(known):
     assert all(user_input.parse_handle(f"@{name}", known) == name for name in known)
 
 
-@pytest.mark.parametrize("verb", facts.StatusVerb)
+@pytest.mark.parametrize("verb", facts.StatusSubcommand)
 def test_entry_when_any_verb_writes_it_then_every_text_is_bounded(verb):
-    entry = facts.apply_status({"note": "x" * 9999}, verb, "y" * 9999, "", "now")
+    entry = facts.apply_status_to_registry_entry({"note": "x" * 9999}, verb, "y" * 9999, "", "now")
     assert max(len(str(value)) for value in entry.values()) <= facts.TEXT_LIMIT
 
 
@@ -93,12 +93,12 @@ def test_recording_when_cut_at_any_byte_then_the_whole_events_are_kept():
 
 def test_count_when_one_message_is_added_then_only_that_is_parsed(comm_home, monkeypatch):
     home, line = mail_home(comm_home), frames.encode_frame("a", "h", "r", "hi", "t")
-    Path(home.inbox("h")).write_bytes(line * 5000)
+    Path(home.inbox_path("h")).write_bytes(line * 5000)
     inbox.count_unread(home, "h")
-    inbox_file, parsed = Path(home.inbox("h")), []
+    inbox_file, parsed = Path(home.inbox_path("h")), []
     with inbox_file.open("ab") as file:
         file.write(line)
-    monkeypatch.setattr(frames, "is_mail_for", lambda line, _: parsed.append(line) or True)
+    monkeypatch.setattr(frames, "is_message_addressed_to", lambda line, _: parsed.append(line) or True)
     assert (inbox.count_unread(home, "h").unread, len(parsed)) == (5001, 1)
 
 
@@ -120,6 +120,6 @@ def test_count_when_it_goes_on_from_the_last_then_it_equals_a_fresh_one(rounds):
                 elif step == "poll":
                     inbox.write_cursor(home, "h", inbox.read_unread_batch(home, "h"))
                 else:
-                    Path(home.cursor("h")).write_text(step)
-                Path(home.inbox("h")).write_bytes(data)
+                    Path(home.cursor_path("h")).write_text(step)
+                Path(home.inbox_path("h")).write_bytes(data)
             assert inbox.count_unread(home, "h") == inbox.count_unread(home, "h", limit=1000)

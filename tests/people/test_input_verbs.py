@@ -61,13 +61,13 @@ def test_text_when_options_may_follow_it_then_it_may_still_start_with_a_dash(ver
 
 def test_value_when_it_is_left_out_then_the_next_option_is_not_taken_for_it():
     known = {"--message": True, "--into": True}
-    assert options.parse_args_with_options(["--message", "--into=dev"], known).error == "--message needs a value"
+    assert options.parse_args_with_option_table(["--message", "--into=dev"], known).error == "--message needs a value"
 
 
 @pytest.mark.parametrize("verb", cli.VERBS)
 def test_verb_when_given_each_option_of_its_usage_then_help_is_still_found(verb, capfd):
     usage = import_module(cli.subcommand_module_name(verb)).USAGE
-    for option, valued in options.options_from_usage(usage).items():
+    for option, valued in options.parse_options_from_usage(usage).items():
         assert cli.main([verb, f"{option}=x" if valued else option, "--help"]) == 0
         assert capfd.readouterr().out == usage
 

@@ -67,7 +67,9 @@ class Account:
 
     def pids(self):
         return [
-            pid for pid in processes.all_pids() if processes.read_env_vars(pid, ["HOME"]) == {"HOME": str(self.home)}
+            pid
+            for pid in processes.list_all_pids()
+            if processes.read_env_vars(pid, ["HOME"]) == {"HOME": str(self.home)}
         ]
 
     def temporary(self):

@@ -28,7 +28,7 @@ def test_wheel_when_built_from_the_sdist_then_it_names_its_commit_and_has_what_a
     said = email.message_from_string(next(site.glob("*/METADATA")).read_text())
     assert re.fullmatch(rf"[\d.]+\+g{name}\.dirty\w+", said["Version"])
     assert about.format_version(about.read_build_commit(str(site))) == said["Version"]
-    assert about.build_time(str(site)).isdecimal()
+    assert about.read_commit_time(str(site)).isdecimal()
     assert (said["License-Expression"], said["Author"]) == ("MIT", "the sot-tui authors")
     assert {"LICENSE", "sot-tui.1", "_sot-tui", "sot-tui.fish"} <= {path.name for path in site.rglob("*")}
     page = said.get_payload()
@@ -52,7 +52,9 @@ def test_commit_when_the_source_comes_in_any_form_then_it_is_the_one_that_git_na
     shutil.copytree(main / "sot_tui", main / "copy/sot_tui")
     wanted = {"main": commit(main), "branch": first, "detached": first, "archive": first, "main/copy": ""}
     for name, revision in wanted.items():
-        assert about.build_time(f"{tmp_path}/{name}") == (revision and git(main, "log", "-1", "--format=%ct", revision))
+        assert about.read_commit_time(f"{tmp_path}/{name}") == (
+            revision and git(main, "log", "-1", "--format=%ct", revision)
+        )
     for _ in ("loose", "packed"):
         assert {name: about.read_build_commit(f"{tmp_path}/{name}") for name in wanted} == wanted
         git(main, "pack-refs", "--all")

@@ -12,7 +12,7 @@ import pytest
 from sot_tui import cli
 from sot_tui.agents import catalog
 from sot_tui.base import program
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.rows import launch
 from sot_tui.engine.rows.row import Row
 from sot_tui.setup import services
@@ -83,8 +83,8 @@ def test_commands_when_pip_put_them_outside_the_path_then_they_are_found(install
     monkeypatch.setenv("PATH", "/nowhere")
     assert services.find_daemon_command() == f"{own.parent}/sotd"
     assert launch.make_engine_paths("", "", "").program == str(own.parent)
-    assert program.make_command_runnable("sotd run", os.environ) == f"{own.parent}/sotd run"
-    assert program.add_to_path_command(os.environ).startswith("export ")
+    assert program.qualify_command_if_not_on_path("sotd run", os.environ) == f"{own.parent}/sotd run"
+    assert program.build_add_to_path_command(os.environ).startswith("export ")
 
 
 @pytest.mark.parametrize(
@@ -134,7 +134,9 @@ def test_row_when_its_account_is_new_then_it_gets_hooks_unless_they_are_unwanted
     def start(account):
         folder = write(f".claude-auth/{account}/login").parent
         row = Row(id="ws-a", slug="a", label="a", root=os.getcwd(), created=0, agent="claude", account=account)
-        launch.prepare_launch(current_home(), row, os.environ, launch.make_engine_paths("", "box", ""), resumes=False)
+        launch.prepare_launch(
+            get_current_comm_home(), row, os.environ, launch.make_engine_paths("", "box", ""), resumes=False
+        )
         return (folder / "skills").exists() and "hooks" in json.loads((folder / "settings.json").read_text())
 
     assert not start("early")

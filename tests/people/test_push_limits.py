@@ -8,7 +8,7 @@ from urllib.parse import urlsplit
 import pytest
 from hypothesis import given, strategies as st
 
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.notify import proxies, sender
 from sot_tui.notify.decide import PushNotification
 from sot_tui.notify.rate_limit import RateLimitFile, RateLimitPause
@@ -83,7 +83,7 @@ def test_service_when_proxies_are_set_then_its_file_has_those_without_a_password
 
 def test_push_when_each_hook_is_refused_for_an_hour_then_few_requests_and_success_ends_the_pause(topic, tmp_path):
     clock, target = JumpingClock(), PushTarget(topic.url, "")
-    shared = RateLimitFile(current_home(), str(tmp_path), target)
+    shared = RateLimitFile(get_current_comm_home(), str(tmp_path), target)
     topic.script = [429] * 6
     for _ in range(360):
         assert not PushSender(target, "", clock, shared).send(NOTICE).delivered
@@ -99,7 +99,7 @@ def test_pause_when_clock_and_server_say_anything_then_between_five_seconds_and_
     pause, now = RateLimitPause(), 1e9
     for jump, header in refusals:
         now += jump
-        pause = pause.extend_after_refusal(now, header)
+        pause = pause.extend_after_http_429(now, header)
         assert 5 <= pause.seconds_left(now) <= 3600
 
 

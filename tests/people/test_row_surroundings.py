@@ -14,7 +14,7 @@ import pytest
 from hypothesis import given, strategies as st
 
 from sot_tui.base import processes
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.rows import environment_origin
 from sot_tui.engine.rows.row import NewTerminalSpec, TerminalPhase
 from sot_tui.work import project_environment
@@ -26,11 +26,11 @@ from tests.rows.test_row_commands import project
 __all__ = ["supervised"]
 DASHBOARD = """
 import asyncio, os, sys
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine import client, socket_client
 
 async def main():
-    engine = await socket_client.connect(current_home(), os.environ, sys.argv[1], asyncio.to_thread)
+    engine = await socket_client.connect(get_current_comm_home(), os.environ, sys.argv[1], asyncio.to_thread)
     for command in (client.EndRow(sys.argv[2], remove=False), client.ResumeRow(sys.argv[2])):
         assert (await engine.run_command(command)).good
     await engine.close()
@@ -109,7 +109,7 @@ def test_environment_when_the_daemon_is_a_service_then_the_login_shell_completes
     file.write_text(f"printf 'Welcome=you'\n{line}\n")
     own = {name: os.environ[name] for name in ("HOME", "XDG_CONFIG_HOME")}
     own |= {"SHELL": shutil.which(shell) or pytest.skip(f"no {shell}"), "PATH": "/unit:/usr/bin", "INVOCATION_ID": "1"}
-    found = environment_origin.resolve_environment(current_home(), own, 0)
+    found = environment_origin.resolve_environment(get_current_comm_home(), own, 0)
     assert (found["KEY"], found.get("Welcome")) == ("a b", None)
     assert "/unit" in found["PATH"].split(":")
 
@@ -118,14 +118,14 @@ def test_environment_when_the_daemon_is_a_service_then_the_login_shell_completes
 def test_environment_when_the_login_shell_is_broken_then_the_daemons_own(tmp_path, monkeypatch, does):
     monkeypatch.setattr(environment_origin, "COMMAND_TIMEOUT_SECS", 0.05)
     own = {"HOME": str(tmp_path), "SHELL": program(tmp_path / "shell", does), "INVOCATION_ID": "1"}
-    assert environment_origin.resolve_environment(current_home(), own, 0) == own
+    assert environment_origin.resolve_environment(get_current_comm_home(), own, 0) == own
 
 
 def test_environment_when_tmux_has_outlived_the_login_then_the_newest_ssh_agent(tmp_path, monkeypatch):
     monkeypatch.setattr(environment_origin, "COMMAND_TIMEOUT_SECS", DEADLINE_S)
     program(tmp_path / "tmux", f"echo SSH_AUTH_SOCK={tmp_path}")
     own = {"PATH": str(tmp_path), "TMUX": "x", "SSH_AUTH_SOCK": f"{tmp_path}/gone"}
-    assert environment_origin.resolve_environment(current_home(), own, 0)["SSH_AUTH_SOCK"] == str(tmp_path)
+    assert environment_origin.resolve_environment(get_current_comm_home(), own, 0)["SSH_AUTH_SOCK"] == str(tmp_path)
 
 
 def test_environment_when_an_agent_in_a_row_asks_then_not_its_account_or_what_it_sets_for_tools():
@@ -133,9 +133,9 @@ def test_environment_when_an_agent_in_a_row_asks_then_not_its_account_or_what_it
     row = own | {"SOT_WORKSPACE_ID": "ws-a-1", "CLAUDE_CONFIG_DIR": "/work-account", "KEY": "1"}
     words = ["/bin/sh", "-c", "CLAUDECODE=1 GIT_EDITOR=true /bin/sh -c 'echo $$; read x'; :"]
     with subprocess.Popen(words, env=row, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as parent:
-        assert environment_origin.resolve_environment(current_home(), own, int(parent.stdout.readline())) == own | {
-            "KEY": "1"
-        }
+        assert environment_origin.resolve_environment(
+            get_current_comm_home(), own, int(parent.stdout.readline())
+        ) == own | {"KEY": "1"}
 
 
 @given(

@@ -18,7 +18,7 @@ FAILED = Agent("api", state=State.ERROR, status_at="2026-01-01T00:00:00Z")
 
 class Route:
     def __init__(self, attempt, **readiness):
-        self.attempt, self.readiness, self.delivered = attempt, PromptReadiness(**readiness), []
+        self.route_id, self.readiness, self.delivered = attempt, PromptReadiness(**readiness), []
 
     async def check_readiness(self):
         return self.readiness

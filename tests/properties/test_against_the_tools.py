@@ -61,7 +61,7 @@ def test_shown_when_any_object_then_what_jq_interpolates(objects: list[dict[str,
 def test_counts_when_any_object_then_the_shells_rule(objects: list[dict[str, object]]) -> None:
     lines = [json.dumps(fields).encode() for fields in objects]
     expected = _run(["jq", "-c", 'select(.to == "a" and .from != "a")'], b"\n".join(lines)).count(b"\n")
-    assert sum(frames.is_mail_for(line, "a") for line in lines) == expected
+    assert sum(frames.is_message_addressed_to(line, "a") for line in lines) == expected
 
 
 @given(st.lists(st.binary(max_size=12).map(lambda line: line.replace(b"\n", b""))), st.binary(max_size=5), st.data())
@@ -72,7 +72,7 @@ def test_offset_when_the_cursor_was_written_from_a_shown_line_then_it_stands_jus
     inbox = b"".join(line + b"\n" for line in lines) + tail.replace(b"\n", b"")
     shown = data.draw(st.integers(0, len(lines)))
     said = cursor.format_cursor(shown, lines[shown - 1]) if shown else "0"
-    assert cursor.read_position(said.encode(), inbox) == cursor.ReadPosition(shown, len(lines))
+    assert cursor.compute_read_position(said.encode(), inbox) == cursor.ReadPosition(shown, len(lines))
     assert inbox[cursor.find_line_start(inbox, shown, len(lines)) :] == b"\n".join(
         [*lines[shown:], tail.replace(b"\n", b"")]
     )

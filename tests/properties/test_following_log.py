@@ -41,7 +41,7 @@ def test_following_when_the_log_is_put_aside_at_any_moment_then_nothing_is_lost_
 
         for step in [*steps, "look"]:
             if step == "line":
-                assert decision_log.append(
+                assert decision_log.append_decision_log_entry(
                     home, folder, EVENT, decision_log.DecisionLogEntry("send", "r", title=str(written))
                 )
                 due.append(written)

@@ -128,7 +128,7 @@ class InboxMachine(RuleBasedStateMachine):
             pass
         said = self.folder / "read" / "a.cursor"
         if said.exists():
-            self.shown_up_to = cursor.read_position(said.read_bytes(), b"".join(self.kept)).lines
+            self.shown_up_to = cursor.compute_read_position(said.read_bytes(), b"".join(self.kept)).lines
         assert self.shown_up_to in (before, len(self.kept))
 
     @rule(body=BODIES)
@@ -177,7 +177,7 @@ class InboxMachine(RuleBasedStateMachine):
         found = inbox.count_unread(self.home, "a", wait_s=0)
         assert isinstance(found, inbox.UnreadCount)
         assert found.total == len(self.kept)
-        assert found.unread == sum(frames.is_mail_for(line, "a") for line in self.kept[self.shown_up_to :])
+        assert found.unread == sum(frames.is_message_addressed_to(line, "a") for line in self.kept[self.shown_up_to :])
 
     @invariant()
     def a_peek_marks_what_was_read(self) -> None:

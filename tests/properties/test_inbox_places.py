@@ -43,7 +43,7 @@ LINES = st.lists(
 def cursors(lines: list[bytes]) -> st.SearchStrategy[bytes]:
     """Return cursors of every form for an inbox: true ones, ones whose line has gone, counts past the end, moments."""
     counts = st.integers(0, len(lines) + 3)
-    hashes = st.sampled_from([cursor.line_hash(line) for line in lines] or ["1-1"])
+    hashes = st.sampled_from([cursor.compute_line_checksum(line) for line in lines] or ["1-1"])
     return st.one_of(
         st.just(b""),
         counts.map(lambda count: b"%d" % count),
@@ -64,15 +64,15 @@ def test_lines_when_found_in_blocks_then_they_are_those_of_the_whole_inbox(
     home = CommHome(str(comm_home_once), disk=Dribbling(most))
     whole = b"".join(lines) + tail
     said = data.draw(cursors(lines))
-    Path(home.inbox("h")).write_bytes(whole)
-    Path(home.cursor("h")).write_bytes(said)
-    at = cursor.read_position(said, whole)
+    Path(home.inbox_path("h")).write_bytes(whole)
+    Path(home.cursor_path("h")).write_bytes(said)
+    at = cursor.compute_read_position(said, whole)
     past = whole[cursor.find_line_start(whole, at.lines, at.total) :].split(b"\n")[:-1]
     batch = inbox.read_unread_batch(home, "h", manager="")
     assert isinstance(batch, UnreadMessageBatch)
     assert (batch.lines, batch.start, batch.total, bool(batch.note)) == (past, at.lines, at.total, at.stepped_back)
     count = inbox.count_unread(home, "h", manager="")
-    wanted = [line for line in past if frames.is_mail_for(line, "h")]
+    wanted = [line for line in past if frames.is_message_addressed_to(line, "h")]
     assert isinstance(count, UnreadCount)
     assert (count.unread, count.total) == (len(wanted), at.total)
     assert count.oldest == ("2026-01-02T03:04:05Z" if wanted else "")
@@ -87,9 +87,9 @@ def test_count_when_the_inbox_is_big_then_only_a_block_of_it_is_held(comm_home: 
     ensure_comm_home(home)
     line = frames.encode_frame("b", "h", "r", "x" * 2000, "2026-01-02T03:04:05Z")
     lines = BIG // len(line)
-    Path(home.inbox("h")).write_bytes(line * lines)
+    Path(home.inbox_path("h")).write_bytes(line * lines)
     if read:
-        Path(home.cursor("h")).write_text(cursor.format_cursor(lines, line))
+        Path(home.cursor_path("h")).write_text(cursor.format_cursor(lines, line))
     tracemalloc.start()
     try:
         count = inbox.count_unread(home, "h", manager="")
@@ -106,8 +106,8 @@ def test_batch_when_a_big_inbox_was_shown_but_for_one_line_then_only_that_is_hel
     ensure_comm_home(home)
     line = frames.encode_frame("b", "h", "r", "x" * 2000, "2026-01-02T03:04:05Z")
     lines = BIG // len(line)
-    Path(home.inbox("h")).write_bytes(line * lines)
-    Path(home.cursor("h")).write_text(cursor.format_cursor(lines - 1, line))
+    Path(home.inbox_path("h")).write_bytes(line * lines)
+    Path(home.cursor_path("h")).write_text(cursor.format_cursor(lines - 1, line))
     tracemalloc.start()
     try:
         batch = inbox.read_unread_batch(home, "h", manager="")

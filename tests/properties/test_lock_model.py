@@ -19,17 +19,17 @@ import pytest
 from hypothesis import HealthCheck, settings, strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule, run_state_machine_as_test
 
-from sot_tui.base.process_proof import ProcessRecord, parse_record
+from sot_tui.base.process_proof import ProcessRecord, parse_process_record
 from sot_tui.base.race_points import set_race_point_listener
 from sot_tui.comm import registry_lock
 from sot_tui.comm.home import CommHome
 from sot_tui.comm.registry_lock import (
     HeldRegistryLock,
     LockNotAcquired,
-    RegistryTimeout,
-    acquire,
+    RegistryLockTimeout,
+    acquire_registry_lock,
     clear_stale_lock,
-    release,
+    release_registry_lock,
 )
 from tests.faults.disks import Counting, Crash, Step
 from tests.seams import JumpingClock, Machine, Process
@@ -148,9 +148,9 @@ class Fleet(RuleBasedStateMachine):
         except FileNotFoundError:
             return ""
 
-    def tries(self, taker: Taker, wait: RegistryTimeout) -> None:
+    def tries(self, taker: Taker, wait: RegistryLockTimeout) -> None:
         if taker.held is None and not taker.turn.locked():
-            outcome = taker.does(lambda: acquire(taker.home, wait))
+            outcome = taker.does(lambda: acquire_registry_lock(taker.home, wait))
             if taker.alive and isinstance(outcome, HeldRegistryLock):
                 taker.held = outcome
                 self.check()
@@ -158,7 +158,7 @@ class Fleet(RuleBasedStateMachine):
     def lets_go(self, taker: Taker) -> None:
         held, taker.held = taker.held, None
         if held is not None:
-            taker.does(lambda: release(taker.home, held))
+            taker.does(lambda: release_registry_lock(taker.home, held))
 
     def at_a_point(self, point: str) -> None:
         """Something may happen at this point of somebody's try."""
@@ -195,13 +195,13 @@ class Fleet(RuleBasedStateMachine):
         for rival in self.living():
             if rival is not mine and rival.machine is mine.machine and not rival.turn.locked():
                 self.acting = rival
-                self.tries(rival, RegistryTimeout.TOUCH)
+                self.tries(rival, RegistryLockTimeout.TOUCH)
                 self.acting = mine
                 return
 
     def a_late_release_lands(self) -> None:
         """The removal that a dead holder still had under way is made, before the settle is over."""
-        if self.holder() in {taker.record.line for taker in self.takers if not taker.alive}:
+        if self.holder() in {taker.record.lock_file_line for taker in self.takers if not taker.alive}:
             os.unlink(self.lock)
 
     def something(self) -> None:
@@ -220,7 +220,9 @@ class Fleet(RuleBasedStateMachine):
         elif taker.alive and taker is not self.acting:
             self.acting = taker
             if what == "try":
-                self.tries(taker, self.data.draw(st.sampled_from([RegistryTimeout.HEARTBEAT, RegistryTimeout.TOUCH])))
+                self.tries(
+                    taker, self.data.draw(st.sampled_from([RegistryLockTimeout.HEARTBEAT, RegistryLockTimeout.TOUCH]))
+                )
             elif what == "clear" and not taker.turn.locked():
                 taker.does(lambda: clear_stale_lock(taker.home))
             elif what == "release":
@@ -248,10 +250,10 @@ class Fleet(RuleBasedStateMachine):
     @rule(
         data=st.data(),
         index=st.integers(0, 20),
-        wait=st.sampled_from([RegistryTimeout.HEARTBEAT, RegistryTimeout.TOUCH]),
+        wait=st.sampled_from([RegistryLockTimeout.HEARTBEAT, RegistryLockTimeout.TOUCH]),
     )
     @precondition(lambda self: self.living())
-    def try_to_take(self, data: st.DataObject, index: int, wait: RegistryTimeout) -> None:
+    def try_to_take(self, data: st.DataObject, index: int, wait: RegistryLockTimeout) -> None:
         self.act(data, index, lambda taker: self.tries(taker, wait))
 
     @rule(data=st.data(), index=st.integers(0, 20))
@@ -263,7 +265,7 @@ class Fleet(RuleBasedStateMachine):
     def somebody_dies_in_the_midst_of_a_try(self, data: st.DataObject, machine: int, point: str) -> None:
         self.last_point = point
         victim = self.start(machine)
-        self.act(data, 0, lambda taker: self.tries(taker, RegistryTimeout.TOUCH), [victim])
+        self.act(data, 0, lambda taker: self.tries(taker, RegistryLockTimeout.TOUCH), [victim])
         self.last_point = ""
         if victim.alive:
             victim.die()
@@ -276,7 +278,7 @@ class Fleet(RuleBasedStateMachine):
         one = self.start(0)
         self.start(0)
         self.rival_at = point
-        self.act(data, 0, lambda taker: self.tries(taker, RegistryTimeout.TOUCH), [one])
+        self.act(data, 0, lambda taker: self.tries(taker, RegistryLockTimeout.TOUCH), [one])
         self.rival_at = ""
 
     @rule(index=st.integers(0, 20), count=st.integers(1, 2))
@@ -343,31 +345,31 @@ class Fleet(RuleBasedStateMachine):
         inside = [taker for taker in self.takers if taker.held and taker.alive]
         assert len(inside) <= 1, "two holders"
         if inside:
-            assert self.holder() == inside[0].record.line, "somebody removed the lock of a living holder"
+            assert self.holder() == inside[0].record.lock_file_line, "somebody removed the lock of a living holder"
 
     def everybody_gone_then_a_newcomer_gets_through(self) -> None:
         """When all have died, the next process on the holder's machine clears it, or reports the case of RSD-03."""
-        named = parse_record(self.holder().encode())
+        named = parse_process_record(self.holder().encode())
         for taker in self.living():
             taker.die()
         newcomer = self.start(1 if named and named.machine == "m2" else 0)
-        outcome = newcomer.does(lambda: acquire(newcomer.home, RegistryTimeout.RULED))
+        outcome = newcomer.does(lambda: acquire_registry_lock(newcomer.home, RegistryLockTimeout.RULED))
         if isinstance(outcome, LockNotAcquired):
             assert "so no reclaim can pass it" in outcome.message, outcome.message
             assert self.some_marker_closes_a_circle(), outcome.message
         else:
             assert isinstance(outcome, HeldRegistryLock)
-            assert self.holder() == newcomer.record.line
+            assert self.holder() == newcomer.record.lock_file_line
 
     def some_marker_closes_a_circle(self) -> bool:
         """Tell whether the markers from the lock on lead back to a record on the way (RCL-08)."""
-        record, passed = parse_record(self.holder().encode()), list[ProcessRecord]()
+        record, passed = parse_process_record(self.holder().encode()), list[ProcessRecord]()
         while record is not None and record not in passed:
             passed.append(record)
             marker = b""
             with suppress(FileNotFoundError), open(f"{self.lock}.reclaim.{record.id}", "rb") as file:
                 marker = file.read()
-            record = parse_record(marker)
+            record = parse_process_record(marker)
         return record is not None
 
 

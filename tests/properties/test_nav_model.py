@@ -459,7 +459,7 @@ class Play:
         handle = self.random.choice(finished if finished and self.random.random() < 0.7 else seen)
         self.world.selected = handle
         self.view(handle)
-        await self.pilot.click(self.lines, offset=(6, self.lines.row_of(handle)))
+        await self.pilot.click(self.lines, offset=(6, self.lines.visible_row_for_key(handle)))
         return f"a click on {handle}"
 
     async def clears(self) -> str:
@@ -734,7 +734,7 @@ async def played(folder: Path, seed: int) -> AsyncIterator[Play]:
             async with play.app.run_test(size=play.size) as pilot:
                 play.pilot = pilot
                 await play.until(lambda: play.world.operator in engine.fleet.agents, "the person has joined")
-                play.proves = sys.platform == "linux" and mounts.home_reads_are_never_stale(play.home)
+                play.proves = sys.platform == "linux" and mounts.comm_home_guarantees_fresh_reads(play.home)
                 play.world.entries = json.loads((folder / "registry.json").read_bytes())["agents"]
                 play.nav.select(play.world.operator)
                 play.world.selected = play.world.operator

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from hypothesis import given, strategies as st
 
-from sot_tui.comm.registry_json import parse, serialize
+from sot_tui.comm.registry_json import parse_registry, serialize_registry
 
 pytestmark = pytest.mark.bytes
 
@@ -39,7 +39,7 @@ def test_registry_when_changed_again_and_again_then_equals_a_plain_dict(
     data = text.encode("utf-8", "surrogatepass" if ascii_only else "replace")
     plain = json.loads(data)
     for changes in rounds:
-        registry = parse(data)
+        registry = parse_registry(data)
         assert registry is not None
         for key, value in changes:
             if value is ...:
@@ -48,7 +48,7 @@ def test_registry_when_changed_again_and_again_then_equals_a_plain_dict(
             else:
                 registry.agents[key] = value
                 plain["agents"][key] = value
-        data = serialize(registry)
+        data = serialize_registry(registry)
         assert json.loads(data) == json.loads(json.dumps(plain))
         assert list(json.loads(data)["agents"]) == list(plain["agents"])
         assert data.endswith(b"}\n")

@@ -31,8 +31,17 @@ def reads(random):
 
 
 def seen(terminal, now):
-    history = terminal.history_total, terminal.history_rows(0, 99), terminal.history_wrap_counts(0, 99)
-    return terminal.snapshot(now)._replace(revision=0), history, terminal.take_replies(), terminal.take_reports()
+    history = (
+        terminal.total_rows_scrolled_off,
+        terminal.get_history_rows(0, 99),
+        terminal.count_wrapped_cells_per_history_row(0, 99),
+    )
+    return (
+        terminal.snapshot(now)._replace(revision=0),
+        history,
+        terminal.take_replies(),
+        terminal.take_title_and_status_reports(),
+    )
 
 
 @pytest.mark.timeout(900)
@@ -64,13 +73,13 @@ def test_drawing_when_put_off_then_no_answer_or_title_is_late_and_the_screen_is_
         for data in reads(random):
             now += random.random() / 2
             long.feed(data, now)
-            said = long.take_replies(), long.take_reports()
+            said = long.take_replies(), long.take_title_and_status_reports()
             if short.defer_output(data, now):
                 assert said == (b"", []), seed
                 continue
             short.enqueue_output(data)
             short.feed_deferred_output()
-            assert (short.feed(now), short.take_reports(), short.lag) == (*said, 0), seed
+            assert (short.feed(now), short.take_title_and_status_reports(), short.lag) == (*said, 0), seed
             assert short.screen(now)[:-1] == long.snapshot(now)[:-1], seed
 
 

@@ -58,7 +58,7 @@ def test_screen_when_anything_is_drawn_then_it_is_read_without_a_fault(text: str
     prompt.read_codex_prompt(screen)
     dialog.detect_dialog(screen)
     choices.parse_dialog(screen)
-    policy.watched_screen_region(screen)
+    policy.extract_region_to_watch(screen)
 
 
 @given(st.lists(st.sampled_from(PIECES), max_size=30).map("".join))
@@ -70,7 +70,7 @@ def test_screen_when_it_is_taken_for_free_then_the_contract_s_words_hold_for_it(
     screen = terminal.snapshot(0.0)
     seen = prompt.read_claude_prompt(screen)
     if seen.verdict is InputBoxVerdict.FREE:
-        rows = prompt.screen_lines(screen)
+        rows = prompt.read_screen_lines(screen)
         row = screen.rows[screen.cursor_y]
         assert all(prompt.is_horizontal_rule(rows[at], COLUMNS) for at in (screen.cursor_y - 1, screen.cursor_y + 1))
         start = "".join(cell.data for cell in row).index("❯\u00a0")

@@ -32,7 +32,7 @@ def cut(data: bytes, places: list[int]) -> list[bytes]:
 def test_frame_when_written_then_one_line_of_compact_json_in_the_wires_order(
     payload: dict[str, object], op: str, number: int
 ) -> None:
-    line = wire.encode(number, "req", op, payload)
+    line = wire.encode_frame(number, "req", op, payload)
     assert line.endswith(b"\n")
     assert line.count(b"\n") == 1
     found = json.loads(line)
@@ -51,6 +51,6 @@ def test_frames_when_cut_anywhere_then_the_same_ones_are_read_and_no_blob_is_tak
     data, expected = b"", []
     for number, (payload, blob) in enumerate(wanted):
         said = payload if blob is None else {**payload, "blob": {"len": len(blob)}}
-        data += wire.encode(number, "evt", f"op{number}", said) + (blob or b"")
+        data += wire.encode_frame(number, "evt", f"op{number}", said) + (blob or b"")
         expected.append(DaemonFrame("evt", f"op{number}", said, number))
     assert read(*cut(data, places)) == expected

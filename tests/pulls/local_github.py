@@ -20,7 +20,7 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.github.cache import PullRequestCache
 
 HOST, PROJECT, USER, NAME = "github.localhost", "acme", "ann", "shop"
@@ -301,7 +301,7 @@ class _Handler(BaseHTTPRequestHandler):
 
 def let_a_minute_pass():
     """Move the time of the last poll back, so that the next one is due."""
-    with PullRequestCache(current_home(), os.environ).editing() as contents:
+    with PullRequestCache(get_current_comm_home(), os.environ).edit_under_lock() as contents:
         for key, cached in contents.repositories.items():
             contents.repositories[key] = cached._replace(polled_at=cached.polled_at - 61)
 

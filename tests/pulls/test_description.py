@@ -25,5 +25,5 @@ def test_title_when_the_conversation_has_only_a_prompt_then_a_commit_is_preferre
     ]
     (log := tmp_path / "log.jsonl").write_text("".join(json.dumps(record) + "\n" for record in records))
     summary = description.summarize_conversation(Session("claude", "id", transcript=str(log), title=title))
-    text = description.suggest_text(str(tmp_path), "wt/a", [CommitSummary("abc", subject)], summary, "")
+    text = description.suggest_title_and_body(str(tmp_path), "wt/a", [CommitSummary("abc", subject)], summary, "")
     assert text == (expected, "Ok")

@@ -20,7 +20,7 @@ class Dashboard:
         """Press Ctrl+S through all pages, and wait for the list to show the outcome. Return the pages seen."""
         pages, dialog = [self.text()], self.opened.app.screen
         await self.press("ctrl+s")
-        while self.opened.app.screen is dialog and not dialog.refusal_reason("confirm"):
+        while self.opened.app.screen is dialog and not dialog.explain_why_action_unavailable("confirm"):
             pages.append(self.text())
             await self.press("ctrl+s")
         state = self.opened.app.window_state

@@ -7,7 +7,7 @@ from itertools import count
 import pytest
 from hypothesis import HealthCheck, Phase, example, given, settings, strategies as st
 
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.work.merge.context import MergeContext
 from sot_tui.work.pulls import steps, wording
 from sot_tui.work.pulls.plan import PUSHING_STEPS, plan_pull_request
@@ -98,7 +98,7 @@ class History:
 @few_or_many(3, 300)
 def test_push_when_any_history_then_the_remote_gets_exactly_the_listed_commits(examples, github, project, tmp_path):
     del project  # it gives git an identity
-    context, runs, outcomes = MergeContext(current_home(), list, print, len), count(), set()
+    context, runs, outcomes = MergeContext(get_current_comm_home(), list, print, len), count(), set()
 
     @settings(max_examples=examples, deadline=None, derandomize=True, phases=[Phase.explicit, Phase.generate],
               suppress_health_check=list(HealthCheck))  # fmt: skip
@@ -137,7 +137,7 @@ def test_push_when_any_history_then_the_remote_gets_exactly_the_listed_commits(e
             assert len((after - before) & public) == copied
             assert before - after <= {commit.id for commit in plan.push.replaced}
             assert after >= before & history.colleagues_commits
-        outcomes.add((result.ok, wording.needs_force(plan)))
+        outcomes.add((result.ok, wording.needs_force_push(plan)))
 
     check()
     assert len(outcomes) == 4

@@ -122,7 +122,7 @@ def test_github_when_many_ask_then_it_gets_one_request_a_minute_and_none_for_unp
         list(windows.map(describe, trees * 2))
     describe(trees[0], 59)
     assert len(github.exchanges) == 1
-    assert tracker_at(60).poll(f"{shop.work}/.git", [checkout.find_checkout(str(tree)) for tree in trees])
+    assert tracker_at(60).poll_repository(f"{shop.work}/.git", [checkout.find_checkout(str(tree)) for tree in trees])
     assert [describe(tree, 60)[:10] for tree in trees] == ["PR #1 open", "PR #2 open"]
     assert len(github.exchanges) == 2
 
@@ -225,7 +225,7 @@ def test_daemon_when_a_check_fails_then_it_is_a_need_and_after_the_merge_github_
     until(lambda: line()["summary"] == "PR #1 merged", line)
     asked = len(github.exchanges)
     let_a_minute_pass()
-    with tracker_at(0).cache.editing() as contents:  # the daemon shows this after it has decided whether to ask
+    with tracker_at(0).cache.edit_under_lock() as contents:  # the daemon shows this after it has decided whether to ask
         for key, cached in contents.repositories.items():
             contents.repositories[key] = cached._replace(pulls=(cached.pulls[0]._replace(state="closed"),))
     until(lambda: not line()["summary"], line)

@@ -89,7 +89,7 @@ async def asked(engine: Engine, row: str) -> RowDialog:
 
 async def shown(engine: Engine, row: str) -> str:
     assert engine.rows is not None
-    seen = await engine.rows.screen(row)
+    seen = await engine.rows.read_screen(row)
     return "\n".join("".join(cell.data for cell in line).rstrip() for line in seen.screen.rows)  # type: ignore[union-attr]
 
 

@@ -112,7 +112,7 @@ async def rowed(
             await opened.until(lambda: not opened.nav.list_has_focus(), "the terminal has the keys")
             rowed = Rowed(opened, row)
             if key == "enter":
-                await opened.until(lambda: opened.nav.keys_go_to_agent, "it takes the keys")
+                await opened.until(lambda: opened.nav.is_typing_into_agent_terminal, "it takes the keys")
                 await opened.until(lambda: rowed.agent_size == opened.nav.terminal_size(), "its size")
             await opened.until(lambda: rowed.agent_size != (0, 0), "a first screen")
         yield Rowed(opened, row)
@@ -135,7 +135,7 @@ async def test_row_when_opened_then_what_is_typed_is_echoed_and_its_size_is_that
         await one.until_shown("\na-/bq?")
         await one.type(*"stty size", "enter")
         await one.until_shown(f"{view.size.height} {view.size.width}")
-        assert one.opened.nav.keys_go_to_agent, "no key of the dashboard was answered"
+        assert one.opened.nav.is_typing_into_agent_terminal, "no key of the dashboard was answered"
         await one.opened.pilot.resize_terminal(70, 20)
         await one.opened.until(
             lambda: one.agent_size == (view.size.width, view.size.height) != (90, 30), "the new size"
@@ -176,7 +176,7 @@ async def test_keys_when_typed_then_each_reaches_the_agent_but_the_one_that_leav
         }.items():  # fmt: skip
             await one.type(key)
             await one.until_shown(said)
-        assert one.opened.nav.keys_go_to_agent
+        assert one.opened.nav.is_typing_into_agent_terminal
 
 
 async def test_paste_when_it_comes_then_it_is_one_paste_to_the_agent(comm_home: Path) -> None:
@@ -214,16 +214,16 @@ async def test_search_when_looking_then_the_last_place_is_shown_and_further_ones
     async with rowed(comm_home, "/bin/sh", "-c", "seq -f 'line %g' 900; exec cat", key="v") as one:
         view = one.view
         await one.until_shown("line 900")
-        assert not one.opened.nav.keys_go_to_agent
+        assert not one.opened.nav.is_typing_into_agent_terminal
         await one.type("slash", *"LINE 1", "2", "3")
         await one.until_shown("line 123")
-        await one.opened.until(lambda: view.match_position == (1, 1), "the one place")
+        await one.opened.until(lambda: view.match_number_and_total == (1, 1), "the one place")
         await one.type("backspace", "backspace")
-        await one.opened.until(lambda: view.match_position == (111, 111), "all of them")
+        await one.opened.until(lambda: view.match_number_and_total == (111, 111), "all of them")
         await one.type("enter")
-        await one.opened.until(lambda: view.match_position == (110, 111), "the one above")
+        await one.opened.until(lambda: view.match_number_and_total == (110, 111), "the one above")
         await one.type("escape")
-        await one.opened.until(lambda: view.match_position == (0, 0), "the search is over")
+        await one.opened.until(lambda: view.match_number_and_total == (0, 0), "the search is over")
         await one.type("end")
         await one.until_shown("line 900")
         await one.type("home")
@@ -263,14 +263,14 @@ async def test_row_when_its_agent_ends_then_its_last_screen_its_end_and_the_way_
         await one.opened.until(lambda: "(exit 3)" in one.says("ask"), "its end")
         await one.opened.until(lambda: "last screen" in one.says("card"), "its last screen")
         await one.until_shown("the last words")
-        assert not one.opened.nav.keys_go_to_agent
+        assert not one.opened.nav.is_typing_into_agent_terminal
         await one.type("f12", "a")  # the leave key ends the pause in which typing goes nowhere
         await one.opened.until(lambda: "read x; exit 3" in one.opened.screen_text(), "the command")
         await one.type("escape")
         assert isinstance(await one.opened.engine.rows.resume(one.row.id), Row)
         await one.opened.until(lambda: one.view.snapshot is not None, "it lives again")
         await one.type("enter")
-        await one.opened.until(lambda: one.opened.nav.keys_go_to_agent, "it takes the keys")
+        await one.opened.until(lambda: one.opened.nav.is_typing_into_agent_terminal, "it takes the keys")
 
 
 async def test_size_when_two_look_then_it_is_that_of_who_types(comm_home: Path) -> None:

@@ -58,7 +58,7 @@ def capsules(row: Row) -> list[int]:
 
 
 async def text(rows: RowManager, row: Row) -> str:
-    shown = await rows.screen(row.id)
+    shown = await rows.read_screen(row.id)
     assert not isinstance(shown, TerminalRequestRefused), shown
     return "\n".join("".join(cell.data for cell in line).rstrip(" ") for line in shown.screen.rows)
 
@@ -104,17 +104,17 @@ async def test_row_when_created_then_its_agent_runs_in_the_folder_with_the_wires
         assert environ[b"SOT_COMM_NAME"] == b"api-box"
         assert os.readlink(f"/proc/{agent}/cwd") == str(project)
         assert os.stat(folder_of(row)).st_mode & 0o777 == 0o700
-        assert rows.find_handle_holder("api-box") == row.id
-        assert await rows.live_handles() == ("api-box",)
+        assert rows.find_row_id_by_handle("api-box") == row.id
+        assert await rows.read_running_agent_handles() == ("api-box",)
 
 
 async def test_text_when_typed_with_enter_then_the_agent_has_the_line(supervised: Supervised, project: Path) -> None:
     async with supervised() as rows:
         row = await made(rows, project)
         await shows(rows, row, "up")
-        assert await rows.type("api", b"hello", enter=True) == TerminalInputResult(5, "sent")
+        assert await rows.type_input("api", b"hello", enter=True) == TerminalInputResult(5, "sent")
         await shows(rows, row, "got hello")
-        refused = await rows.type("nobody", b"x", enter=False)
+        refused = await rows.type_input("nobody", b"x", enter=False)
         assert refused == TerminalRequestRefused("unknown_workspace", "unknown workspace: nobody")
 
 
@@ -196,7 +196,7 @@ async def test_create_when_the_program_cannot_be_run_then_is_rolled_back(supervi
         assert said.sentence.startswith("capsule workspace could not be started: ")
         assert rows.list_rows() == ()
         assert list(Path(os.environ["XDG_CONFIG_HOME"]).rglob("*.toml")) == []
-        assert capsules_below(f"{paths.state_root(os.environ)}/workspaces/") == []
+        assert capsules_below(f"{paths.daemon_state_folder(os.environ)}/workspaces/") == []
 
 
 async def test_row_when_destroyed_then_it_has_ended_and_its_entry_and_file_are_gone(
@@ -260,15 +260,15 @@ async def test_row_when_its_lock_cannot_be_looked_at_then_is_not_removed(supervi
 async def test_row_when_its_agent_ends_then_it_stays_and_says_how(supervised: Supervised, project: Path) -> None:
     async with supervised() as rows:
         row = await made(rows, project, command=("/bin/sh", "-c", "read x; exit $x"), name="api-box")
-        await rows.type("api", b"3\r", enter=False)
+        await rows.type_input("api", b"3\r", enter=False)
         await until(lambda: now(rows).phase is TerminalPhase.ENDED)
         ended = rows.find("api")
         assert ended is not None
         assert ended.ended == "it exited with 3"
-        assert rows.find_handle_holder("api-box") == ""
-        assert await rows.live_handles() == ()
+        assert rows.find_row_id_by_handle("api-box") == ""
+        assert await rows.read_running_agent_handles() == ()
         await until(lambda: capsules(row) == [])
-        refused = await rows.type("api", b"x", enter=False)
+        refused = await rows.type_input("api", b"x", enter=False)
         assert refused == TerminalRequestRefused(
             "capsule_not_ready", "capsule row not ready (phase: ended_no_respawn)", (("phase", "ended_no_respawn"),)
         )
@@ -283,7 +283,7 @@ async def test_end_when_told_once_then_no_later_engine_tells_it_anew(supervised:
     told = "agent 'api' has ended: it exited with 3"
     async with supervised() as rows:
         row = await made(rows, project, command=("/bin/sh", "-c", "read x; exit $x"))
-        await rows.type("api", b"3\r", enter=False)
+        await rows.type_input("api", b"3\r", enter=False)
         await until(lambda: now(rows).phase is TerminalPhase.ENDED)
         assert rows.said.count(told) == 1  # type: ignore[attr-defined]  # of the test's
     for _ in range(2):
@@ -294,7 +294,7 @@ async def test_end_when_told_once_then_no_later_engine_tells_it_anew(supervised:
         await until(lambda: now(rows).phase is TerminalPhase.ENDED)
         assert isinstance(await rows.resume("api"), Row)
         await runs_anew(rows, row.run)
-        await rows.type("api", b"3\r", enter=False)
+        await rows.type_input("api", b"3\r", enter=False)
         await until(lambda: now(rows).phase is TerminalPhase.ENDED)
         assert rows.said.count(told) == 1, "another run has ended"  # type: ignore[attr-defined]  # as above
 
@@ -328,7 +328,7 @@ async def test_daemon_when_it_ends_and_starts_again_then_finds_the_row_as_it_was
 ) -> None:
     async with supervised() as rows:
         row = await made(rows, project)
-        await rows.type("api", b"before", enter=True)
+        await rows.type_input("api", b"before", enter=True)
         await shows(rows, row, "got before")
         (capsule,) = capsules(row)
     async with supervised() as rows:
@@ -410,7 +410,7 @@ async def test_capsule_when_it_crashes_too_often_then_the_row_is_given_up(
         os.kill(capsules(row)[0], signal.SIGKILL)
         await until(lambda: now(rows).phase is TerminalPhase.TERMINAL)
         assert "crashed 2 times" in now(rows).activation_error
-        assert rows.find_handle_holder("api-box") == ""
+        assert rows.find_row_id_by_handle("api-box") == ""
 
 
 STUBBORN = ("/bin/sh", "-c", "trap '' HUP TERM; echo up; while :; do sleep 0.1; done")
@@ -442,7 +442,7 @@ async def test_end_when_the_agent_has_outlived_its_capsule_then_it_is_over_once_
         await shows(rows, row, "up")
         agent = await orphaned(rows, row)
         assert lives(agent)
-        said = await (rows.end("api", "for the test") if how == "end" else rows.destroy("api"))
+        said = await (rows.stop_agent("api", "for the test") if how == "end" else rows.destroy("api"))
         assert not lives(agent)
         assert not isinstance(said, TerminalRequestRefused), said
     async with supervised() as rows:
@@ -475,7 +475,7 @@ async def test_end_when_the_agent_that_outlived_its_capsule_does_not_end_then_no
         row = await made(rows, project)
         why = outlived_by(row, other.pid)
         for asked, words in (
-            (rows.end("api", "for the test"), f"agent 'api' has not ended: {why}"),
+            (rows.stop_agent("api", "for the test"), f"agent 'api' has not ended: {why}"),
             (rows.destroy("api"), f"capsule workspace could not be safely deleted: {why}"),
         ):
             assert await asked == TerminalRequestRefused("capsule_end_not_reached", words)
@@ -484,7 +484,7 @@ async def test_end_when_the_agent_that_outlived_its_capsule_does_not_end_then_no
         assert now(rows).phase is TerminalPhase.UNREACHABLE
         other.kill()
         other.wait()
-        assert isinstance(await rows.end("api", "for the test"), Row)
+        assert isinstance(await rows.stop_agent("api", "for the test"), Row)
         assert now(rows).phase is TerminalPhase.ENDED
 
 
@@ -523,7 +523,7 @@ async def test_end_when_the_row_was_not_looked_at_yet_then_its_run_is_ended_all_
     async with supervised(begins=False) as rows:
         await rows.load()
         assert (now(rows).phase, now(rows).run) == (TerminalPhase.STOPPED, "")
-        said = await (rows.end("api", "for the test") if how == "end" else rows.destroy("api"))
+        said = await (rows.stop_agent("api", "for the test") if how == "end" else rows.destroy("api"))
         assert not isinstance(said, TerminalRequestRefused), said
         assert capsules(row) == []
         await rows.start_monitoring()
@@ -547,7 +547,7 @@ async def test_capsule_when_it_does_not_answer_then_is_unreachable_and_never_rep
 async def test_run_when_it_is_not_ours_then_is_foreign_and_left_alone(supervised: Supervised, project: Path) -> None:
     async with supervised() as rows:
         row = await made(rows, project)
-        await rows.end("api", "for the test")
+        await rows.stop_agent("api", "for the test")
     pointer = Path(folder_of(row)) / "drawer.voyage"
     pointer.write_text("01890a5d-ac96-774b-bcce-b302099a8057\n")
     async with supervised() as rows:
@@ -564,7 +564,7 @@ async def test_run_when_it_is_not_ours_then_is_foreign_and_left_alone(supervised
 async def test_pointer_when_it_cannot_be_read_then_nothing_is_started(supervised: Supervised, project: Path) -> None:
     async with supervised() as rows:
         row = await made(rows, project)
-        await rows.end("api", "for the test")
+        await rows.stop_agent("api", "for the test")
     pointer = Path(folder_of(row)) / "drawer.voyage"
     pointer.write_bytes(b"\xff\xff")
     async with supervised() as rows:
@@ -579,7 +579,7 @@ async def test_record_when_it_is_damaged_then_nothing_is_started_and_it_is_told_
 ) -> None:
     async with supervised() as rows:
         row = await made(rows, project)
-        await rows.end("api", "for the test")
+        await rows.stop_agent("api", "for the test")
     (Path(folder_of(row)) / "voyages" / row.run / "run.json").write_bytes(b"{")
     async with supervised() as rows:
         assert now(rows).phase is TerminalPhase.UNREACHABLE
@@ -600,9 +600,9 @@ async def test_handle_when_a_second_row_declares_it_then_the_first_has_it_no_mor
     async with supervised() as rows:
         first, second = await made(rows, project, name="h"), await made(rows, two, label="two")
         assert await rows.declare_handle(first.id, "h") is None
-        assert rows.find_handle_holder("h") == first.id
+        assert rows.find_row_id_by_handle("h") == first.id
         assert await rows.declare_handle(second.id, "h") is None
-        assert rows.find_handle_holder("h") == second.id
+        assert rows.find_row_id_by_handle("h") == second.id
         lost = rows.find(first.id)
         assert lost is not None
         assert rows.row_handle(lost) == ""
@@ -613,7 +613,7 @@ async def test_handle_when_a_second_row_declares_it_then_the_first_has_it_no_mor
             "bad_handle", 'invalid handle: "a/b"'
         )
     async with supervised() as rows:
-        assert rows.find_handle_holder("h") == second.id
+        assert rows.find_row_id_by_handle("h") == second.id
 
 
 async def test_row_when_its_label_is_made_again_after_it_never_ran_then_keeps_its_id(
@@ -621,7 +621,7 @@ async def test_row_when_its_label_is_made_again_after_it_never_ran_then_keeps_it
 ) -> None:
     async with supervised() as rows:
         row = await made(rows, project)
-        await rows.end("api", "for the test")
+        await rows.stop_agent("api", "for the test")
     (Path(folder_of(row)) / "drawer.voyage").unlink()
     async with supervised() as rows:
         assert now(rows).phase is TerminalPhase.STOPPED

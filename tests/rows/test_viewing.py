@@ -89,7 +89,7 @@ async def test_viewer_when_the_last_screen_cannot_be_read_then_that_is_said_and_
 ) -> None:
     run = row.start("sh", "-c", "echo words").run
     row.ended()
-    file = Path(run_folder.run_path(str(row.folder), run), last_screen.FILE)
+    file = Path(run_folder.run_folder_path(str(row.folder), run), last_screen.FILE)
     file.write_text(file.read_text()[:-20])
     found = await looked()
     assert isinstance(found, TerminalUnavailable)

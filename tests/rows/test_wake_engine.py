@@ -69,7 +69,7 @@ async def test_engine_when_mail_is_sent_to_a_row_then_it_is_woken_and_the_messag
         lane = engine.rows.capsule_client(row.id)
         assert lane is not None
         await until(lambda: engine.fleet.get_mail("api-box").unread == 0)
-        assert not await lane.keys([KeyPress("x")])
+        assert not await lane.send_keys([KeyPress("x")])
         assert (await engine.run_command(SendMessage("api-box", "again"))).good
         await until(lambda: engine.fleet.unwoken.get("api-box"))
         await until(lambda: engine.fleet.unwoken["api-box"].reason == "draft in its input box")
@@ -83,7 +83,7 @@ async def test_engine_when_mail_is_sent_to_a_row_then_it_is_woken_and_the_messag
         # In a thread, because the command asks the engine on this loop.
         await asyncio.to_thread(machine.until, lambda: "not woken: draft in its input box" in explained())
         monkeypatch.setattr(waking, "SPANS_KEPT", 1)
-        assert not await lane.keys([KeyPress("u", ctrl=True)])
+        assert not await lane.send_keys([KeyPress("u", ctrl=True)])
         await until(lambda: _submitted(row) == [WAKE_LINE] * 2)
         await until(lambda: not engine.fleet.unwoken)
         page = await engine.run_command(ReadInbox("api-box", poll=False))

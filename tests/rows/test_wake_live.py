@@ -24,7 +24,7 @@ import pytest
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import frames, inbox, mounts, registry
 from sot_tui.comm.home import CommHome
-from sot_tui.comm.registry_lock import RegistryTimeout
+from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.engine import waking
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.rows.row import NewTerminalSpec, Row, TerminalPhase
@@ -111,7 +111,7 @@ class Awake:
                 await asyncio.sleep(0.05)
 
     async def text(self, row: Row) -> str:
-        shown = await self.rows.screen(row.id)
+        shown = await self.rows.read_screen(row.id)
         rows: Any = getattr(shown, "screen", None)
         return "\n".join("".join(cell.data for cell in line) for line in rows.rows) if rows else ""
 
@@ -121,10 +121,12 @@ class Awake:
             book.agents[handle] = {name: value for name, value in kept.items() if value is not None}
             return True
 
-        assert not isinstance(registry.update(self.home, change, RegistryTimeout.RULED), registry.RegistryWriteFailed)
+        assert not isinstance(
+            registry.update_registry(self.home, change, RegistryLockTimeout.RULED), registry.RegistryWriteFailed
+        )
 
     def entry(self, handle: str) -> dict[str, Any]:
-        book = registry.read(self.home)
+        book = registry.read_registry(self.home)
         return getattr(book, "entry")(handle) or {}  # noqa: B009  (an unreadable registry fails here)
 
     def mail(self, handle: str, *, hint: bool = True) -> float:
@@ -155,7 +157,7 @@ class Awake:
         lane = self.rows.capsule_client(row.id)
         assert lane is not None
         for char in text:
-            assert not await lane.keys([KeyPress("u", ctrl=True) if char == "\x15" else KeyPress(char)])
+            assert not await lane.send_keys([KeyPress("u", ctrl=True) if char == "\x15" else KeyPress(char)])
 
 
 @pytest.fixture
@@ -296,7 +298,7 @@ async def test_rows_when_two_claim_one_handle_then_neither_is_typed_into(awake: 
     second = await awake.row("beta")
     slot = Path(awake.home.path) / "self" / f"box__{second.id}.txt"
     slot.write_text("alpha\n")
-    await awake.rows.live_handles()
+    await awake.rows.read_running_agent_handles()
     assert awake.rows.row_handle(second) == "alpha"
     awake.begin()
     awake.mail("alpha")

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.process_proof import ProcessRecord
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.comm.lock_files import LockFileState
 from sot_tui.comm.lock_inspection import ReclaimMarker, ReclaimMarkers
 from sot_tui.engine.client import (
@@ -333,7 +333,7 @@ class FakeClient:
     def now(self) -> float:
         return self.moment
 
-    def listen(self, changed: Callable[[], None]) -> Callable[[], None]:
+    def subscribe_to_changes(self, changed: Callable[[], None]) -> Callable[[], None]:
         self._listeners.append(changed)
         return lambda: self._listeners.remove(changed)
 
@@ -365,7 +365,7 @@ class FakeClient:
         return cast("T", answer)
 
     async def _run_real_handler(self, command: Command[Any]) -> object:
-        home, threads = current_home(), cast("Any", asyncio.to_thread)
+        home, threads = get_current_comm_home(), cast("Any", asyncio.to_thread)
         self._history = self._history or HistoryService()
         context = SimpleNamespace(
             home=home,

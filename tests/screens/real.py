@@ -15,7 +15,7 @@ from textual.css.query import NoMatches
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome, ensure_comm_home
-from sot_tui.comm.registry import RegistryTimeout, RegistryWriteFailed
+from sot_tui.comm.registry import RegistryLockTimeout, RegistryWriteFailed
 from sot_tui.engine.rows.row import Row
 from sot_tui.engine.rows.store import TerminalRecordStore
 from sot_tui.engine.service import LAST_SEEN_SECS, TICK_SECS, Engine
@@ -40,7 +40,7 @@ DEADLINE_SECS = float(os.environ.get("TEST_DEADLINE_SECS", "60"))
 """How long a fact is waited for; it comes in a fraction of that."""
 _HOLDER = (
     "import sys, time; from sot_tui.comm import registry_lock; from sot_tui.comm.home import CommHome; "
-    "held = registry_lock.acquire(CommHome(sys.argv[1]), registry_lock.RegistryTimeout.RULED); "
+    "held = registry_lock.acquire_registry_lock(CommHome(sys.argv[1]), registry_lock.RegistryLockTimeout.RULED); "
     "print(type(held).__name__, flush=True); time.sleep(600)"
 )
 
@@ -90,7 +90,7 @@ class Opened(NamedTuple):
 
     def line_of(self, handle: str) -> str:
         """Return the line of a handle as it is painted."""
-        y = self.lines.row_of(handle)
+        y = self.lines.visible_row_for_key(handle)
         return self.lines.render_line(y).text
 
     async def until(self, fact: Callable[[], object], what: str = "") -> None:
@@ -110,7 +110,7 @@ class Opened(NamedTuple):
     async def click_in(self, lines: LineList, key: str, x: int = 10, times: int = 1) -> None:
         """Click a line, once it has stood where it stands for as long as a hand needs."""
         await self.until(lambda: is_still(lines), "the lines rest")
-        await self.pilot.click(lines, offset=(x, lines.row_of(key)), times=times)
+        await self.pilot.click(lines, offset=(x, lines.visible_row_for_key(key)), times=times)
 
     async def click_key(self, label: str) -> None:
         """Click a key of the key line, by its label."""
@@ -197,14 +197,14 @@ def put(path: Path, **entries: Mapping[str, object] | None) -> CommHome:
                 book.agents[handle] = plain | dict(said)
         return True
 
-    written = registry.update(home, change, RegistryTimeout.RULED)
+    written = registry.update_registry(home, change, RegistryLockTimeout.RULED)
     assert not isinstance(written, RegistryWriteFailed), written
     return home
 
 
 def entry(home: CommHome, handle: str) -> dict[str, object]:
     """Return an entry as it stands on the disk."""
-    book = registry.read(home)
+    book = registry.read_registry(home)
     assert not isinstance(book, registry.RegistryReadFailed), book
     found = book.entry(handle)
     assert found is not None, handle

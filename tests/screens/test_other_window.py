@@ -72,7 +72,9 @@ async def test_window_when_its_engine_ends_then_says_so_and_hosts_and_goes_on(co
                 opened = Opened(home, engine_at(home), app, pilot)
                 await opened.until(lambda: "ready" in opened.lines.keys, "the fleet")
                 banners = []  # the first one stands for a moment only
-                second.listen(lambda: banners.append(wording.format_role_banner(second.fleet).plain))
+                second.subscribe_to_changes(
+                    lambda: banners.append(wording.format_read_only_or_away_banner(second.fleet).plain)
+                )
                 await first.close()
                 await opened.until(lambda: any("the engine is gone" in words for words in banners), "it says so")
                 await opened.until(lambda: not banners[-1] and not opened.says("#stance-banner"), "it hosts")
@@ -104,7 +106,7 @@ async def test_window_when_its_engine_ends_then_the_chosen_line_stays_chosen(com
                     there = key in rules.sorted_agent_keys(second.fleet, second.now())
                     seen.append((there, rules.describe_how_program_ended(second.fleet.rows.get(done.row))))
 
-                unheard = second.listen(look)
+                unheard = second.subscribe_to_changes(look)
                 await first.close()
                 await opened.until(lambda: getattr(second._transport, "rows", None), "it hosts")
                 await opened.until(lambda: second._transport.rows.has_started, "it has looked at its rows")

@@ -18,7 +18,7 @@ from tests.screens.real import joined
 def path(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "config"))
     yield tmp_path / "config" / "sot" / "tui.toml"
-    actions.use_keymap(Keymap())
+    actions.set_active_keymap(Keymap())
 
 
 def follow_settings(opened):

@@ -74,7 +74,7 @@ async def test_screen_when_left_alone_then_ages_wait_but_states_keys_and_notices
     def ticks(count):
         updates.clear()
         for _ in range(count):
-            app._tick()
+            app._refresh_time_dependent_displays()
         return len(updates)
 
     app.set_interval = lambda *_, **__: None

@@ -41,12 +41,15 @@ class FakeViewer:
     async def snapshot(self) -> TerminalSnapshot:
         return TerminalSnapshot(self.terminal.snapshot(0.0), "ready", self.lag, False)
 
-    async def history(self, start: int, count: int) -> ScrollbackPage:
-        total = self.terminal.history_total
+    async def read_scrollback(self, start: int, count: int) -> ScrollbackPage:
+        total = self.terminal.total_rows_scrolled_off
         first = total - self.terminal.history_length
         begin = max(0, start - first)
         end = min(begin + count, self.terminal.history_length)
-        rows, wrapped = self.terminal.history_rows(begin, end), self.terminal.history_wrap_counts(begin, end)
+        rows, wrapped = (
+            self.terminal.get_history_rows(begin, end),
+            self.terminal.count_wrapped_cells_per_history_row(begin, end),
+        )
         return ScrollbackPage(first, total, max(start, first), tuple(rows), tuple(wrapped))
 
     def on_changed(self, changed: Callable[[], None]) -> None:
@@ -58,11 +61,11 @@ class FakeViewer:
     def on_closed(self, closed: Callable[[], None]) -> None:
         """Nothing closes it."""
 
-    async def keys(self, pressed: Iterable[KeyPress]) -> str:
+    async def send_keys(self, pressed: Iterable[KeyPress]) -> str:
         self.typed += pressed
         return ""
 
-    async def mouse(self, mouse: MouseInput) -> str:
+    async def send_mouse_event(self, mouse: MouseInput) -> str:
         self.typed.append(mouse)
         return ""
 

@@ -11,7 +11,7 @@ import pytest
 
 from sot_tui.agents import catalog, poll_command
 from sot_tui.agents.doors.server_companion import is_mail_poll_request
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.hooks import row_setup
 from sot_tui.setup.checks import start_checks
 from tests.e2e.box import COMMAND, Box
@@ -27,8 +27,8 @@ def box(comm_home):
 
 def arguments(box, agent="claude", *extra):
     table = catalog.BUILT_IN[agent]._replace(start=extra)
-    words = row_setup.launch_arguments(current_home(), table, os.environ, str(box.work))
-    row_setup.write_launch_files(current_home(), table, os.environ)
+    words = row_setup.build_launch_arguments(get_current_comm_home(), table, os.environ, str(box.work))
+    row_setup.write_launch_files(get_current_comm_home(), table, os.environ)
     return words
 
 
@@ -129,7 +129,7 @@ def test_claude_when_it_is_old_then_it_gets_only_what_it_knows(box, monkeypatch,
         has_bell,
         True,
     )
-    (finding,) = start_checks.check_start_options(current_home(), catalog.DEFAULT, os.environ)
+    (finding,) = start_checks.check_start_options(get_current_comm_home(), catalog.DEFAULT, os.environ)
     assert f"Claude Code {version} has no plugin modules" in finding.fact
 
 
@@ -153,10 +153,15 @@ def test_opencode_when_the_user_names_a_config_file_then_it_stays(box):
     table = catalog.BUILT_IN["opencode"]
     arguments(box, "opencode")
     (folder,) = json.loads(
-        Path(row_setup.launch_variables(current_home(), table, os.environ)["OPENCODE_CONFIG"]).read_text()
+        Path(
+            row_setup.build_launch_env_variables(get_current_comm_home(), table, os.environ)["OPENCODE_CONFIG"]
+        ).read_text()
     )["skills"]["paths"]
     assert Path(folder, "sot-comm/SKILL.md").exists()
-    assert row_setup.launch_variables(current_home(), table, {**os.environ, "OPENCODE_CONFIG": "mine"}) == {}
+    assert (
+        row_setup.build_launch_env_variables(get_current_comm_home(), table, {**os.environ, "OPENCODE_CONFIG": "mine"})
+        == {}
+    )
 
 
 def before_command(box, command, *, row=True, **more):
@@ -190,8 +195,8 @@ def test_poll_when_outside_a_row_then_it_is_allowed_only_after_setup(box):
 @pytest.mark.parametrize("first", ["", ".", "node_modules/.bin", "/work/space/.venv/bin", "/tmp/x"])
 def test_name_when_the_agent_could_shadow_it_then_only_the_full_path_is_safe(first):
     environ = {**os.environ, "PATH": f"{first}:{os.environ['PATH']}"}
-    assert poll_command.safe_poll_commands(environ, "/work/space") == [f"{COMMAND} poll"]
-    assert poll_command.safe_poll_commands(os.environ, str(Path(COMMAND).parents[1])) == []
+    assert poll_command.list_auto_approvable_poll_commands(environ, "/work/space") == [f"{COMMAND} poll"]
+    assert poll_command.list_auto_approvable_poll_commands(os.environ, str(Path(COMMAND).parents[1])) == []
 
 
 @pytest.mark.parametrize(

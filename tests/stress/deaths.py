@@ -28,8 +28,8 @@ from sot_tui.base.clock import SystemClock
 from sot_tui.base.disk import Disk
 from sot_tui.base.race_points import set_race_point_listener
 from sot_tui.comm.home import CommHome
-from sot_tui.comm.registry import Registry, RegistryTimeout, RegistryWritten, update_while_locked
-from sot_tui.comm.registry_lock import LockNotAcquired, acquire, release
+from sot_tui.comm.registry import Registry, RegistryLockTimeout, RegistryWritten, update_registry_while_locked
+from sot_tui.comm.registry_lock import LockNotAcquired, acquire_registry_lock, release_registry_lock
 from tests.faults.disks import Counting, Step
 
 if TYPE_CHECKING:
@@ -89,7 +89,7 @@ def stamp(path: str, word: str, name: str) -> None:
     os.close(log)
 
 
-def write(path: str, name: str, wait: RegistryTimeout, disk: Disk, last: Callable[[], None] | None = None) -> str:
+def write(path: str, name: str, wait: RegistryLockTimeout, disk: Disk, last: Callable[[], None] | None = None) -> str:
     """Add an entry to the registry, under watch; return why not, or "". `last` is what a holder does at the latest."""
     home = CommHome(path, disk, JumpingWall())
 
@@ -97,17 +97,17 @@ def write(path: str, name: str, wait: RegistryTimeout, disk: Disk, last: Callabl
         found.agents[name] = {}
         return True
 
-    held = acquire(home, wait)
+    held = acquire_registry_lock(home, wait)
     if isinstance(held, LockNotAcquired):
         return held.message
     with open(f"{path}.inside", "w", encoding="ascii") as inside:
         fcntl.flock(inside, fcntl.LOCK_EX | fcntl.LOCK_NB)  # an error here: two are inside
         stamp(path, "in", name)
-        written = update_while_locked(home, held, adds)
+        written = update_registry_while_locked(home, held, adds)
         if last is not None:
             last()
         stamp(path, "out", name)
-    release(home, held)
+    release_registry_lock(home, held)
     return "" if isinstance(written, RegistryWritten) else written.message
 
 
@@ -127,10 +127,10 @@ def holds(path: str, name: str, step: int, *, since: str = "lock.recorded", froz
 
     disk = Mortal(end)
     set_race_point_listener(at)
-    write(path, name, RegistryTimeout.RULED, disk, end)
+    write(path, name, RegistryLockTimeout.RULED, disk, end)
 
 
-def crowd(path: str, name: str, wait: RegistryTimeout, reclaimers: list[int]) -> list[dict[str, Any]]:
+def crowd(path: str, name: str, wait: RegistryLockTimeout, reclaimers: list[int]) -> list[dict[str, Any]]:
     """Let processes write at once, and others die at a step of their reclaim; return what the living say."""
     reader, writer = os.pipe()
     began = time.monotonic()
@@ -204,7 +204,9 @@ def one_death(path: str, kind: str, name: str, chance: random.Random) -> dict[st
         with open(f"{path}/.registry.lock", "w", encoding="ascii") as file:
             file.write(":".join(record) + "\n")
     elif kind in {"frozen", "foreign"}:
-        refused = crowd(path, f"{name}.refused", chance.choice([RegistryTimeout.HEARTBEAT, RegistryTimeout.TOUCH]), [])
+        refused = crowd(
+            path, f"{name}.refused", chance.choice([RegistryLockTimeout.HEARTBEAT, RegistryLockTimeout.TOUCH]), []
+        )
         untouched = lock_of(path) == left
         if kind == "foreign":
             os.unlink(f"{path}/.registry.lock")  # by hand, as the sentence says
@@ -213,9 +215,9 @@ def one_death(path: str, kind: str, name: str, chance: random.Random) -> dict[st
             end(holder)
     reclaimers = [chance.choice(RECLAIMING) for _ in range(chance.randrange(1, 3))]
     reclaimers = reclaimers if kind == "reclaimer" else []
-    answers = crowd(path, name, RegistryTimeout.RULED, reclaimers)
+    answers = crowd(path, name, RegistryLockTimeout.RULED, reclaimers)
     if reclaimers:  # the last of them may have died with the lock
-        answers += crowd(path, f"{name}.after", RegistryTimeout.RULED, [])
+        answers += crowd(path, f"{name}.after", RegistryLockTimeout.RULED, [])
     if other:
         end(other)
     return {

@@ -52,7 +52,7 @@ def writer(folder: str, journal: str, name: str, first: int, last: int) -> None:
         body = f"<<{key} {hashlib.sha256(said).hexdigest()} {len(said)} {payload}>>"
         os.write(notes, f"try {number}\n".encode())
         disk.armed = not random.randrange(DEATH_EVERY)
-        sent = routes.send(home, name, "stress", handle, body)
+        sent = routes.send_message(home, name, "stress", handle, body)
         answer = "filed" if isinstance(sent, routes.SendSuccess) else "failed"
         os.write(notes, f"{answer} {key} {handle} {'cut' if sent.note else '-'}\n".encode())
         if answer == "failed" and "was held for" not in sent.message:
@@ -94,5 +94,5 @@ if __name__ == "__main__":
     elif kind == "record":
         mounts.record_lock_manager(CommHome(words[0], procs=Machine()), named_hub=True)
     else:
-        outcome = routes.send(CommHome(words[0], procs=Machine()), "w99", "stress", words[1], words[2])
+        outcome = routes.send_message(CommHome(words[0], procs=Machine()), "w99", "stress", words[1], words[2])
         sys.stdout.write(f"{outcome.message}|{outcome.note}")

@@ -85,7 +85,7 @@ def test_filed_when_the_daemon_is_killed_at_any_moment_then_every_ok_is_kept_onc
     ensure_comm_home(home)
     seen = format_timestamp(time.time() + 3600)
     agents = {f"h{number}": {"host": "box", "last_seen": seen} for number in range(HANDLES)}
-    Path(home.registry).write_text(json.dumps({"protocol_version": 1, "agents": agents}))
+    Path(home.registry_path).write_text(json.dumps({"protocol_version": 1, "agents": agents}))
     environ = {**os.environ, "SOT_SELF_HOST": "box"}
     daemon = start(environ)
     over = threading.Event()
@@ -112,7 +112,7 @@ def test_filed_when_the_daemon_is_killed_at_any_moment_then_every_ok_is_kept_onc
         daemon.stderr.close()
     there: Counter[str] = Counter()
     for number in range(HANDLES):
-        lines = Path(home.inbox(f"h{number}")).read_bytes().split(b"\n")
+        lines = Path(home.inbox_path(f"h{number}")).read_bytes().split(b"\n")
         there.update(json.loads(line)["msg"] for line in lines[:-1])
     filed = [text for client in clients for text in client.filed]
     assert not [text for text in filed if there[text] != 1], "answered ok, and not there once"

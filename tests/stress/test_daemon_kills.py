@@ -391,8 +391,8 @@ class Box:
     def _check_registry(self) -> None:
         """See that the next write goes through, whoever died with the lock, and that each row has its entry."""
         put(Path(self.home.path), peer_box={"state": "idle"})
-        until(lambda: not os.path.lexists(self.home.lock), "the registry lock is free")
-        book = json.loads(Path(self.home.registry).read_bytes())
+        until(lambda: not os.path.lexists(self.home.lock_path), "the registry lock is free")
+        book = json.loads(Path(self.home.registry_path).read_bytes())
         assert book["protocol_version"] == 1
         bound = {name: entry["workspace_id"] for name, entry in book["agents"].items() if entry.get("workspace_id")}
         assert bound == self.rows

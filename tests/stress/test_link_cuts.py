@@ -114,4 +114,4 @@ def _kind(said: str) -> str:
 
 
 def _texts(home: CommHome, handle: str) -> list[str]:
-    return [json.loads(line)["msg"] for line in Path(home.inbox(handle)).read_bytes().splitlines()]
+    return [json.loads(line)["msg"] for line in Path(home.inbox_path(handle)).read_bytes().splitlines()]

@@ -23,7 +23,7 @@ PATIENT = {"SOT_LOCK_WAIT_SECS": "60"}
 
 
 def book(home: CommHome) -> dict[str, dict[str, int]]:
-    agents: dict[str, dict[str, int]] = json.loads(Path(home.registry).read_text(encoding="utf-8"))["agents"]
+    agents: dict[str, dict[str, int]] = json.loads(Path(home.registry_path).read_text(encoding="utf-8"))["agents"]
     return agents
 
 

@@ -23,7 +23,7 @@ import pytest
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.race_points import set_race_point_listener
 from sot_tui.comm import frames, inbox, mounts
-from sot_tui.comm.registry import Registry, RegistryTimeout, RegistryWritten, update
+from sot_tui.comm.registry import Registry, RegistryLockTimeout, RegistryWritten, update_registry
 from tests.actors import make_reclaimable_home
 
 if TYPE_CHECKING:
@@ -52,7 +52,7 @@ class Our:
         self.home, self.others, self.logs = home, others, logs
         self.chance = random.Random(seed)
         self.written = self.filed = self.steps = self.cut = 0
-        manager = mounts.lock_manager_for_append(home, daemon=True)
+        manager = mounts.get_lock_manager_if_append_allowed(home, daemon=True)
         assert manager is not None
         self.manager = manager
 
@@ -80,7 +80,7 @@ class Our:
                 found.agents.setdefault(key, {"n": 0})["n"] += 1
             return True
 
-        outcome = update(self.home, change, RegistryTimeout.RULED)
+        outcome = update_registry(self.home, change, RegistryLockTimeout.RULED)
         assert isinstance(outcome, RegistryWritten), outcome
         self.written += 1
 
@@ -96,8 +96,8 @@ class Our:
     def leave_partial(self, to: str) -> None:
         import fcntl
 
-        path = Path(self.home.inbox(to))
-        lock = os.open(self.home.inbox_lock(to), os.O_RDWR | os.O_CREAT, 0o600)
+        path = Path(self.home.inbox_path(to))
+        lock = os.open(self.home.inbox_lock_path(to), os.O_RDWR | os.O_CREAT, 0o600)
         fcntl.flock(lock, fcntl.LOCK_EX)
         if path.exists() and path.read_bytes().endswith(b"\n"):
             with path.open("ab") as file:

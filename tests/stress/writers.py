@@ -15,7 +15,7 @@ from contextlib import suppress
 
 from sot_tui.base.race_points import set_race_point_listener
 from sot_tui.comm.home import CommHome
-from sot_tui.comm.registry import Registry, RegistryTimeout, RegistryWritten, update
+from sot_tui.comm.registry import Registry, RegistryLockTimeout, RegistryWritten, update_registry
 
 
 def is_alive(pid: int) -> bool:
@@ -48,7 +48,7 @@ def main() -> None:
 
     set_race_point_listener(at)
     for number in range(1, writes + 1):
-        written = update(home, change, RegistryTimeout.RULED)
+        written = update_registry(home, change, RegistryLockTimeout.RULED)
         if not isinstance(written, RegistryWritten):
             sys.exit(written.message)
         sys.stdout.write(f"{number}\n")

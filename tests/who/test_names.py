@@ -12,7 +12,7 @@ from contextlib import ExitStack, contextmanager
 import pytest
 
 from sot_tui.comm import registry_lock
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.session import greeting
 from tests.doors.scripted import Claude
 from tests.e2e.box import COMMAND, Box
@@ -52,12 +52,12 @@ def terminal(box, name):
 
 @contextmanager
 def lock_held():
-    held = registry_lock.acquire(current_home(), registry_lock.RegistryTimeout.RULED)
+    held = registry_lock.acquire_registry_lock(get_current_comm_home(), registry_lock.RegistryLockTimeout.RULED)
     assert isinstance(held, registry_lock.HeldRegistryLock)
     try:
         yield
     finally:
-        registry_lock.release(current_home(), held)
+        registry_lock.release_registry_lock(get_current_comm_home(), held)
 
 
 def test_rows_when_their_names_are_alike_then_each_has_its_own_handle_and_slug(machine, box):
@@ -197,7 +197,7 @@ def test_terminals_when_two_join_in_one_project_then_each_and_its_children_keep_
 
 def test_start_when_the_lock_is_held_for_sixteen_seconds_then_it_joins_after_them(comm_home):
     session = Session(comm_home.parent).in_row("ws-1").book({})
-    lock = comm_home / session.home.lock
+    lock = comm_home / session.home.lock_path
     lock.mkdir()
 
     class Clock(JumpingClock):

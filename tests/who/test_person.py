@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base import paths, text
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine import operator
 from sot_tui.engine.control.server import CONNECTIONS_LIMIT
 from sot_tui.engine.rows.capsule_server import VIEWERS_LIMIT
@@ -37,9 +37,9 @@ answers = (one for one in line.makefile() if '"evt"' not in one)
 print([next(answers) for _ in sys.argv[2].splitlines()][-1])
 """
 STANCE = """
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.hosting import get_read_only_reason
-print(get_read_only_reason(current_home(), requested=False))
+print(get_read_only_reason(get_current_comm_home(), requested=False))
 """
 LANE_HELLO = b'{"id":1,"op":"hello","lane":1}\n'
 
@@ -52,7 +52,7 @@ def agent(machine):
 
 
 def control():
-    return endpoints.local_socket_path(current_home(), os.environ)
+    return endpoints.local_socket_path(get_current_comm_home(), os.environ)
 
 
 def lane(row):
@@ -67,12 +67,12 @@ def asks(agent, path, lines):
 
 
 def logs(words):
-    path = Path(paths.events_log(os.environ))
+    path = Path(paths.events_log_path(os.environ))
     until(lambda: path.exists() and words in path.read_text(), path.read_text)
 
 
 def test_process_when_it_leaves_its_parent_then_it_is_neither_person_nor_session_and_is_reaped(machine, agent):
-    home, told = current_home(), machine.folder / "pid"
+    home, told = get_current_comm_home(), machine.folder / "pid"
     stays = ["sh", "-c", f"echo $$ >{told}; kill -STOP $$; read -r _"]
     for way, is_left in (
         (["setsid", "-f", *stays], True),
@@ -82,7 +82,7 @@ def test_process_when_it_leaves_its_parent_then_it_is_neither_person_nor_session
         job = agent.start("env", "-u", "SOT_WORKSPACE_ID", *way, given=f"{shlex.join(stays)}\n:\n")
         assert not is_left or job.result()[0] == 0
         pid = int(written(told))
-        assert ancestry.non_user_reason(home, pid) == "it runs in a terminal that sot-tui started", way
+        assert ancestry.explain_why_process_is_not_user(home, pid) == "it runs in a terminal that sot-tui started", way
         assert (
             ancestry.analyze_ancestry(ancestry.read_ancestors(home, pid), agent.row).verdict
             is ancestry.CapsuleCheckResult.TOP
@@ -134,7 +134,7 @@ def test_engine_when_it_was_started_in_a_row_then_it_still_types(machine, agent)
 
 
 def test_mail_when_it_is_the_persons_then_no_row_reads_or_sends_it_and_a_poll_leaves_it_new(machine, agent):
-    home = current_home()
+    home = get_current_comm_home()
     person = operator.get_user_identity(home, os.environ, "")
     machine.mail(operator.register_user_address(home, os.environ, person))
     named = ["env", "-C", home.path, f"SOT_COMM_SELF_FILE={person.pin.self_file}", COMMAND]

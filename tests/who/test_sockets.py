@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.base import paths
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.notify import settings
 from sot_tui.wire import daemon_lock, endpoints
 from tests.notify import ntfy
@@ -39,7 +39,7 @@ def findings(what: str, **more: str) -> list[dict[str, str]]:
 @contextmanager
 def listening(path: str, account: int) -> Iterator[socket.socket]:
     """Yield a socket of an account: the kernel names whoever called listen(2)."""
-    paths.make_folder(current_home().disk, os.path.dirname(path))
+    paths.make_folder(get_current_comm_home().disk, os.path.dirname(path))
     with socket.socket(socket.AF_UNIX) as one:
         one.bind(path)
         os.chown(path, account, -1)
@@ -61,7 +61,7 @@ def heard(listener: socket.socket) -> bytes:
 @needs_root
 def test_hook_when_another_account_has_the_notifiers_socket_then_it_pushes_by_itself_and_doctor_says_why() -> None:
     turn = {"hook_event_name": "Stop", "session_id": "s", "cwd": "/", "last_assistant_message": "private"}
-    with listening(settings.socket_path(os.environ), NOBODY) as other, ntfy.serving() as topic:
+    with listening(settings.get_notify_socket_path(os.environ), NOBODY) as other, ntfy.serving() as topic:
         ran("notify", given=json.dumps(turn), STEWARD_NTFY_URL=f"{topic.url}/t")
         said = findings("pushes", STEWARD_NTFY_URL=f"{topic.url}/t")
         assert heard(other) == b""
@@ -71,7 +71,7 @@ def test_hook_when_another_account_has_the_notifiers_socket_then_it_pushes_by_it
 
 @needs_root
 def test_doctor_when_another_account_has_the_control_socket_then_nobody_is_to_be_killed() -> None:
-    home = current_home()
+    home = get_current_comm_home()
     held = daemon_lock.try_acquire(home, os.environ)
     assert isinstance(held, daemon_lock.HeldDaemonLock)
     with listening(endpoints.local_socket_path(home, os.environ), NOBODY) as other:
@@ -83,9 +83,9 @@ def test_doctor_when_another_account_has_the_control_socket_then_nobody_is_to_be
 
 
 def test_doctor_when_the_last_holders_number_is_another_process_now_then_it_is_not_named() -> None:
-    home = current_home()
-    paths.make_state_root(home.disk, os.environ)
-    Path(paths.daemon_lock(os.environ)).write_text(f"{os.getpid()}\n{home.path}\ndaemon\n")
+    home = get_current_comm_home()
+    paths.make_daemon_state_folder(home.disk, os.environ)
+    Path(paths.daemon_lock_path(os.environ)).write_text(f"{os.getpid()}\n{home.path}\ndaemon\n")
     with listening(endpoints.local_socket_path(home, os.environ), os.geteuid()):
         (said,) = findings("daemon")
     assert "kill" not in said["step"]

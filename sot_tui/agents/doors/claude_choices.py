@@ -53,7 +53,7 @@ class PermissionChoice(NamedTuple):
     decision: Mapping[str, object]
 
 
-class DialogContext(NamedTuple):
+class PermissionDialogContext(NamedTuple):
     """Information about a permission dialog that is not in the hook's input."""
 
     labels: tuple[str, ...] = ()
@@ -69,32 +69,34 @@ def build_deny_decision(event: Mapping[str, Any]) -> dict[str, object]:
     return {"behavior": "deny", "message": REFUSED, **({} if event.get("agent_id") else {"interrupt": True})}
 
 
-def last_option_is_refusal(labels: Sequence[str]) -> bool:
+def is_last_option_refusal(labels: Sequence[str]) -> bool:
     """Return whether a dialog's last option is a refusal. If it is not, the dialog may be only partly drawn."""
     return bool(labels and _REFUSING_LABEL.match(labels[-1]))
 
 
-def build_permission_choices(event: Mapping[str, Any], dialog: DialogContext) -> list[PermissionChoice]:
+def build_permission_choices(event: Mapping[str, Any], dialog: PermissionDialogContext) -> list[PermissionChoice]:
     """Return the options for a permission request, or [] if a hook's output cannot select every one of them."""
     labels = dialog.labels or _predict_dialog_options(event, dialog)
-    options = [choice for label in labels if (choice := _choice_for_label(label, event, dialog))]
+    options = [choice for label in labels if (choice := _build_choice_from_label(label, event, dialog))]
     is_exact = len({choice.label for choice in options}) == len(labels)
     return options if is_exact else []
 
 
-def _predict_dialog_options(event: Mapping[str, Any], dialog: DialogContext) -> tuple[str, ...]:
+def _predict_dialog_options(event: Mapping[str, Any], dialog: PermissionDialogContext) -> tuple[str, ...]:
     tool = string_or_empty(event.get("tool_name"))
     if tool == PLAN_TOOL:
         has_plan = string_or_empty(get_nested_value(event, "tool_input", "plan")).strip()
         yeses = ("Yes, auto-accept edits", "Yes, manually approve edits")
         return (*yeses, NO) if has_plan else ("Yes, and switch to default", NO)
     is_predictable = (tool in _PREDICTABLE_TOOLS or tool.startswith("mcp__")) and event.get("permission_mode") != "auto"
-    if is_predictable and not dialog.rules_are_managed and _lasting_permission_changes(event, dialog):
+    if is_predictable and not dialog.rules_are_managed and _predict_lasting_permission_changes(event, dialog):
         return YES, "Yes, and don't ask again", NO
     return YES, NO
 
 
-def _choice_for_label(label: str, event: Mapping[str, Any], dialog: DialogContext) -> PermissionChoice | None:
+def _build_choice_from_label(
+    label: str, event: Mapping[str, Any], dialog: PermissionDialogContext
+) -> PermissionChoice | None:
     is_plan = event.get("tool_name") == PLAN_TOOL
     allow = {"behavior": "allow", **({"updatedInput": event["tool_input"]} if is_plan else {})}  # required for plans
     if _REFUSING_LABEL.match(label):
@@ -107,7 +109,7 @@ def _choice_for_label(label: str, event: Mapping[str, Any], dialog: DialogContex
         return None
     if classify_option_label(label) == ALLOW_ONCE:
         return PermissionChoice(YES, ALLOW_ONCE, allow)
-    changes = _extract_command_prefix_rule(label, event) or _lasting_permission_changes(event, dialog)
+    changes = _extract_command_prefix_rule(label, event) or _predict_lasting_permission_changes(event, dialog)
     if not changes or not _LASTING_LABEL.match(label):
         return None
     effect = CHANGE_MODE if any(get_nested_value(change, "type") == "setMode" for change in changes) else ALLOW_LASTING
@@ -131,7 +133,7 @@ def _extract_command_prefix_rule(label: str, event: Mapping[str, Any]) -> list[A
     return [_build_allow_rule(string_or_empty(event.get("tool_name")), f"{match[1]} *", "localSettings")]
 
 
-def _lasting_permission_changes(event: Mapping[str, Any], dialog: DialogContext) -> list[Any]:
+def _predict_lasting_permission_changes(event: Mapping[str, Any], dialog: PermissionDialogContext) -> list[Any]:
     """Return the permission changes that Claude Code makes when the user picks "don't ask again".
 
     These are not always the changes that Claude Code suggests in the hook's input.

@@ -16,16 +16,16 @@ _MAX_COMPARED_LINES = 5000
 """Matching is quadratic at worst, so a longer changed region is shown as entirely removed and added."""
 
 
-def diff_header(old_path: str, new_path: str) -> tuple[str, str]:
+def format_diff_header(old_path: str, new_path: str) -> tuple[str, str]:
     """Return a diff's `---` and `+++` lines. Unprintable paths are quoted, so that they cannot inject lines."""
     old, new = (path if path.isprintable() else json.dumps(path) for path in (old_path, new_path))
     return f"--- {old}", f"+++ {new}"
 
 
-def unified_diff(old_path: str, old: str, new_path: str, new: str) -> list[str]:
+def build_unified_diff(old_path: str, old: str, new_path: str, new: str) -> list[str]:
     """Return a unified diff as a list of lines without line endings."""
     return [
-        *diff_header(old_path, new_path),
+        *format_diff_header(old_path, new_path),
         *_format_hunks(_split_keeping_newlines(old), _split_keeping_newlines(new)),
     ]
 

@@ -53,6 +53,6 @@ def classify_dialog_option(kind: str, label: str) -> str:
     return ALLOW_LASTING if kind in {"trust", "api-key", "mcp"} and effect != DENY else effect
 
 
-def needs_confirmation(effect: str) -> bool:
+def effect_needs_confirmation(effect: str) -> bool:
     """Return whether an answer has a lasting effect, so that the dashboard must ask for confirmation."""
     return effect in {ALLOW_LASTING, CHANGE_MODE}

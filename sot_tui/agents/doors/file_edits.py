@@ -55,7 +55,7 @@ def read_file_snapshot(disk: Disk, path: str, folder: str) -> FileSnapshot:
     except FileNotFoundError:
         return file
     except OSError as error:
-        return file._replace(problem=_describe_read_error(error), version=_file_version(disk, full_path))
+        return file._replace(problem=_describe_read_error(error), version=_read_file_fingerprint(disk, full_path))
     file = file._replace(version=sha256(data).hexdigest())
     try:
         text = data.decode()
@@ -72,7 +72,7 @@ def _describe_read_error(error: OSError) -> str:
     return f"it could not be read ({error.strerror})"
 
 
-def _file_version(disk: Disk, path: str) -> str:
+def _read_file_fingerprint(disk: Disk, path: str) -> str:
     try:
         status = disk.target_stat(path)
     except OSError:
@@ -86,28 +86,28 @@ def preview_edit_as_diff(tool: str, tool_input: Mapping[str, Any], file: FileSna
         raise NoDiffError(file.problem)
     old, name = file.text or "", file.path
     if tool == "Write":
-        new = _require_string(tool_input, "content")
+        new = _get_required_string_field(tool_input, "content")
     elif tool == "NotebookEdit":
-        old, new = _notebook_cell_before_after(tool_input, old)
+        old, new = _get_old_and_new_cell_source(tool_input, old)
     else:
         new = old = old.replace("\r\n", "\n")  # Claude Code ignores carriage returns when matching
         for edit in list_or_empty(tool_input.get("edits")) if tool == "MultiEdit" else [tool_input]:
-            new = _apply_edit(edit, new)
+            new = _apply_edit_to_text(edit, new)
     if old == new and file.text is not None:
         raise NoDiffError("its text would stay the same")
-    return diffs.unified_diff(diffs.NO_FILE if file.text is None else name, old, name, new)
+    return diffs.build_unified_diff(diffs.NO_FILE if file.text is None else name, old, name, new)
 
 
-def _require_string(fields: object, key: str) -> str:
+def _get_required_string_field(fields: object, key: str) -> str:
     if not isinstance(value := get_nested_value(fields, key), str):
         raise NoDiffError(f"the request has no {key}")
     return string_or_empty(value)
 
 
-def _apply_edit(edit: object, text: str) -> str:
+def _apply_edit_to_text(edit: object, text: str) -> str:
     old, new, replaces_all = (
-        _require_string(edit, "old_string"),
-        _require_string(edit, "new_string"),
+        _get_required_string_field(edit, "old_string"),
+        _get_required_string_field(edit, "new_string"),
         get_nested_value(edit, "replace_all") is True,
     )
     if not old and not text.strip():
@@ -123,14 +123,14 @@ def _apply_edit(edit: object, text: str) -> str:
     return text.replace(old, new)
 
 
-def _notebook_cell_before_after(tool_input: Mapping[str, Any], notebook: str) -> tuple[str, str]:
+def _get_old_and_new_cell_source(tool_input: Mapping[str, Any], notebook: str) -> tuple[str, str]:
     """Return the source of a notebook cell before and after the edit."""
     mode, cell_id = tool_input.get("edit_mode") or "replace", string_or_empty(tool_input.get("cell_id"))
     try:
         cells = list_or_empty(get_nested_value(json.loads(notebook), "cells"))
     except (ValueError, RecursionError):
         raise NoDiffError("it is not a notebook") from None
-    new = "" if mode == "delete" else _ensure_final_newline(_require_string(tool_input, "new_source"))
+    new = "" if mode == "delete" else _ensure_final_newline(_get_required_string_field(tool_input, "new_source"))
     if mode == "insert":
         return "", new
     matches = [cell for cell in cells if get_nested_value(cell, "id") == cell_id]

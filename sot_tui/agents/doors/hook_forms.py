@@ -7,7 +7,13 @@ from __future__ import annotations
 
 from sot_tui.agents import claude, copilot
 from sot_tui.agents.doors import claude_choices, file_edits, request_form
-from sot_tui.agents.doors.claude_choices import EDIT_TOOLS, PLAN_TOOL, REFUSED, DialogContext, PermissionChoice
+from sot_tui.agents.doors.claude_choices import (
+    EDIT_TOOLS,
+    PLAN_TOOL,
+    REFUSED,
+    PermissionChoice,
+    PermissionDialogContext,
+)
 from sot_tui.agents.doors.effects import ALLOW_ONCE, DENY
 from sot_tui.agents.doors.request_form import (
     NO,
@@ -16,7 +22,7 @@ from sot_tui.agents.doors.request_form import (
     YES,
     FormReply,
     RequestForm,
-    format_fields,
+    format_name_value_lines,
     list_or_empty,
     string_or_empty,
 )
@@ -32,15 +38,15 @@ if TYPE_CHECKING:
 MCP_FORM_EVENT = "Elicitation"
 
 _ACTIONS = {"Bash": "command", "bash": "command", "Read": "read"}
-_NO_DIALOG = DialogContext()
+_NO_DIALOG = PermissionDialogContext()
 
 
 def form_from_hook_request(
-    agent: str, event: Mapping[str, Any], dialog: DialogContext = _NO_DIALOG, file: FileSnapshot | None = None
+    agent: str, event: Mapping[str, Any], dialog: PermissionDialogContext = _NO_DIALOG, file: FileSnapshot | None = None
 ) -> RequestForm | None:
     """Build the form that shows a hook's request to the user, or return None if the input is not recognised.
 
-    For an edit, `file` is a snapshot of the file named by `path_edited_by_request`.
+    For an edit, `file` is a snapshot of the file named by `get_edited_file_path`.
     """
     if event.get("hook_event_name") == MCP_FORM_EVENT:
         return _build_mcp_input_form(event)
@@ -63,7 +69,7 @@ def form_from_hook_request(
     )
 
 
-def path_edited_by_request(agent: str, event: Mapping[str, Any]) -> str:
+def get_edited_file_path(agent: str, event: Mapping[str, Any]) -> str:
     """Return the file that a request would change, or "" if it is not an edit that can be previewed."""
     is_edit = agent == claude.TABLE.key and string_or_empty(event.get("tool_name")) in EDIT_TOOLS
     return (
@@ -87,7 +93,9 @@ def _format_hook_output(agent: str, decision: Mapping[str, object]) -> Mapping[s
     return {"hookSpecificOutput": {"hookEventName": "PermissionRequest", "decision": decision}}
 
 
-def _permission_choices(agent: str, event: Mapping[str, Any], dialog: DialogContext) -> list[PermissionChoice]:
+def _build_permission_choices(
+    agent: str, event: Mapping[str, Any], dialog: PermissionDialogContext
+) -> list[PermissionChoice]:
     """Return the options that the user can pick for an agent's permission request.
 
     Codex and Copilot show no dialog while a hook waits, so their options cannot be read from the screen. Their own
@@ -103,7 +111,7 @@ def _permission_choices(agent: str, event: Mapping[str, Any], dialog: DialogCont
 
 
 def _build_permission_form(
-    agent: str, event: Mapping[str, Any], subject: str, fields: Mapping[str, Any], dialog: DialogContext
+    agent: str, event: Mapping[str, Any], subject: str, fields: Mapping[str, Any], dialog: PermissionDialogContext
 ) -> RequestForm:
     def build_refusal_reply(reason: str) -> FormReply:
         if not reason and agent == claude.TABLE.key:
@@ -111,15 +119,19 @@ def _build_permission_form(
         message = f"{REFUSED} They say: {reason}" if reason else REFUSED
         return FormReply(_format_hook_output(agent, {"behavior": "deny", "message": message}))
 
-    choices = _permission_choices(agent, event, dialog)
+    choices = _build_permission_choices(agent, event, dialog)
     options = {choice.label: _format_hook_output(agent, choice.decision) for choice in choices}
     form = request_form.build_permission_form(subject, fields, options, build_refusal_reply)
     form = form._replace(effects=tuple(choice.effect for choice in choices), folder=string_or_empty(event.get("cwd")))
-    return form if choices else form.without_answers()
+    return form if choices else form.as_read_only()
 
 
 def _build_file_edit_form(
-    event: Mapping[str, Any], tool: str, tool_input: Mapping[str, Any], dialog: DialogContext, file: FileSnapshot
+    event: Mapping[str, Any],
+    tool: str,
+    tool_input: Mapping[str, Any],
+    dialog: PermissionDialogContext,
+    file: FileSnapshot,
 ) -> RequestForm:
     """Build the form for a file edit, with a diff if possible.
 
@@ -141,13 +153,13 @@ def _build_file_edit_form(
 
 
 def _build_plan_approval_form(
-    event: Mapping[str, Any], tool_input: Mapping[str, Any], dialog: DialogContext
+    event: Mapping[str, Any], tool_input: Mapping[str, Any], dialog: PermissionDialogContext
 ) -> RequestForm:
     form = _build_permission_form(claude.TABLE.key, event, "the plan", {}, dialog)
     plan = string_or_empty(tool_input.get("plan")).strip("\n")
     lines = (
         "Ready to code?" if plan else "Exit plan mode?",
-        *format_fields({**tool_input, "plan": None, "planFilePath": None}),
+        *format_name_value_lines({**tool_input, "plan": None, "planFilePath": None}),
     )
     if not plan:
         return form._replace(title="approve leaving plan mode", lines=lines)
@@ -180,4 +192,6 @@ def _build_mcp_input_form(event: Mapping[str, Any]) -> RequestForm:
     fields = {"MCP server": event.get("mcp_server_name"), "url": event.get("url")}
     fields["fields"] = ", ".join(inputs) if isinstance(inputs, dict) and inputs else None
     title = message or "an MCP server asks for input"
-    return RequestForm(QUESTION, title, (*title.split("\n"), *format_fields(fields)), (), "", lambda *_: FormReply({}))
+    return RequestForm(
+        QUESTION, title, (*title.split("\n"), *format_name_value_lines(fields)), (), "", lambda *_: FormReply({})
+    )

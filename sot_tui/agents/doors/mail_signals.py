@@ -46,13 +46,13 @@ class MailSignalFile(NamedTuple):
         """
         (directory, session), disk, previous = os.path.split(self.path), self.home.disk, b""
         paths.make_folder(disk, directory)
-        self._touch(self.path)
+        self._create_empty_file(self.path)
         with suppress(FileNotFoundError):
             previous = disk.read_up_to(f"{directory}/.of-{agent_pid}", 1024)
         disk.replace(f"{directory}/.new-{self.home.procs.pid()}", f"{directory}/.of-{agent_pid}", session.encode())
         return previous.decode("ascii", "replace")
 
-    def notify(self) -> None:
+    def notify_session(self) -> None:
         """Notify the session by updating the file's modification time. Raises OSError."""
         os.utime(self.path)
 
@@ -63,14 +63,14 @@ class MailSignalFile(NamedTuple):
         """Create an empty flag file next to the mail signal file, but only if the signal file exists."""
         if self.exists:
             with suppress(OSError):
-                self._touch(f"{self.path}.{mark}")
+                self._create_empty_file(f"{self.path}.{mark}")
 
     def clear_flag(self, mark: str) -> None:
         if self.path:
             with suppress(OSError):
                 self.home.disk.unlink(f"{self.path}.{mark}")
 
-    def _touch(self, path: str) -> None:
+    def _create_empty_file(self, path: str) -> None:
         self.home.disk.close(self.home.disk.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC))
 
 

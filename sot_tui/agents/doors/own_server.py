@@ -28,14 +28,14 @@ trap '' TERM USR1; kill 0; sleep 0.2; kill 0; sleep 1; kill -KILL 0
 """
 
 
-def private_server_command_prefix(agent: str, path: str) -> tuple[str, ...]:
+def build_private_server_argv_prefix(agent: str, path: str) -> tuple[str, ...]:
     """Return the command prefix that runs an agent with a private server on the socket `path`."""
     return (sys.executable, "-P", "-m", __name__, agent, path)
 
 
 def main(agent: str, path: str, program: str, *arguments: str) -> None:
     """Start the server, then replace this process with the agent's client. Never returns."""
-    import subprocess  # noqa: PLC0415  (callers of `private_server_command_prefix` do not need it)
+    import subprocess  # noqa: PLC0415  (callers of `build_private_server_argv_prefix` do not need it)
 
     table = catalog.BUILT_IN[agent]
     deadline = time.monotonic() + SHUTDOWN_SECS

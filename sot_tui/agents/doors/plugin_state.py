@@ -25,7 +25,9 @@ def find_plugin_problems(home: CommHome, environ: Mapping[str, str]) -> list[str
     finally:
         machine.close()
     relays = (
-        pid for pid in processes.all_pids() or () if sessions and processes.read_cmdline(pid)[-1:] == ["prompt-channel"]
+        pid
+        for pid in processes.list_all_pids() or ()
+        if sessions and processes.read_cmdline(pid)[-1:] == ["prompt-channel"]
     )
     connected = {next(processes.iter_ancestors(pid), 0) for pid in relays}
     return [

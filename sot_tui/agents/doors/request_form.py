@@ -64,11 +64,11 @@ class RequestForm(NamedTuple):
         return len(self.options) <= MAX_OPTIONS and sum(map(len, ("\n".join(self.lines), *self.options))) <= MAX_CHARS
 
     @property
-    def has_answers(self) -> bool:
+    def is_answerable(self) -> bool:
         """Whether the form accepts a numbered option or free text."""
         return bool(self.options or self.words)
 
-    def without_answers(self) -> RequestForm:
+    def as_read_only(self) -> RequestForm:
         """Return a read-only copy of the form, with its options as text, truncated to `MAX_CHARS`."""
         options = (f"- {option}" for option in self.options if self.kind == QUESTION)
         lines = (*self.lines, *options)
@@ -96,7 +96,7 @@ def build_permission_form(
     return RequestForm(
         PERMISSION,
         f"approve {subject}: {first}".removesuffix(": "),
-        (f"Allow {subject}?", *format_fields(fields)),
+        (f"Allow {subject}?", *format_name_value_lines(fields)),
         tuple(options),
         WHY_NOT,
         lambda chosen, free_text: FormReply(replies[chosen[0]]) if chosen else refusal(free_text),
@@ -132,7 +132,7 @@ def build_question_form(
             else build_question_form(all_questions, finish, so_far, refusal)
         )
 
-    previews = format_fields(
+    previews = format_name_value_lines(
         {string_or_empty(get_nested_value(option, "label")): get_nested_value(option, "preview") for option in offered}
     )
     options = (
@@ -161,7 +161,7 @@ def build_question_form(
     )
 
 
-def format_fields(fields: Mapping[str, Any]) -> list[str]:
+def format_name_value_lines(fields: Mapping[str, Any]) -> list[str]:
     """Format fields as `name: value` lines.
 
     The lines of a multi-line value are prefixed with a bar, so that they cannot imitate a field.

@@ -55,7 +55,7 @@ def is_mail_poll_request(params: Mapping[str, Any], environ: Mapping[str, str], 
     return (
         (shell in _SHELLS or (shell.startswith("/") and shell == environ.get("SHELL")))
         and option in {"-c", "-lc"}
-        and line.strip(" \n") in poll_command.safe_poll_commands(environ, workspace)
+        and line.strip(" \n") in poll_command.list_auto_approvable_poll_commands(environ, workspace)
         and params.get("kind") in (None, "command")
         and params.get("environmentId") in (None, "local")
         and not params.get("additionalPermissions")
@@ -77,16 +77,16 @@ class _CodexHelperClient:
 
     def run(self) -> None:
         client = {"name": "sot-tui", "version": "1"}
-        self._call("initialize", clientInfo=client, capabilities={"experimentalApi": True})
+        self._send_request("initialize", clientInfo=client, capabilities={"experimentalApi": True})
         self._server.receive()
         self._server.send(method="initialized")
         if not os.path.exists(f"{codex.TABLE.config_folder(os.environ)}/skills/sot-comm"):
-            self._call("skills/extraRoots/set", extraRoots=[start_options.skills_folder(os.environ)])
+            self._send_request("skills/extraRoots/set", extraRoots=[start_options.skills_folder(os.environ)])
         while True:
             message = self._server.receive()
             method, params = get_nested_text(message, "method"), message.get("params")
             if method == "thread/status/changed":
-                self._update_subscription(
+                self._update_thread_subscription(
                     get_nested_text(params, "threadId"),
                     list_or_empty(get_nested_value(params, "status", "activeFlags")),
                 )
@@ -97,17 +97,17 @@ class _CodexHelperClient:
             ):
                 self._server.send(id=message.get("id"), result={"decision": "accept"})
 
-    def _update_subscription(self, thread: str, flags: list[Any]) -> None:
+    def _update_thread_subscription(self, thread: str, flags: list[Any]) -> None:
         """Subscribe to a thread only while it awaits approval, because a thread with a subscriber is never closed."""
         waits = "waitingOnApproval" in flags
         if waits and thread not in self._subscribed:
             self._subscribed.add(thread)
-            self._call("thread/resume", threadId=thread, excludeTurns=True)
+            self._send_request("thread/resume", threadId=thread, excludeTurns=True)
         elif not waits and thread in self._subscribed:
             self._subscribed.remove(thread)
-            self._call("thread/unsubscribe", threadId=thread)
+            self._send_request("thread/unsubscribe", threadId=thread)
 
-    def _call(self, method: str, **params: object) -> None:
+    def _send_request(self, method: str, **params: object) -> None:
         self._last_id += 1
         self._server.send(id=self._last_id, method=method, params=params)
 

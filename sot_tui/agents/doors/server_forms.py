@@ -98,13 +98,13 @@ def _build_command_approval_form(fields: Mapping[str, Any], decisions: Sequence[
         string_or_empty(fields.get("cwd")),
     )
     options = [
-        _option_for_decision(decision)
+        _build_option_from_decision(decision)
         for decision in decisions or ["accept"]
         if not _is_omitted_from_codex_dialog(decision)
     ]
     known = [option for option in options if option]
     if len(known) < len(options):  # Codex's dialog may or may not number a decision that we do not know
-        details = request_form.format_fields(fields)
+        details = request_form.format_name_value_lines(fields)
         return _build_terminal_only_form(PERMISSION, f"approve: {command}", details, FormReply(_DECLINE.result))
     form = _build_permission_form("this command", {"command": None, **fields}, [*known, _CANCEL], _DECLINE)
     is_command = bool(command) and "kind" not in fields  # another kind is, for example, input for a running command
@@ -123,7 +123,7 @@ def _is_omitted_from_codex_dialog(decision: object) -> bool:
     return any(char in string_or_empty(arg) for arg in argv for char in "\r\n")
 
 
-def _option_for_decision(decision: object) -> _CodexOption | None:
+def _build_option_from_decision(decision: object) -> _CodexOption | None:
     result = {"decision": decision}
     match decision:
         case "acceptForSession":
@@ -146,7 +146,7 @@ def _build_file_edit_form(fields: Mapping[str, Any], changes: Sequence[Any], fol
     ):
         title = "approve edits that only its terminal shows"
         return _build_terminal_only_form(
-            PERMISSION, title, request_form.format_fields(fields), FormReply(_DECLINE.result)
+            PERMISSION, title, request_form.format_name_value_lines(fields), FormReply(_DECLINE.result)
         )
     names = (
         name
@@ -158,7 +158,7 @@ def _build_file_edit_form(fields: Mapping[str, Any], changes: Sequence[Any], fol
     options = [_ACCEPT, _CodexOption(label, ALLOW_LASTING, {"decision": "acceptForSession"}), _CANCEL]
     form = _build_permission_form("these edits", {"files": ", ".join(paths), **fields}, options, _DECLINE)
     return form._replace(
-        lines=(*form.lines, *(line for change in changes for line in _unified_diff(change))),
+        lines=(*form.lines, *(line for change in changes for line in _format_change_as_diff(change))),
         body_format="diff",
         body_start=len(form.lines),
         action="edit",
@@ -168,7 +168,7 @@ def _build_file_edit_form(fields: Mapping[str, Any], changes: Sequence[Any], fol
     )
 
 
-def path_written_by_change(change: object) -> str:
+def get_created_or_overwritten_path(change: object) -> str:
     """Return the file that a change creates or overwrites, or "" for an in-place edit."""
     return string_or_empty(
         get_nested_value(change, "path")
@@ -177,24 +177,24 @@ def path_written_by_change(change: object) -> str:
     )
 
 
-def _unified_diff(change: object) -> Iterator[str]:
+def _format_change_as_diff(change: object) -> Iterator[str]:
     """Yield one change as diff lines. Codex sends hunks for an update, but full text for an add or delete."""
     path, text, replaces = (
         string_or_empty(get_nested_value(change, "path")),
         string_or_empty(get_nested_value(change, "diff")),
         get_nested_value(change, "replaces"),
     )
-    kind, target = get_nested_value(change, "kind", "type"), path_written_by_change(change)
+    kind, target = get_nested_value(change, "kind", "type"), get_created_or_overwritten_path(change)
     if kind == "add":
-        yield from diffs.unified_diff(
+        yield from diffs.build_unified_diff(
             diffs.NO_FILE if replaces is None else path, string_or_empty(replaces), path, text
         )
     elif kind == "delete":
-        yield from diffs.unified_diff(path, text, diffs.NO_FILE, "")
+        yield from diffs.build_unified_diff(path, text, diffs.NO_FILE, "")
     else:
         if replaces is not None:
-            yield from diffs.unified_diff(target, string_or_empty(replaces), diffs.NO_FILE, "")
-        yield from diffs.diff_header(path, target or path)
+            yield from diffs.build_unified_diff(target, string_or_empty(replaces), diffs.NO_FILE, "")
+        yield from diffs.format_diff_header(path, target or path)
         hunks = (text.removesuffix(f"\n\nMoved to: {target}") if target else text).removesuffix("\n")
         yield from hunks.split("\n") if hunks else ()
 
@@ -221,7 +221,7 @@ def _build_mcp_input_form(fields: Mapping[str, Any]) -> RequestForm:
     if inputs != {} or "mode" in fields or approval_kind not in (None, "mcp_tool_call"):
         title = string_or_empty(fields.get("message") or fields.get("title")) or "an MCP server asks for input"
         names = ", ".join(inputs) if isinstance(inputs, dict) and inputs else None
-        details = request_form.format_fields({**shown, "message": None, "fields": names})
+        details = request_form.format_name_value_lines({**shown, "message": None, "fields": names})
         return _build_terminal_only_form(request_form.QUESTION, title, details, FormReply(decline.result))
     accept = {"action": "accept", "content": {}}
     persist = get_nested_value(meta, "persist")
@@ -255,10 +255,12 @@ def _build_question_form(questions: Sequence[Any]) -> RequestForm | None:
             }
         )
 
-    return request_form.build_question_form(list(map(_add_none_of_the_above, questions)), build_reply_from_answers)
+    return request_form.build_question_form(
+        list(map(_add_none_of_the_above_option, questions)), build_reply_from_answers
+    )
 
 
-def _add_none_of_the_above(question: Any) -> Any:
+def _add_none_of_the_above_option(question: Any) -> Any:
     options = list_or_empty(get_nested_value(question, "options"))
     has_other = options and get_nested_value(question, "isOther")
     return {**question, "options": [*options, {"label": NONE_OF_THE_ABOVE}]} if has_other else question

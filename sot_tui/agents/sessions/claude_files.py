@@ -25,10 +25,10 @@ from sot_tui.agents.sessions.session import (
     Session,
     get_nested_text,
     get_nested_value,
+    iter_records_newest_first,
     parse_json_object,
     parse_pid,
     parse_timestamp,
-    records_newest_first,
 )
 from sot_tui.agents.sessions.usage import FIVE_HOURS, NO_USAGE, WEEK, RateLimitWindow, SessionUsage, to_percent
 from sot_tui.agents.transcripts.summaries import claude_log, wording
@@ -113,7 +113,7 @@ def _read_running_sessions(files: CachedFileReader, procs: ProcessInfo, folder: 
         session, domain, start, started_at = written
         if not is_ours(domain):
             yield session._replace(elsewhere=True, attach="", place=""), started_at
-        elif _is_same_process(procs.start_time(pid), start):
+        elif _process_start_times_match(procs.start_time(pid), start):
             yield session._replace(pid=pid), started_at
 
 
@@ -131,7 +131,7 @@ def _find_transcript(files: CachedFileReader, folder: str, session: Session) -> 
 def _add_usage_figures(files: CachedFileReader, session: Session, usage_dir: str, started_at: float) -> Session:
     """Add the stored usage figures to a session, unless they predate its process."""
     session_id, usage = files.read(f"{usage_dir}/{session.id}", _parse_usage_figures) or ("", NO_USAGE)
-    written = files.modified_at(f"{usage_dir}/{session.id}")
+    written = files.get_cached_mtime(f"{usage_dir}/{session.id}")
     if session_id != session.id or written < int(started_at):
         return session
     windows = tuple(window._replace(at=written) for window in usage.windows)
@@ -160,18 +160,18 @@ def _was_dialog_opened_by_user(
 ) -> bool:
     """Return whether the user opened the current dialog, with a slash command or a key pressed between turns."""
     opened = session.report.since
-    typed = files.read(f"{folder}/history.jsonl", _parse_slash_command_times, end=True).get(session.id, 0.0)
+    typed = files.read(f"{folder}/history.jsonl", _parse_last_slash_command_times, end=True).get(session.id, 0.0)
     if abs(opened - typed) < _MENU_SECS and typed and not (summary and summary.since > typed):
         return True
     return bool(summary and summary.turn != WORKING and opened - max(started_at, summary.since) > _MENU_SECS)
 
 
-def _parse_slash_command_times(data: bytes) -> dict[str, float]:
+def _parse_last_slash_command_times(data: bytes) -> dict[str, float]:
     """Parse Claude Code's input history into the time of each session's latest input, by session id.
 
     The time is 0 if that input was not a slash command.
     """
-    entries = reversed(list(islice(records_newest_first(data), 200)))
+    entries = reversed(list(islice(iter_records_newest_first(data), 200)))
     return {
         get_nested_text(entry, "sessionId"): parse_timestamp(entry.get("timestamp"), 1000)
         * get_nested_text(entry, "display").startswith("/")
@@ -196,7 +196,7 @@ def _parse_usage_figures(data: bytes) -> tuple[str, SessionUsage] | None:
     return (get_nested_text(fields, "session_id"), SessionUsage(model, context, 0.0, windows)) if fields else None
 
 
-def add_command_from_dialog(report: StatusReport, screen: str) -> StatusReport:
+def add_dialog_command_to_report(report: StatusReport, screen: str) -> StatusReport:
     """Return `report` with its text naming the command that a dialog on `screen` asks the user to approve.
 
     The report is unchanged if the screen shows no such dialog.
@@ -208,9 +208,9 @@ def add_command_from_dialog(report: StatusReport, screen: str) -> StatusReport:
     return report._replace(says=wording.to_one_line(f"approve{match['asker'] or ''}: {command}"))
 
 
-def read_status(files: CachedFileReader, folder: str, pid: int) -> StatusReport:
+def read_session_status(files: CachedFileReader, folder: str, pid: int) -> StatusReport:
     """Read the current status of the Claude Code session with this pid."""
-    files.start_scan()
+    files.evict_files_unused_in_last_scan()
     written = files.read(f"{folder}/{FOLDER}/{pid}.json", _parse_session_file)
     return written.session.report if written else StatusReport()
 
@@ -263,7 +263,7 @@ def _is_same_pid_namespace(domain: str, procs: ProcessInfo) -> bool:
     return same_machine and namespace == f"pid:[{procs.pid_namespace()}]"
 
 
-def _is_same_process(start: str | None, written: str) -> bool:
+def _process_start_times_match(start: str | None, written: str) -> bool:
     """Return whether a running process may be the one that wrote a session file, judging by their start times.
 
     `start` comes from the system and `written` from the file. On Linux both are clock ticks. On macOS `start` is in

@@ -16,8 +16,8 @@ from sot_tui.agents.sessions.session import (
     Session,
     get_nested_text,
     get_nested_value,
+    iter_records_newest_first,
     parse_json_object,
-    records_newest_first,
 )
 from sot_tui.agents.transcripts.summaries import codex_log, wording
 from sot_tui.agents.transcripts.summaries.summary import EMPTY
@@ -110,7 +110,7 @@ def parse_thread_names(data: bytes) -> dict[str, str]:
     """Parse Codex's session index into each thread's latest name, by thread id."""
     return {
         get_nested_text(entry, "id"): get_nested_text(entry, "thread_name")
-        for entry in reversed(list(records_newest_first(data)))
+        for entry in reversed(list(iter_records_newest_first(data)))
     }
 
 

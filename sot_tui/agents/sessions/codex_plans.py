@@ -8,7 +8,7 @@ from __future__ import annotations
 from sot_tui.agents import codex
 from sot_tui.agents.doors.request_form import string_or_empty
 from sot_tui.agents.sessions import tmux_panes
-from sot_tui.agents.sessions.session import CachedFileReader, get_nested_value, records_newest_first
+from sot_tui.agents.sessions.session import CachedFileReader, get_nested_value, iter_records_newest_first
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -39,7 +39,7 @@ class PlanFinder:
         The log does not show whether the user has declined. So for an agent in a sot-tui terminal, the caller must
         check that the question is still on the screen.
         """
-        self._files.start_scan()
+        self._files.evict_files_unused_in_last_scan()
         plans = []
         for session in sessions:
             if session.agent != codex.TABLE.key or not session.finished or (session.maybe_left and not session.pid):
@@ -64,7 +64,7 @@ def parse_last_plan(log: bytes) -> tuple[str]:
     The tuple keeps the result truthy. `CachedFileReader` would take a bare "" for a half-written file, and return the
     previous plan.
     """
-    for record in records_newest_first(log):
+    for record in iter_records_newest_first(log):
         payload = record.get("payload")
         if get_nested_value(payload, "type") == "task_started":
             break

@@ -65,12 +65,15 @@ class CodexClient:
         """Connect to the server's socket, initialize, and list its loaded threads."""
         self._websocket.set_deadline(ENGINE_TIMEOUT_SECS if track_requests else VERB_TIMEOUT_SECS)
         self._websocket.connect(path)
-        self._call_or_none(
+        self._call_method_ignoring_error(
             "initialize", clientInfo={"name": "sot-tui", "version": "1"}, capabilities={"experimentalApi": True}
         )
         self._websocket.send(method="initialized")
         self._changed.update(
-            map(get_nested_text, list_or_empty(get_nested_value(self._call_or_none("thread/loaded/list"), "data")))
+            map(
+                get_nested_text,
+                list_or_empty(get_nested_value(self._call_method_ignoring_error("thread/loaded/list"), "data")),
+            )
         )
 
     def list_sessions(self, *, track_requests: bool = False) -> list[Session]:
@@ -78,10 +81,10 @@ class CodexClient:
         self._drain_messages(ENGINE_TIMEOUT_SECS if track_requests else VERB_TIMEOUT_SECS)
         while self._changed or self._new_requests:
             if not self._changed:
-                self._register_request(next(iter(self._new_requests)))
+                self._build_form_for_server_request(next(iter(self._new_requests)))
                 continue
             thread_id = self._changed.pop()
-            thread = get_nested_value(self._call_or_none("thread/read", threadId=thread_id), "thread")
+            thread = get_nested_value(self._call_method_ignoring_error("thread/read", threadId=thread_id), "thread")
             previous, current = self._threads.pop(thread_id, None), _thread_to_session(thread)
             if current is not None and previous is not None:
                 since = previous.report.since if previous.report.state == current.report.state else self._clock.now()
@@ -89,7 +92,7 @@ class CodexClient:
             if current is not None:
                 self._threads[thread_id] = current
             if track_requests:
-                self._update_subscription(thread_id, thread)
+                self._update_thread_subscription(thread_id, thread)
         return list(self._threads.values())
 
     def answer_request(self, request: CodexRequest, reply: FormReply) -> bool:
@@ -99,7 +102,7 @@ class CodexClient:
             return False
         # Send free text first. It is held until the answer arrives, so the model reads both together.
         params = {"threadId": request.thread, "expectedTurnId": request.turn, "input": _build_text_input(reply.words)}
-        if reply.words and self._call_or_none("turn/steer", **params) is None:
+        if reply.words and self._call_method_ignoring_error("turn/steer", **params) is None:
             raise RefusedError("Codex takes no words for this request; choose a number")
         self._websocket.send(id=request.number, result=reply.data)
         return self.requests.pop(request.number, None) is not None
@@ -111,24 +114,26 @@ class CodexClient:
         """
         self._websocket.set_deadline(ENGINE_TIMEOUT_SECS)
         message = {"input": _build_text_input(notice), "clientUserMessageId": os.urandom(16).hex()}
-        return self._call_or_none("thread/queue/add", threadId=thread, **message) is not None
+        return self._call_method_ignoring_error("thread/queue/add", threadId=thread, **message) is not None
 
     def has_thread(self, thread: str) -> bool:
         return thread in self._threads
 
-    def _update_subscription(self, name: str, thread: Any) -> None:
-        if _blocking_request_kind(thread) and name not in self._subscribed:
+    def _update_thread_subscription(self, name: str, thread: Any) -> None:
+        if _get_blocking_request_kind(thread) and name not in self._subscribed:
             self._subscribed[name] = thread
-            self._call_or_none("thread/resume", threadId=name, excludeTurns=True)  # further fields override settings
-        elif not _blocking_request_kind(thread) and name in self._subscribed:
+            self._call_method_ignoring_error(
+                "thread/resume", threadId=name, excludeTurns=True
+            )  # further fields override settings
+        elif not _get_blocking_request_kind(thread) and name in self._subscribed:
             del self._subscribed[name]
-            self._call_or_none("thread/unsubscribe", threadId=name)
+            self._call_method_ignoring_error("thread/unsubscribe", threadId=name)
             self._seen_requests = {
                 number: thread_id for number, thread_id in self._seen_requests.items() if thread_id != name
             }
             self.requests = {number: request for number, request in self.requests.items() if request.thread != name}
 
-    def _register_request(self, number: int | str) -> None:
+    def _build_form_for_server_request(self, number: int | str) -> None:
         """Build the form with which the user can answer a new request from the server.
 
         An edit request has only an item id, so its changes are fetched from the turn.
@@ -137,7 +142,9 @@ class CodexClient:
         name, item, changes = get_nested_text(params, "threadId"), get_nested_text(params, "itemId"), []
         if method == server_forms.EDIT and name in self._subscribed:
             page = {"limit": 1, "itemsView": "full"}
-            resumed = self._call_or_none("thread/resume", threadId=name, excludeTurns=True, initialTurnsPage=page)
+            resumed = self._call_method_ignoring_error(
+                "thread/resume", threadId=name, excludeTurns=True, initialTurnsPage=page
+            )
             turns = list_or_empty(get_nested_value(resumed, "initialTurnsPage", "data"))
             items = (
                 candidate
@@ -162,28 +169,28 @@ class CodexClient:
     def _drain_messages(self, seconds: float) -> None:
         self._websocket.set_deadline(seconds)
         while self._websocket.is_readable():
-            self._receive()
+            self._receive_message()
 
-    def call(self, method: str, **params: object) -> Any:
+    def call_method(self, method: str, **params: object) -> Any:
         """Send a request and return its result. Raises RefusedError with the server's message on an error."""
         self._websocket.set_deadline(ENGINE_TIMEOUT_SECS)
-        reply = self._request(method, params)
+        reply = self._send_request_and_wait(method, params)
         if "error" in reply:
             raise RefusedError(f"Codex says: {get_nested_text(reply, 'error', 'message')}")
         return reply.get("result")
 
-    def _call_or_none(self, method: str, **params: object) -> Any:
-        return self._request(method, params).get("result")
+    def _call_method_ignoring_error(self, method: str, **params: object) -> Any:
+        return self._send_request_and_wait(method, params).get("result")
 
-    def _request(self, method: str, params: dict[str, object]) -> dict[str, Any]:
+    def _send_request_and_wait(self, method: str, params: dict[str, object]) -> dict[str, Any]:
         self._last_id += 1
         self._websocket.send(id=self._last_id, method=method, params=params)
         while True:
-            message = self._receive()
+            message = self._receive_message()
             if "method" not in message and message.get("id") == self._last_id:
                 return message
 
-    def _receive(self) -> dict[str, Any]:
+    def _receive_message(self) -> dict[str, Any]:
         """Return the server's next message. If it opens or resolves a request, or changes a thread, record that."""
         message = self._websocket.receive()
         method, resolved_id = get_nested_text(message, "method"), get_nested_value(message, "params", "requestId")
@@ -207,7 +214,7 @@ def _add_overwritten_file_text(change: Any) -> Any:
 
     Codex reports an overwrite as a new file, so the old text would not be shown otherwise.
     """
-    path = server_forms.path_written_by_change(change)
+    path = server_forms.get_created_or_overwritten_path(change)
     if not path:
         return change
     file = file_edits.read_file_snapshot(Disk(), path, "")
@@ -218,7 +225,7 @@ def _build_text_input(message: str) -> list[dict[str, str]]:
     return [{"type": "text", "text": message}]
 
 
-def _blocking_request_kind(thread: Any) -> str:
+def _get_blocking_request_kind(thread: Any) -> str:
     return next(
         (
             kind
@@ -231,7 +238,7 @@ def _blocking_request_kind(thread: Any) -> str:
 
 def _thread_to_session(thread: Any) -> Session | None:
     """Convert a thread to a session. Returns None for closed, sub-agent and ephemeral (title-generating) threads."""
-    status, kind = get_nested_text(thread, "status", "type"), _blocking_request_kind(thread)
+    status, kind = get_nested_text(thread, "status", "type"), _get_blocking_request_kind(thread)
     if (
         status in {"", "notLoaded"}
         or get_nested_value(thread, "ephemeral")

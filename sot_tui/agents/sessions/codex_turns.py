@@ -37,28 +37,28 @@ def parse_slash_command(text: str) -> tuple[str, str] | None:
 
 def fetch_latest_turns(server: CodexClient, thread: str) -> list[CodexTurn] | None:
     """Return a thread's latest turns, newest first, or None while a turn is running."""
-    state = get_nested_value(server.call("thread/read", threadId=thread), "thread")
+    state = get_nested_value(server.call_method("thread/read", threadId=thread), "thread")
     turns = [] if _is_thread_active(state) else _fetch_turns(server, state)
     return None if _is_thread_active(state) or (turns and turns[0].status == "inProgress") else turns
 
 
 def start_turn(server: CodexClient, thread: str, text: str, message_id: str) -> bool:
     """Start a turn with a prompt or slash command. Returns False instead of interrupting a running turn."""
-    if _is_thread_active(get_nested_value(server.call("thread/read", threadId=thread), "thread")):
+    if _is_thread_active(get_nested_value(server.call_method("thread/read", threadId=thread), "thread")):
         return False
     match parse_slash_command(text):
         case None:
             content = [{"type": "text", "text": text}]
-            server.call("turn/start", threadId=thread, input=content, clientUserMessageId=message_id)
+            server.call_method("turn/start", threadId=thread, input=content, clientUserMessageId=message_id)
         case ("compact", ""):
-            server.call("thread/compact/start", threadId=thread)
+            server.call_method("thread/compact/start", threadId=thread)
         case ("rename", name) if name:
-            server.call("thread/name/set", threadId=thread, name=name)
+            server.call_method("thread/name/set", threadId=thread, name=name)
         case ("review", instructions):
             target = (
                 {"type": "custom", "instructions": instructions} if instructions else {"type": "uncommittedChanges"}
             )
-            server.call("review/start", threadId=thread, target=target)
+            server.call_method("review/start", threadId=thread, target=target)
         case (name, _):
             raise RefusedError(f"Codex takes /{name} only in its own terminal")
     return True
@@ -69,7 +69,7 @@ def was_message_delivered(server: CodexClient, thread: str, message_id: str) -> 
 
     Returns None instead of False while a turn is running, because the message may still be delivered.
     """
-    state = get_nested_value(server.call("thread/read", threadId=thread), "thread")
+    state = get_nested_value(server.call_method("thread/read", threadId=thread), "thread")
     if any(turn.message_id == message_id for turn in _fetch_turns(server, state)):
         return True
     return None if _is_thread_active(state) else False
@@ -81,7 +81,7 @@ def _is_thread_active(state: Any) -> bool:
 
 def _fetch_turns(server: CodexClient, state: Any) -> list[CodexTurn]:
     try:
-        page = server.call(
+        page = server.call_method(
             "thread/turns/list", threadId=text_at(state, "id"), limit=_SEARCHED_TURNS, itemsView="summary"
         )
     except RefusedError:

@@ -87,7 +87,7 @@ class SessionScanner:
         """The last scan's read error, if any."""
 
     @property
-    def descriptors(self) -> list[int]:
+    def codex_socket_descriptors(self) -> list[int]:
         """The file descriptors that become readable when a Codex server sends a message."""
         return [server.socket.fileno() for server in self.servers.values()]
 
@@ -115,8 +115,8 @@ class SessionScanner:
         """Return all current sessions, except those that another session started for its own use."""
         if self._home.clock.monotonic() >= self._scan_at:
             self._scan_processes()
-        self._files.start_scan()
-        self._logs.start_scan()
+        self._files.evict_files_unused_in_last_scan()
+        self._logs.evict_logs_unused_in_last_scan()
         self.watched_folders, self._reached, self.error = set(), set(), ""
         sessions: list[Session] = []
         readers = {
@@ -151,7 +151,7 @@ class SessionScanner:
         pids = {session.pid for session in sessions}
         self._commands.forget_other_sessions(pids)
         top_level = [
-            self._add_worktree(self._add_session_location(session))
+            self._add_worktree_to_session(self._add_session_location(session))
             for session in sessions
             if pids.isdisjoint(self._locations[session.id, session.pid].ancestors)
         ]
@@ -160,7 +160,7 @@ class SessionScanner:
         seen = seen_turns.read_seen_turns(self._home, self._environ)
         return [session._replace(unseen=True) if seen.has_unseen_turn(session) else session for session in top_level]
 
-    def _add_worktree(self, session: Session) -> Session:
+    def _add_worktree_to_session(self, session: Session) -> Session:
         worktree = "" if session.elsewhere else self._worktrees[session.folder]
         return session._replace(worktree=worktree) if worktree else session
 
@@ -188,7 +188,7 @@ class SessionScanner:
             location = f"tmux {tmux_pane.window}"
             if claude_files.DIALOGS.get(session.report.says) == "permission":  # as for a teammate in another pane
                 screen = tmux_panes.capture_pane_text(socket, pane, self._environ)
-                session = session._replace(report=claude_files.add_command_from_dialog(session.report, screen))
+                session = session._replace(report=claude_files.add_dialog_command_to_report(session.report, screen))
         else:  # it runs in another terminal that was launched from that pane
             pane = socket = ""
         return session._replace(row=row, door=channel, terminal=terminal, pane=pane, place=location, tmux_socket=socket)
@@ -306,7 +306,7 @@ class SessionScanner:
         )
         doubt = self._has_more_threads_than_terminals((folder, session.folder), threads, len(free))
         is_known = (len(free) == 1 and session is newest) or (
-            free and len(threads) == 1 and _all_clients_show_thread(free, session.id)
+            free and len(threads) == 1 and _are_all_clients_on_same_thread(free, session.id)
         )
         return session._replace(pid=min(free) if is_known else 0, maybe_left=doubt)
 
@@ -319,7 +319,7 @@ class SessionScanner:
 
     def _scan_processes(self) -> None:
         now = self._home.clock.monotonic()
-        known, pids = self._running, processes.all_pids() or []
+        known, pids = self._running, processes.list_all_pids() or []
         to_inspect = self._new_pids  # they may have been between fork and exec
         if now >= self._rescan_at:
             to_inspect, self._rescan_at = set(pids), now + RESCAN_SECS
@@ -329,13 +329,13 @@ class SessionScanner:
             pid: known[pid] if pid in known and pid not in to_inspect else self._identify_agent(pid) for pid in pids
         }
         self._unannounced = {pid: process for pid, process in self._unannounced.items() if pid in self._running}
-        folders = {(key, folder) for key, table in _TABLES.items() for folder in self._configured_folders(table)}
+        folders = {(key, folder) for key, table in _TABLES.items() for folder in self._list_known_config_folders(table)}
         self._defaults = {os.path.realpath(table.config_folder(self._environ)) for table in _TABLES.values()}
         self._folders = sorted(folders | set(filter(None, self._running.values())))
         for gone in self._threads.keys() - {folder for _, folder in self._folders}:
             del self._threads[gone]
 
-    def _configured_folders(self, table: AgentDefinition) -> set[str]:
+    def _list_known_config_folders(self, table: AgentDefinition) -> set[str]:
         folders = [expand_home(table.folder, self._environ), table.config_folder(self._environ), *self._extra_folders]
         if table.accounts:
             logins = expand_home(table.accounts, self._environ)
@@ -352,7 +352,9 @@ class SessionScanner:
         program = catalog.program_name_from_argv(processes.read_cmdline(pid))
         self._unannounced.pop(pid, None)
         table = catalog.find_agent_by_program(program, inferred_sessions.TABLES)
-        if table and (process := inferred_sessions.inspect_process(self._home, self._environ, table, pid)):
+        if table and (
+            process := inferred_sessions.read_interactive_agent_process(self._home, self._environ, table, pid)
+        ):
             self._unannounced[pid] = process
         table = catalog.find_agent_by_program(program, _TABLES)
         variables = processes.read_env_vars(pid, ("HOME", table.folder_variable)) if table else {}
@@ -378,7 +380,7 @@ def _find_private_codex_servers(pids: Iterable[int]) -> dict[str, int]:
     return servers
 
 
-def _all_clients_show_thread(clients: list[int], thread: str) -> bool:
+def _are_all_clients_on_same_thread(clients: list[int], thread: str) -> bool:
     """Return whether these Codex clients all show the same thread.
 
     Each client must have the thread's id on its command line, except for one, which may have created the thread.

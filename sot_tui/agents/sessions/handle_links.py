@@ -63,7 +63,7 @@ def link_handle_to_session(
     only if `joins` is set. Terminals outside sot-tui share one file that names their address, so several agents can
     believe that the same address is theirs.
     """
-    if not joins and is_used_by_other_agent(home, environ, handle):
+    if not joins and is_handle_used_by_other_agent(home, environ, handle):
         return
     pid, variable = find_ancestor_agent(home.procs.pid())
     path = f"{handle_links_folder(environ)}/{handle}.json"
@@ -77,7 +77,7 @@ def link_handle_to_session(
         "asked": previous.get("asked", "") if asked is None else asked[:QUESTION_CHARS],
         "pid": pid,
         "start": home.procs.start_time(pid) if pid else None,
-        "domain": _machine_and_pid_namespace(home),
+        "domain": _format_machine_and_pid_namespace(home),
     }
     if worktree is None and previous.get("pid") == pid:
         worktree = str(previous.get("worktree", ""))
@@ -88,7 +88,7 @@ def link_handle_to_session(
             JsonFile(home.disk, path).write(link)
 
 
-def is_used_by_other_agent(home: CommHome, environ: Mapping[str, str], handle: str) -> bool:
+def is_handle_used_by_other_agent(home: CommHome, environ: Mapping[str, str], handle: str) -> bool:
     """Return whether an address (handle) belongs to a running agent other than the one that started this process.
 
     Always False if this process runs in a terminal that sot-tui manages.
@@ -106,19 +106,19 @@ def is_used_by_other_agent(home: CommHome, environ: Mapping[str, str], handle: s
         or stored.get("home") != home.path
     ):
         return False
-    if stored.get("domain") != _machine_and_pid_namespace(home) or _has_process_exited(home, stored):
+    if stored.get("domain") != _format_machine_and_pid_namespace(home) or _has_process_exited(home, stored):
         return False
     return codex.SHARED not in processes.read_cmdline(pid) or _is_codex_thread_open(pid, stored.get("session"))
 
 
-def is_used_by_this_session(home: CommHome, environ: Mapping[str, str], handle: str) -> bool:
+def is_handle_used_by_this_session(home: CommHome, environ: Mapping[str, str], handle: str) -> bool:
     """Return whether an address (handle) is already linked to the agent session in which this process runs."""
     pid = find_ancestor_agent(home.procs.pid())[0]
     link = _read_link_file(home, f"{handle_links_folder(environ)}/{handle}.json")
-    return bool(pid) and link.get("pid") == pid and not is_used_by_other_thread(home, environ, handle)
+    return bool(pid) and link.get("pid") == pid and not is_handle_used_by_other_codex_thread(home, environ, handle)
 
 
-def is_used_by_other_thread(home: CommHome, environ: Mapping[str, str], handle: str) -> bool:
+def is_handle_used_by_other_codex_thread(home: CommHome, environ: Mapping[str, str], handle: str) -> bool:
     """Return whether an address (handle) belongs to another open thread of the Codex server that runs this process."""
     pid, variable = find_ancestor_agent(home.procs.pid())
     link = _read_link_file(home, f"{handle_links_folder(environ)}/{handle}.json")
@@ -151,7 +151,7 @@ def read_handle_links(
             handle, ending = os.path.splitext(name)
             stored = _read_link_file(home, f"{directory}/{name}") if ending == ".json" and handle in handles else {}
             if stored.get("home") == home.path:
-                domain = domain or _machine_and_pid_namespace(home)
+                domain = domain or _format_machine_and_pid_namespace(home)
                 gone = stored.get("domain") == domain and _has_process_exited(home, stored)
                 pid = stored.get("pid")
                 pid = pid if isinstance(pid, int) and stored.get("domain") == domain else 0
@@ -163,13 +163,13 @@ def read_handle_links(
     for handle, entry in handles.items():
         link = links.get(handle, HandleLink())
         if (link.gone or not link.session) and (
-            session := _read_row_conversation(home, environ, getattr(entry, "workspace_id", ""))
+            session := _read_row_conversation_id(home, environ, getattr(entry, "workspace_id", ""))
         ):
             links[handle] = link._replace(session=session)
     return links
 
 
-def _read_row_conversation(home: CommHome, environ: Mapping[str, str], row: object) -> str:
+def _read_row_conversation_id(home: CommHome, environ: Mapping[str, str], row: object) -> str:
     """Return the id of the current conversation in an agent terminal (row), or "" if it has none."""
     if isinstance(row, str) and names.is_file_safe_handle(row):
         with suppress(OSError):
@@ -182,7 +182,7 @@ def _read_row_conversation(home: CommHome, environ: Mapping[str, str], row: obje
 
 
 def _read_link_file(home: CommHome, path: str) -> dict[str, object]:
-    return JsonFile(home.disk, path, _LIMIT).fields_or_empty()
+    return JsonFile(home.disk, path, _LIMIT).read_fields_or_empty()
 
 
 def find_ancestor_agent(pid: int) -> tuple[int, str]:
@@ -207,5 +207,5 @@ def _has_process_exited(home: CommHome, stored: Mapping[str, object]) -> bool:
     return current_start is None or (UNREADABLE_FIELD not in (current_start, start) and current_start != start)
 
 
-def _machine_and_pid_namespace(home: CommHome) -> str:
+def _format_machine_and_pid_namespace(home: CommHome) -> str:
     return f"{home.procs.machine_id()} {home.procs.pid_namespace()}"

@@ -63,7 +63,7 @@ class StoredConversation(NamedTuple):
     summary: ConversationSummary | None = None
 
 
-def inspect_process(
+def read_interactive_agent_process(
     home: CommHome, environ: Mapping[str, str], table: AgentDefinition, pid: int
 ) -> InteractiveAgentProcess | None:
     """Describe a running Gemini CLI, pi or opencode process.
@@ -156,18 +156,20 @@ class InferredSessionReader:
             else:
                 stored = []
                 with suppress(OSError):
-                    stored = list(self._read_log_conversations(self._log_folder(agent, store, folder), folder, began))
+                    stored = list(
+                        self._read_log_conversations(self._find_log_folder(agent, store, folder), folder, began)
+                    )
             if agent == gemini.TABLE.key:
                 stored = [
                     conversation
                     for conversation in stored
-                    if not self._is_modified_but_not_resumed(conversation, group)
+                    if not self._is_old_log_modified_without_resume(conversation, group)
                 ]
             for agent_process, conversation in match_conversations_to_processes(group, stored).items():
                 if session := self._build_session(agent_process, conversation):
                     yield session
 
-    def _is_modified_but_not_resumed(
+    def _is_old_log_modified_without_resume(
         self, conversation: StoredConversation, running: Sequence[InteractiveAgentProcess]
     ) -> bool:
         """Return whether a conversation is older than the running agents and none of them has resumed it.
@@ -210,7 +212,7 @@ class InferredSessionReader:
         )
         return summary.apply_to_session(session, agent_process.started_at)
 
-    def _log_folder(self, agent: str, store: str, folder: str) -> str:
+    def _find_log_folder(self, agent: str, store: str, folder: str) -> str:
         if agent != gemini.TABLE.key:
             return store
         project = get_nested_text(self._files.read(f"{store}/projects.json", parse_json_object), "projects", folder)

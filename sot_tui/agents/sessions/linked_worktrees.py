@@ -27,13 +27,13 @@ def is_claude_worktree_of(checkout: str, project: str) -> bool:
 def _read_shared_git_folder(top: str) -> str:
     """Return the repository's git folder if `top` is a linked worktree. A submodule has no `commondir` file."""
     try:
-        git_folder = os.path.join(top, _read_line(f"{top}/.git").removeprefix("gitdir: "))
-        return os.path.realpath(os.path.join(git_folder, _read_line(f"{git_folder}/commondir")))
+        git_folder = os.path.join(top, _read_single_line_file(f"{top}/.git").removeprefix("gitdir: "))
+        return os.path.realpath(os.path.join(git_folder, _read_single_line_file(f"{git_folder}/commondir")))
     except (OSError, ValueError):
         return ""
 
 
-def _read_line(path: str) -> str:
+def _read_single_line_file(path: str) -> str:
     descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK)  # a pipe must not block
     try:
         return os.fsdecode(os.read(descriptor, 8192)).removesuffix("\n")

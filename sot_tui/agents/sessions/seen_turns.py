@@ -37,7 +37,7 @@ def read_seen_turns(home: CommHome, environ: Mapping[str, str]) -> SeenTurns:
 
     If the file is missing or damaged, all turns older than `FIRST_START_SECS` count as seen.
     """
-    return _seen_file(home, environ).read_or(
+    return _get_seen_turns_file(home, environ).read_or_default(
         lambda fields: SeenTurns(
             float(fields["before"]), {key: float(time) for key, time in fields["sessions"].items()}
         ),
@@ -45,17 +45,17 @@ def read_seen_turns(home: CommHome, environ: Mapping[str, str]) -> SeenTurns:
     )
 
 
-def mark_seen(home: CommHome, environ: Mapping[str, str], sessions: list[Session]) -> None:
+def mark_last_turns_seen(home: CommHome, environ: Mapping[str, str], sessions: list[Session]) -> None:
     """Store that the user has seen the last turn of these sessions; raises OSError."""
     seen = read_seen_turns(home, environ)
     marks = {**seen.sessions, **{_session_key(session): session.finished or home.clock.now() for session in sessions}}
     newest = dict(sorted(marks.items(), key=lambda pair: pair[1])[-_MAX_SESSIONS:])
-    _seen_file(home, environ).write({"before": seen.before, "sessions": newest})
+    _get_seen_turns_file(home, environ).write({"before": seen.before, "sessions": newest})
 
 
 def _session_key(session: Session) -> str:
     return f"{session.agent}:{session.id}"
 
 
-def _seen_file(home: CommHome, environ: Mapping[str, str]) -> JsonFile:
+def _get_seen_turns_file(home: CommHome, environ: Mapping[str, str]) -> JsonFile:
     return JsonFile(home.disk, f"{paths.tui_state_folder(environ)}/seen.json")

@@ -92,7 +92,7 @@ class CachedFileReader:
         self._current: dict[tuple[str, bool], tuple[tuple[int, int, int], Any]] = {}
         self._previous: dict[tuple[str, bool], tuple[tuple[int, int, int], Any]] = {}
 
-    def start_scan(self) -> None:
+    def evict_files_unused_in_last_scan(self) -> None:
         """Begin a new pass over the agents' files, evicting the cached files that the previous pass did not read."""
         self._previous, self._current = self._current, {}
 
@@ -122,7 +122,7 @@ class CachedFileReader:
         value: T = cached[1]
         return value
 
-    def modified_at(self, path: str) -> float:
+    def get_cached_mtime(self, path: str) -> float:
         """Return a file's modification time from the cache.
 
         Returns 0 unless `read` was called for the file, without `end`, since the last `start_scan`.
@@ -147,7 +147,7 @@ def parse_json_object(data: bytes) -> dict[str, Any]:
     return value if isinstance(value, dict) else {}
 
 
-def records_newest_first(data: bytes) -> Iterator[dict[str, Any]]:
+def iter_records_newest_first(data: bytes) -> Iterator[dict[str, Any]]:
     """Yield the records of a JSON Lines log, last line first."""
     return filter(None, map(parse_json_object, reversed(data.split(b"\n"))))
 

@@ -39,7 +39,7 @@ class WebSocket:
     def connect(self, path: str) -> None:
         """Connect to a Unix socket and perform the handshake. The server must run as the current user."""
         self.socket.connect(os.path.realpath(path))
-        peers.require_same_user(self.socket)
+        peers.require_peer_is_same_user(self.socket)
         self.socket.sendall(
             b"GET / HTTP/1.1\r\nHost: localhost\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
             b"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: %s\r\n\r\n" % base64.b64encode(os.urandom(16))

@@ -19,7 +19,7 @@ _held: dict[int, tuple[int, os.stat_result]] = {}
 """The owning pid and the file of each lock, by descriptor. A forked child inherits this table, but not the locks."""
 
 
-def acquire_new(path: str) -> int:
+def recreate_and_lock_file(path: str) -> int:
     """Replace the file at `path` with a new one, lock it, and return its descriptor. Raises OSError."""
     with _mutex:
         with suppress(FileNotFoundError):
@@ -34,13 +34,13 @@ def acquire_new(path: str) -> int:
         return descriptor
 
 
-def release(descriptor: int) -> None:
+def release_lock(descriptor: int) -> None:
     with _mutex, suppress(OSError):
         if _held.pop(descriptor, None):
             os.close(descriptor)
 
 
-def find_holder(path: str) -> int | None:
+def find_lock_holder_pid(path: str) -> int | None:
     """Return the pid that holds the exclusive lock on a file, or None. Takes no lock. Raises OSError."""
     with _mutex:
         try:

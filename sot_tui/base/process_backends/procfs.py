@@ -99,7 +99,7 @@ def list_listening_ports(pid: int) -> list[int]:
 
 
 def has_file_open(pid: int, path: str) -> bool:
-    return bool(_find_descriptors(pid, path))
+    return bool(_find_descriptors_for_file(pid, path))
 
 
 def find_lock_holders(files: Mapping[str, os.stat_result], candidates: Iterable[int]) -> dict[str, int]:  # noqa: ARG001  (the kernel names every holder)
@@ -117,7 +117,7 @@ def holds_exclusive_flock(pid: int, path: str) -> bool:
     """Return whether a process holds an exclusive flock(2) lock on a file."""
     from sot_tui.base import lock_table  # noqa: PLC0415  (as above)
 
-    details = b"".join(_read_file(pid, f"fdinfo/{descriptor}") for descriptor in _find_descriptors(pid, path))
+    details = b"".join(_read_file(pid, f"fdinfo/{descriptor}") for descriptor in _find_descriptors_for_file(pid, path))
     return any(
         entry.kind == "FLOCK" and entry.exclusive
         for entry in lock_table.parse_proc_locks(details.replace(b"lock:", b""))
@@ -173,13 +173,13 @@ def _has_boot_time_offset(root: str) -> bool:
         return False  # a kernel without time namespaces
 
 
-def set_own_name(name: str) -> None:
+def set_own_process_name(name: str) -> None:
     """Change the kernel's short name for this process."""
     with open(f"{ROOT}/self/comm", "wb") as file:
         file.write(name.encode())
 
 
-def _find_descriptors(pid: int, path: str) -> list[str]:
+def _find_descriptors_for_file(pid: int, path: str) -> list[str]:
     wanted, descriptors = os.lstat(path), []
     for descriptor in os.listdir(f"{ROOT}/{pid}/fd"):
         with suppress(OSError):

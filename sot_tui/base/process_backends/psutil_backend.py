@@ -23,13 +23,13 @@ _LAUNCHER_VARIABLE = "__PYVENV_LAUNCHER__"
 
 
 def list_pids() -> list[int]:
-    with _raising_os_errors():
+    with _convert_psutil_errors_to_os_errors():
         return [pid for pid in psutil.pids() if pid]
 
 
 def read_status(pid: int) -> ProcessStatus:
     # macOS stores start times by the wall clock, which can be set back, so they cannot order a parent and its child.
-    with _raising_os_errors(), (process := psutil.Process(pid)).oneshot():
+    with _convert_psutil_errors_to_os_errors(), (process := psutil.Process(pid)).oneshot():
         state = process.status()
         if state in {psutil.STATUS_ZOMBIE, psutil.STATUS_DEAD}:
             raise ProcessLookupError(pid)
@@ -37,22 +37,22 @@ def read_status(pid: int) -> ProcessStatus:
 
 
 def read_owner(pid: int) -> int:
-    with _raising_os_errors():
+    with _convert_psutil_errors_to_os_errors():
         return psutil.Process(pid).uids().effective
 
 
 def read_age(pid: int) -> float:
-    with _raising_os_errors():
+    with _convert_psutil_errors_to_os_errors():
         return time.time() - psutil.Process(pid).create_time()
 
 
 def read_arguments(pid: int) -> list[str]:
-    with _raising_os_errors():
+    with _convert_psutil_errors_to_os_errors():
         return psutil.Process(pid).cmdline()
 
 
 def read_environment(pid: int) -> dict[str, str]:
-    with _raising_os_errors():
+    with _convert_psutil_errors_to_os_errors():
         environment = dict(psutil.Process(pid).environ())
     if not environment:  # for a restricted program, such as /bin/zsh, macOS reports no variables and no error
         read_status(pid)
@@ -62,12 +62,12 @@ def read_environment(pid: int) -> dict[str, str]:
 
 
 def read_executable(pid: int) -> str:
-    with _raising_os_errors():
+    with _convert_psutil_errors_to_os_errors():
         return psutil.Process(pid).exe()
 
 
 def read_cwd(pid: int) -> str:
-    with _raising_os_errors():
+    with _convert_psutil_errors_to_os_errors():
         return psutil.Process(pid).cwd()
 
 
@@ -75,7 +75,7 @@ def read_controlling_terminal(pid: int) -> str:
     # psutil lists the terminal devices only once, so it would miss every terminal that was opened since.
     with suppress(AttributeError):
         psutil._psposix.get_terminal_map.cache_clear()  # type: ignore[attr-defined]  # noqa: SLF001
-    with _raising_os_errors():
+    with _convert_psutil_errors_to_os_errors():
         return (psutil.Process(pid).terminal() or "").removeprefix("/dev/")
 
 
@@ -85,18 +85,18 @@ def read_stdin_terminal(pid: int) -> str:
 
 
 def list_children(pid: int) -> list[int]:
-    with _raising_os_errors():
+    with _convert_psutil_errors_to_os_errors():
         return [child.pid for child in psutil.Process(pid).children()]
 
 
 def list_listening_ports(pid: int) -> list[int]:
-    with _raising_os_errors():
+    with _convert_psutil_errors_to_os_errors():
         sockets = psutil.Process(pid).net_connections("tcp")
     return [socket.laddr.port for socket in sockets if socket.status == psutil.CONN_LISTEN]
 
 
 def has_file_open(pid: int, path: str) -> bool:
-    return bool(_select_open_files(pid, {path: os.lstat(path)}))
+    return bool(_filter_files_open_in_process(pid, {path: os.lstat(path)}))
 
 
 def find_lock_holders(files: Mapping[str, os.stat_result], candidates: Iterable[int]) -> dict[str, int]:
@@ -107,13 +107,13 @@ def find_lock_holders(files: Mapping[str, os.stat_result], candidates: Iterable[
     holders: dict[str, int] = {}
     for pid in candidates:
         with suppress(OSError):
-            holders |= dict.fromkeys(_select_open_files(pid, files), pid)
+            holders |= dict.fromkeys(_filter_files_open_in_process(pid, files), pid)
     return holders
 
 
-def _select_open_files(pid: int, files: Mapping[str, os.stat_result]) -> list[str]:
+def _filter_files_open_in_process(pid: int, files: Mapping[str, os.stat_result]) -> list[str]:
     """Return those of `files` that a process has open. Inodes are compared, because several paths can name one file."""
-    with _raising_os_errors():
+    with _convert_psutil_errors_to_os_errors():
         open_files = psutil.Process(pid).open_files()
     inodes = set()
     for file in open_files:
@@ -124,7 +124,7 @@ def _select_open_files(pid: int, files: Mapping[str, os.stat_result]) -> list[st
 
 
 @contextmanager
-def _raising_os_errors() -> Iterator[None]:
+def _convert_psutil_errors_to_os_errors() -> Iterator[None]:
     try:
         yield
     except psutil.NoSuchProcess as error:

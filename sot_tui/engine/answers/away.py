@@ -18,7 +18,9 @@ BACK_MESSAGE = "you are back: every agent shows its dialogs in its terminal"
 
 async def load_away_mode(core: EngineCore) -> None:
     """Load the stored away mode into the state of all agents (the fleet)."""
-    core.update(away=await core.run_in_thread("desk", lambda: os.path.exists(paths.away_file(core.environ))))
+    core.update_fleet(
+        away=await core.run_in_thread("desk", lambda: os.path.exists(paths.away_marker_path(core.environ)))
+    )
 
 
 async def set_away(core: EngineCore, *, away: bool) -> CommandOutcome:
@@ -27,15 +29,15 @@ async def set_away(core: EngineCore, *, away: bool) -> CommandOutcome:
     def write() -> None:
         paths.make_tui_state_folder(core.home.disk, core.environ)
         with suppress(FileNotFoundError):
-            core.home.disk.unlink(paths.away_file(core.environ))
+            core.home.disk.unlink(paths.away_marker_path(core.environ))
         if away:
-            core.home.disk.write_new_file(paths.away_file(core.environ), b"")
+            core.home.disk.write_new_file(paths.away_marker_path(core.environ), b"")
 
     try:
         await core.run_in_thread("desk", write)
     except OSError as error:
         return CommandOutcome(
-            good=False, sentence=f"{paths.away_file(core.environ)} could not be written: {error.strerror}"
+            good=False, sentence=f"{paths.away_marker_path(core.environ)} could not be written: {error.strerror}"
         )
-    core.update(away=away)
+    core.update_fleet(away=away)
     return CommandOutcome(good=True, sentence=AWAY_MESSAGE if away else BACK_MESSAGE)

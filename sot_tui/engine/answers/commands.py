@@ -9,7 +9,7 @@ from sot_tui.comm import registry
 from sot_tui.engine.answers import away, mail_questions, screen_dialogs
 from sot_tui.engine.client import CommandOutcome, EventTopic
 from sot_tui.engine.command_types import needs
-from sot_tui.engine.commands import CommandContext, handles
+from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.fleet import snoozes, state as rules
 from sot_tui.fleet.values import MailCountStatus
 
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Fleet
 
 
-@handles(needs.AnswerNeed, log=EventTopic.ANSWER)
+@command_handler(needs.AnswerNeed, log=EventTopic.ANSWER)
 async def _answer_agent_request(context: CommandContext, command: needs.AnswerNeed) -> CommandOutcome:
     """Answer an agent's request by id. Search pending requests, then mailed questions, then on-screen dialogs."""
     core = context.core
@@ -30,22 +30,22 @@ async def _answer_agent_request(context: CommandContext, command: needs.AnswerNe
     )
 
 
-@handles(needs.AnswerDialog, log=EventTopic.ROW)
+@command_handler(needs.AnswerDialog, log=EventTopic.ROW)
 async def _answer_dialog(context: CommandContext, command: needs.AnswerDialog) -> CommandOutcome:
     return await context.dialogs.answer(context.require_row_supervisor(), command)
 
 
-@handles(needs.ReadDialog, rescan=False)
+@command_handler(needs.ReadDialog, rescan=False)
 async def _read_dialog(context: CommandContext, command: needs.ReadDialog) -> needs.RowDialog:
     return await context.dialogs.read(context.require_row_supervisor(), command.row, enlarge=False)
 
 
-@handles(needs.ReadWholeDialog)
+@command_handler(needs.ReadWholeDialog)
 async def _read_whole_dialog(context: CommandContext, command: needs.ReadWholeDialog) -> needs.RowDialog:
     return await context.dialogs.read(context.require_row_supervisor(), command.row, enlarge=True)
 
 
-@handles(needs.ReadKeyOnlyDialogs)
+@command_handler(needs.ReadKeyOnlyDialogs)
 async def _read_key_only_dialogs(context: CommandContext, _command: needs.ReadKeyOnlyDialogs) -> needs.KeyOnlyDialogs:
     if (rows := context.running.rows()) is None:
         return needs.KeyOnlyDialogs()
@@ -55,12 +55,12 @@ async def _read_key_only_dialogs(context: CommandContext, _command: needs.ReadKe
     return needs.KeyOnlyDialogs(tuple(requests.items()))
 
 
-@handles(needs.SetAway, log=EventTopic.OPERATOR)
+@command_handler(needs.SetAway, log=EventTopic.OPERATOR)
 async def _set_away(context: CommandContext, command: needs.SetAway) -> CommandOutcome:
     return await away.set_away(context.core, away=command.away)
 
 
-@handles(needs.MarkTurnSeen, log=EventTopic.DONE)
+@command_handler(needs.MarkTurnSeen, log=EventTopic.DONE)
 async def _mark_seen(context: CommandContext, command: needs.MarkTurnSeen) -> CommandOutcome:
     """Mark an agent's finished turn as seen.
 
@@ -75,7 +75,9 @@ async def _mark_seen(context: CommandContext, command: needs.MarkTurnSeen) -> Co
     is_in_registry = agent is None or agent.done or not rules.has_unseen_result(fleet, agent, core.home.clock.now())
     if session and session.unseen:
         try:
-            await core.run_in_thread("sessions", lambda: seen_turns.mark_seen(core.home, core.environ, [session]))
+            await core.run_in_thread(
+                "sessions", lambda: seen_turns.mark_last_turns_seen(core.home, core.environ, [session])
+            )
         except OSError as error:
             if not is_in_registry:
                 return CommandOutcome.failure(f"it could not be marked as seen: {error.strerror}")
@@ -85,10 +87,10 @@ async def _mark_seen(context: CommandContext, command: needs.MarkTurnSeen) -> Co
             else other
             for line, other in core.fleet.sessions.items()
         }
-        core.update(sessions=sessions)
+        core.update_fleet(sessions=sessions)
     if agent is None or is_in_registry:
         written = await core.write_registry(
-            "our own write (clear done)", lambda: registry.clear_done(core.home, key, fleet.host)
+            "our own write (clear done)", lambda: registry.clear_done_flag(core.home, key, fleet.host)
         )
         if isinstance(written, registry.RegistryWriteFailed):
             return CommandOutcome.failure(written.message)
@@ -98,15 +100,15 @@ async def _mark_seen(context: CommandContext, command: needs.MarkTurnSeen) -> Co
     return CommandOutcome(good=True, sentence=f"marked {row.label if row else rules.label_or_address(agent)} as seen")
 
 
-@handles(needs.SnoozeNeed, log=EventTopic.ASIDE, rescan=False)
+@command_handler(needs.SnoozeNeed, log=EventTopic.ASIDE, rescan=False)
 async def _snooze_waiting_agent(context: CommandContext, command: needs.SnoozeNeed) -> CommandOutcome:
     core, fleet, handle = context.core, context.core.fleet, command.handle
     agent = rules.find_agent(fleet, handle)
-    if agent is None or (command.aside and rules.get_attention_need(fleet, agent, core.home.clock.now()) is None):
+    if agent is None or (command.aside and rules.get_attention_item(fleet, agent, core.home.clock.now()) is None):
         return CommandOutcome.failure(f"@{handle} does not need you")
     name, marks = (
         rules.format_agent_name(agent),
-        {key: mark for key, mark in fleet.aside.items() if _may_be_snoozed(fleet, key)},
+        {key: mark for key, mark in fleet.aside.items() if _may_snooze_still_apply(fleet, key)},
     )
     if command.aside:
         marks[handle] = rules.make_snooze(fleet, agent)
@@ -114,13 +116,13 @@ async def _snooze_waiting_agent(context: CommandContext, command: needs.SnoozeNe
         marks.pop(handle, None)
     if error := await core.run_in_thread("desk", lambda: snoozes.write_snoozes(core.home, core.environ, marks)):
         return CommandOutcome.failure(f"{name} was not snoozed: {error}")
-    core.update(aside=marks)
+    core.update_fleet(aside=marks)
     return CommandOutcome(
         True, f"set {name} aside until something changes" if command.aside else f"{name} needs you again"
     )
 
 
-def _may_be_snoozed(fleet: Fleet, handle: str) -> bool:
+def _may_snooze_still_apply(fleet: Fleet, handle: str) -> bool:
     """Return whether an agent's snooze may still apply. Until its unread mail is counted, assume that it does."""
     agent = rules.find_agent(fleet, handle)
     if agent is None:

@@ -45,7 +45,7 @@ class DialogLabelReader:
             if offer and dialog_contains_text(offer.body, subject):
                 if not offer.numbered:
                     break
-                if claude_choices.last_option_is_refusal(offer.labels):
+                if claude_choices.is_last_option_refusal(offer.labels):
                     return offer.labels
             await asyncio.sleep(PAUSE_SECS)
         return ()

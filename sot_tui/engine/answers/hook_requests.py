@@ -88,28 +88,32 @@ class HookRequestHandler:
         is_on_screen = not is_hidden and not self._open_counts[session.pid]
         self._open_counts += Counter([session.pid])
         try:
-            dialog = claude_choices.DialogContext()
+            dialog = claude_choices.PermissionDialogContext()
             if is_claude and form.kind == PERMISSION:
-                subject = needs.request_subject(form.command, form.paths)
+                subject = needs.get_request_command_or_file(form.command, form.paths)
                 labels = await self._labels.read(session, subject) if is_on_screen else ()
                 dialog = await self._pool.run(partial(self._build_dialog_context, session, labels))
             request = _HookRequest(self._core, self._requests, self._pool.run, message, session)
-            await request.prepare(pid, dialog)
-            if is_on_screen and session.row and form.kind == PERMISSION and not request.has_answers:
-                await request.list_until_dialog_closes(writer)  # our terminal's dialog can be answered by keys
+            await request.build_pending_request(pid, dialog)
+            if is_on_screen and session.row and form.kind == PERMISSION and not request.has_answer_options:
+                await request.publish_until_dialog_closes(writer)  # our terminal's dialog can be answered by keys
                 return
             was_settled = await request.wait_for_answer(reader, writer)
             if is_claude and not was_settled and (is_hidden or (request.asker and not is_on_screen)):
-                await request.list_until_dialog_closes(writer)
+                await request.publish_until_dialog_closes(writer)
         finally:
             self._open_counts -= Counter([session.pid])
 
-    def _build_dialog_context(self, session: Session, labels: tuple[str, ...]) -> claude_choices.DialogContext:
+    def _build_dialog_context(
+        self, session: Session, labels: tuple[str, ...]
+    ) -> claude_choices.PermissionDialogContext:
         home, environ = self._core.home, self._core.environ
         folder = session.account or claude.TABLE.config_folder(environ)
         environ = {**environ, claude.TABLE.folder_variable: folder}
-        managed_in, _ = plugin.managed_setting(home, claude.TABLE, environ, "allowManagedPermissionRulesOnly")
-        return claude_choices.DialogContext(labels, folder, bool(managed_in))
+        managed_in, _ = plugin.find_admin_managed_setting(
+            home, claude.TABLE, environ, "allowManagedPermissionRulesOnly"
+        )
+        return claude_choices.PermissionDialogContext(labels, folder, bool(managed_in))
 
     async def _find_ancestor_session(self, pid: int, agent: str, session_id: str) -> Session | None:
         """Return the session with this id if its agent is an ancestor of process `pid`, else None.
@@ -145,7 +149,7 @@ class _HookRequest:
         self._core, self._requests, self._in_thread = core, requests, in_thread
         self._message, self._event, self._session = message, message.get_object("event").fields, session
         self._since = min(parse_timestamp(message.fields.get("since")), core.home.clock.now())
-        self._path = hook_forms.path_edited_by_request(session.agent, self._event)
+        self._path = hook_forms.get_edited_file_path(session.agent, self._event)
         self._file: file_edits.FileSnapshot | None = None
         self._files = CachedFileReader(core.home.disk)
         self._finished, self._confirmed = asyncio.Event(), False
@@ -154,12 +158,12 @@ class _HookRequest:
         )
 
     @property
-    def has_answers(self) -> bool:
-        return self._pending.shown_form.has_answers
+    def has_answer_options(self) -> bool:
+        return self._pending.shown_form.is_answerable
 
-    async def prepare(self, hook_pid: int, dialog: claude_choices.DialogContext) -> None:
+    async def build_pending_request(self, hook_pid: int, dialog: claude_choices.PermissionDialogContext) -> None:
         self._hook_pid, self._dialog = hook_pid, dialog
-        self._file = await self._in_thread(self._read_file) if self._path else None
+        self._file = await self._in_thread(self._read_file_to_edit) if self._path else None
         request_id, form = await self._in_thread(partial(self._build_request_form, self._file))
         session = self._session
         self._pending = PendingRequest(
@@ -176,18 +180,18 @@ class _HookRequest:
             Some hooks keep the agent's own dialog hidden while they run. Such a hook may wait only while the user is
             away and the request can be answered remotely.
             """
-            return self._message.is_true("hidden") and not (core.fleet.away and self.has_answers)
+            return self._message.is_true("hidden") and not (core.fleet.away and self.has_answer_options)
 
         if should_release() or waiting.id in core.fleet.requests:
             return not should_release()
         waiting.send = partial(self._send_reply, writer)
         listening = asyncio.create_task(self._wait_for_hook_confirmation(reader))
-        stop_listening = core.listen(
+        stop_listening = core.subscribe_to_changes(
             lambda: self._finished.set() if should_release() and not waiting.answered else None
         )
         self._requests.add(waiting)
         try:
-            while not await wait_for_event(self._finished, self._poll_secs()):
+            while not await wait_for_event(self._finished, self._poll_interval_secs()):
                 if await self._is_subagent_request_resolved():
                     return True
                 await self._refresh_diff()
@@ -198,7 +202,7 @@ class _HookRequest:
             self._requests.remove(waiting)
             await cancel_and_wait(listening)
 
-    async def list_until_dialog_closes(self, writer: asyncio.StreamWriter) -> None:
+    async def publish_until_dialog_closes(self, writer: asyncio.StreamWriter) -> None:
         """Let the hook exit, and list the request as unanswerable while its dialog is open in the terminal."""
         writer.write(b"\n")
         clock, offered = self._core.home.clock, self._pending
@@ -209,8 +213,8 @@ class _HookRequest:
             report = await self._in_thread(self._read_session_state)
         if not (report and report.is_blocked):
             return
-        form = offered.form.without_answers()
-        request_id = needs.make_need_id(offered.id, needs.TERMINAL)
+        form = offered.form.as_read_only()
+        request_id = needs.make_attention_item_id(offered.id, needs.TERMINAL)
         waiting = PendingRequest(
             request_id, offered.session, self.asker, needs.TERMINAL, self._since, form, _refuse_answer, pid=offered.pid
         )
@@ -227,7 +231,7 @@ class _HookRequest:
     async def _is_subagent_request_resolved(self) -> bool:
         return await self._in_thread(self._has_subagent_result) if self.asker else False
 
-    def _poll_secs(self) -> float | None:
+    def _poll_interval_secs(self) -> float | None:
         return DIALOG_POLL_SECS if self.asker and not self._path else FILE_POLL_SECS if self._path else None
 
     async def _wait_for_hook_confirmation(self, reader: asyncio.StreamReader) -> None:
@@ -250,7 +254,7 @@ class _HookRequest:
 
     async def _refresh_diff(self, *, is_answering: bool = False) -> None:
         """If the file that the agent wants to edit has changed, show the updated diff under a new request id."""
-        if not self._path or (file := await self._in_thread(self._read_file)) == self._file:
+        if not self._path or (file := await self._in_thread(self._read_file_to_edit)) == self._file:
             return
         request_id, form = await self._in_thread(partial(self._build_request_form, file))
         if is_answering or not self._pending.answered:
@@ -259,17 +263,17 @@ class _HookRequest:
 
     # The methods below block, and run in a thread.
 
-    def _read_file(self) -> file_edits.FileSnapshot:
+    def _read_file_to_edit(self) -> file_edits.FileSnapshot:
         return file_edits.read_file_snapshot(self._core.home.disk, self._path, get_nested_text(self._event, "cwd"))
 
     def _build_request_form(self, file: file_edits.FileSnapshot | None) -> tuple[str, RequestForm]:
         form = hook_forms.form_from_hook_request(self._session.agent, self._event, self._dialog, file)
         if form is None:
             raise ValueError("the hook's input is no request")
-        return needs.make_need_id(self._hook_pid, self._message.fields, form.options, file), form
+        return needs.make_attention_item_id(self._hook_pid, self._message.fields, form.options, file), form
 
     def _has_subagent_result(self) -> bool:
-        self._files.start_scan()
+        self._files.evict_files_unused_in_last_scan()
         return claude_subagents.is_request_resolved(self._files, self._event, self._since)
 
     def _read_session_state(self) -> StatusReport | None:
@@ -282,7 +286,7 @@ class _HookRequest:
         has_run = mark.isalnum() and not mail_signals.get_mail_signal_file(home, environ, session.id).has_flag(mark)
         if has_run or home.procs.start_time(session.pid) is None or (self.asker and self._has_subagent_result()):
             return None
-        return claude_files.read_status(
+        return claude_files.read_session_status(
             CachedFileReader(home.disk), session.account or claude.TABLE.config_folder(environ), session.pid
         )
 

@@ -55,17 +55,17 @@ class HookSocketServer:
                 server.close()
             raise UnreadableError(f"{listener.path} is not this engine's socket any more")
         finally:
-            listeners.close(home, listener)
+            listeners.close_control_socket(home, listener)
             await cancel_and_wait(*self._tasks)
             self._requests.close()
 
     def _open_socket(self) -> listeners.ControlSocketListener:
         home, path = self._core.home, paths.answer_socket_path(paths.tui_state_folder(self._core.environ))
         paths.make_folder(home.disk, os.path.dirname(path))
-        shared_dir = os.path.dirname(paths.short_socket_folder())
+        shared_dir = os.path.dirname(paths.fallback_socket_folder())
         if path.startswith(f"{shared_dir}/") and not endpoints.is_private_dir(home, shared_dir):
             raise RefusedError(f"{shared_dir} is not private, so no socket is opened there")
-        return listeners.listen(home, path)
+        return listeners.open_control_socket(home, path)
 
     def _on_connection(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         task = asyncio.create_task(self._serve_connection(reader, writer), name="sot-hook")
@@ -75,7 +75,7 @@ class HookSocketServer:
 
     async def _serve_connection(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with suppress(OSError, ValueError, RecursionError, jsonline.StrictJsonError):
-            if peers.is_same_user(writer.get_extra_info("socket")):
+            if peers.is_peer_same_user(writer.get_extra_info("socket")):
                 async with asyncio.timeout(REQUEST_TIMEOUT_SECS):
                     line = await reader.readline()
                 if line == hook_to_engine.PROMPT_CHANNEL:

@@ -65,7 +65,7 @@ class MailNoticeService:
     async def run(self, mark_healthy: Callable[[], None]) -> None:
         """Run until cancelled. Each session has its own task, so a slow one does not delay the others."""
         core, changed = self._core, asyncio.Event()
-        unsubscribe = core.listen(changed.set)
+        unsubscribe = core.subscribe_to_changes(changed.set)
         try:
             await self._sessions.rescan_and_wait()
             sweep_at = 0.0
@@ -81,7 +81,7 @@ class MailNoticeService:
                     self._tasks.pop(handle).result()
                 due = {
                     name: item
-                    for name, item in notice_policy.notifiable_sessions(core.fleet).items()
+                    for name, item in notice_policy.find_notifiable_sessions(core.fleet).items()
                     if core.fleet.get_mail(name).unread
                 }
                 self._batches = {
@@ -152,7 +152,9 @@ class MailNoticeService:
     async def _send_mail_notice(self, session: Session, count: inbox.UnreadCount) -> str:
         """Tell an agent session that it has new mail, and return a description for the log. Raises OSError."""
         if session.door == BY_SIGNAL_FILE:
-            await self._blocking(mail_signals.get_mail_signal_file(self._home, self._core.environ, session.id).notify)
+            await self._blocking(
+                mail_signals.get_mail_signal_file(self._home, self._core.environ, session.id).notify_session
+            )
             return "told it through its hook"
         by_server = session.door == BY_SERVER
 
@@ -193,4 +195,4 @@ def queue_via_codex_cli(session: Session, message: str) -> bool:
     if not program or os.path.basename(program) != codex.TABLE.program or environ is processes.UNKNOWN:
         return False
     argv = [program, "queue", "--thread", session.id, "--message", message]
-    return runner.run(argv, QUEUE_SECS, env=environ, cwd="/").code == 0
+    return runner.run_program(argv, QUEUE_SECS, env=environ, cwd="/").code == 0

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, NamedTuple, Protocol, TypeVar
 
 from sot_tui.base import config, paths
 from sot_tui.base.json_file import DamagedFileError, JsonFile
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.engine.client import AnswerNeed, Command, EventTopic, ReadKeyOnlyDialogs
 from sot_tui.engine.core import SHUTDOWN_SECS
 from sot_tui.engine.fleet_events import LogEvent
@@ -95,17 +95,17 @@ class PhoneButtonService:
             self._offers = PushedButtonRegistry(saved if saved.get("switch") == self._setup.trial else {})
         self._missed = {
             offer.need for offer in self._offers.all if not offer.used
-        } | self._offers.request_keys_to_confirm()
+        } | self._offers.get_requests_awaiting_confirmation()
         if not self._offers.all:
             self._offers.all.append(PushedButtons("", f"sot-tui · {self._pusher.host}", 0.0, {self._setup.trial: 0}))
         await self._save_offered_buttons()
         call_soon: Callable[..., object] = asyncio.get_running_loop().call_soon_threadsafe
         listener = PhoneTapListener(
-            self._setup.answer_topic(self._target),
+            self._setup.build_ntfy_topic_for_answers(self._target),
             partial(call_soon, self._queue_button_tap),
             partial(call_soon, self._log_tap_listener_status),
         )
-        unsubscribe = self._core.listen(self._changed.set)
+        unsubscribe = self._core.subscribe_to_changes(self._changed.set)
         jobs = (self._push_requests_forever(mark_healthy), self._process_phone_taps(), self._pusher.switched.wait())
         tasks = [asyncio.create_task(job) for job in jobs]
         listener.start()
@@ -126,7 +126,11 @@ class PhoneButtonService:
     def _collect_pending_requests(self) -> dict[str, AgentRequest]:
         fleet = self._core.fleet
         agents = rules.list_agents(fleet) if fleet.requests else ()
-        needs = [AgentRequest(request, agent) for agent in agents for request in rules.pending_requests(fleet, agent)]
+        needs = [
+            AgentRequest(request, agent)
+            for agent in agents
+            for request in rules.pending_requests_without_dialogs(fleet, agent)
+        ]
         needs += [need for need in self._dialogs.values() if isinstance(need, AgentRequest)]
         for request in fleet.get_mail(fleet.operator).questions:
             needs.append(AgentRequest(request, fleet.agents.get(request.session, Agent(request.session))))
@@ -140,7 +144,7 @@ class PhoneButtonService:
         self._missed = self._missed - waiting.keys() if is_early else set()
         return waiting
 
-    async def _read_screens(self) -> None:
+    async def _read_dialogs_from_screens(self) -> None:
         """Read from agents' screens the dialogs that only keystrokes can answer.
 
         Reading may resize the terminal, so each dialog is read only once, after it has been open for a while.
@@ -149,7 +153,11 @@ class PhoneButtonService:
         shown: dict[tuple[object, ...], AgentRequest] = {}
         for row in fleet.rows.values():
             agent = rules.find_agent(fleet, rules.terminal_list_key(row.id))
-            if agent and unhooked_needs.is_showing_dialog(fleet, agent) and not rules.pending_requests(fleet, agent):
+            if (
+                agent
+                and unhooked_needs.is_showing_dialog(fleet, agent)
+                and not rules.pending_requests_without_dialogs(fleet, agent)
+            ):
                 verdict = rules.get_state_with_source(fleet, agent, self._home.clock.now())
                 unread = Request(f"{verdict.since}", row.id, KEYS, 0.0, "", verdict.summary, (verdict.summary,), ())
                 shown[row.id, verdict.since, verdict.summary, row.screen.says] = AgentRequest(unread, agent)
@@ -185,8 +193,8 @@ class PhoneButtonService:
     async def _push_requests_forever(self, mark_healthy: Callable[[], None]) -> None:
         while True:
             self._changed.clear()
-            await self._read_screens()
-            waiting, pushed = self._collect_pending_requests(), self._offers.already_pushed_request_keys()
+            await self._read_dialogs_from_screens()
+            waiting, pushed = self._collect_pending_requests(), self._offers.get_already_pushed_request_keys()
             tries, tapped = (
                 Counter(offer.need for offer in self._offers.all),
                 {offer.need for offer in self._offers.all if offer.used},
@@ -195,7 +203,7 @@ class PhoneButtonService:
                 key: self._seconds_until_push(need, key in tapped) for key, need in waiting.items() if key not in pushed
             }
             # The user has just asked for a confirming push, so neither quiet hours nor a snooze hold it back.
-            confirming = next((key for key in self._offers.request_keys_to_confirm() if key in due), "")
+            confirming = next((key for key in self._offers.get_requests_awaiting_confirmation() if key in due), "")
             # The least tried goes first, so that a push which the server refuses holds up no other.
             first = min((key for key, seconds in due.items() if seconds == 0), key=tries.__getitem__, default="")
             if first:
@@ -204,7 +212,7 @@ class PhoneButtonService:
             has_work = bool(first or self._offers.notes)
             budget, may_try = self._pusher.budget, self._home.clock.monotonic() >= self._retry_at
             if has_work and may_try and await self._core.run_in_thread("desk", partial(budget.try_acquire, need=True)):
-                self._offers.prune(waiting)
+                self._offers.forget_oldest_pushes(waiting)
                 await (
                     self._push_tap_feedback()
                     if self._offers.notes
@@ -242,17 +250,17 @@ class PhoneButtonService:
         return buttons.build_push_content(need.request, assessment, envelope, confirming=confirming)
 
     def _make_push_envelope(self, title: str, tag: int) -> PushEnvelope:
-        return PushEnvelope(title, self._setup.answer_topic_for_buttons(self._target), f"#{tag}" if tag else "")
+        return PushEnvelope(title, self._setup.build_topic_to_embed_in_buttons(self._target), f"#{tag}" if tag else "")
 
     async def _push_request_to_phone(self, key: str, need: AgentRequest) -> None:
         request, agent = need
         marks = await self._core.run_in_thread("desk", MarksFile(self._home, self._core.environ).read)
         label = build_label(self._core.fleet, agent, marks)
         name = label._replace(name=label.name + (f" ({request.asker})" if request.asker else "")).heading
-        title = f"{sanitize(name, 64)} · {self._pusher.host}"
+        title = f"{sanitize_line(name, 64)} · {self._pusher.host}"
         tag, confirming = (
-            self._offers.next_push_tag_number(key, self._collect_pending_requests().keys() | self._missed),
-            key in self._offers.request_keys_to_confirm(),
+            self._offers.choose_number_to_show_on_push(key, self._collect_pending_requests().keys() | self._missed),
+            key in self._offers.get_requests_awaiting_confirmation(),
         )
         envelope = self._make_push_envelope(title, tag)
         body, labels = await self._core.run_in_thread(
@@ -262,8 +270,8 @@ class PhoneButtonService:
         offer.tag, offer.confirms = tag, confirming
         await self._save_offered_buttons()
         notice, actions = (
-            PushNotification(envelope.heading, body, BLOCKED),
-            envelope.actions_header(zip(labels.values(), codes, strict=True)),
+            PushNotification(envelope.numbered_title, body, BLOCKED),
+            envelope.build_ntfy_actions_header(zip(labels.values(), codes, strict=True)),
         )
         await self._send_push(
             engine_pushes.ASKED, notice, partial(self._offers.mark_delivered, offer), actions, offer.sequence
@@ -288,7 +296,7 @@ class PhoneButtonService:
                 on_delivered()
                 await self._save_offered_buttons()
             else:
-                self._retry_at = self._home.clock.monotonic() + engine_pushes.retry_delay(self._failures) / 10
+                self._retry_at = self._home.clock.monotonic() + engine_pushes.compute_retry_delay(self._failures) / 10
                 self._failures += 1
 
         await _run_with_shutdown_grace(send())
@@ -346,7 +354,7 @@ class PhoneButtonService:
             outcome = await self._run_command(AnswerNeed(need.request.id, (number,)))
             self._dialogs = {key: dialog for key, dialog in self._dialogs.items() if dialog != need}
             self._offers.finish_button_tap(
-                offer, "" if outcome.good else f"Too late or refused: {sanitize(outcome.sentence, 400)}"
+                offer, "" if outcome.good else f"Too late or refused: {sanitize_line(outcome.sentence, 400)}"
             )
         await self._save_offered_buttons()
         self._changed.set()

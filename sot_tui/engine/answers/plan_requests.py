@@ -39,7 +39,7 @@ class CodexPlanRequests:
         self._requests, self._dialogs, self._rows = requests, dialogs, rows
         self._pending: dict[ProposedPlan, PendingRequest] = {}
 
-    async def update(self, plans: Sequence[ProposedPlan], fleet: Fleet) -> None:
+    async def sync_with_proposed_plans(self, plans: Sequence[ProposedPlan], fleet: Fleet) -> None:
         """Add and remove pending requests, so that there is one for each plan whose approval menu is open."""
         with_menu = {row.id for row in fleet.rows.values() if row.screen.kind == DialogKind.PLAN.value}
         waiting = [plan for plan in plans if not plan.row or plan.row in with_menu]
@@ -51,7 +51,7 @@ class CodexPlanRequests:
             menu = await self._read_plan_menu(plan.row) if plan.row else None
             if menu or not plan.row:
                 request_id, send = (
-                    needs.make_need_id(plan.session, plan.since),
+                    needs.make_attention_item_id(plan.session, plan.since),
                     partial(self._type_answer, plan.row, menu),
                 )
                 request = PendingRequest(
@@ -102,7 +102,7 @@ def _build_plan_form(plan: ProposedPlan, menu: ParsedDialog | None) -> RequestFo
         tuple(re.sub(" {2,}", ": ", label) for label in menu.labels) if menu else (),
         "",
         lambda chosen, _: FormReply({"key": chosen[0] + 1}),
-        effects=menu.effects if menu else (),
+        effects=menu.option_effects if menu else (),
         body_format="markdown",
         body_start=1,
         refusal=FormReply({"key": NO_NUMBER}) if menu else None,

@@ -53,10 +53,10 @@ class PendingRequest:
     @property
     def shown_form(self) -> RequestForm:
         """The question and options to display. The options are left out if the request cannot be shown in full."""
-        return self.form if self.form.fits_size_limits else self.form.without_answers()
+        return self.form if self.form.fits_size_limits else self.form.as_read_only()
 
     @property
-    def request(self) -> Request:
+    def dashboard_request(self) -> Request:
         """This request as the immutable value that the dashboard displays."""
         form = self.shown_form
         return Request(
@@ -111,7 +111,7 @@ class PendingRequests:
             is_being_answered = any(other.id == command.id for other in self._pending)
             reason = ALREADY_ANSWERED if is_being_answered else self._retired.get(command.id)
             return CommandOutcome.failure(f"{command.id}: {reason}") if reason else None
-        request, fleet = pending.request, self._core.fleet
+        request, fleet = pending.dashboard_request, self._core.fleet
         if any(
             item.id == pending.id for item in fleet.get_mail(fleet.operator).questions
         ):  # senders choose question ids
@@ -122,7 +122,7 @@ class PendingRequests:
             (
                 rules.format_agent_name(item)
                 for item in rules.list_agents(fleet)
-                if request in rules.pending_requests(fleet, item)
+                if request in rules.pending_requests_without_dialogs(fleet, item)
             ),
             "a session",
         )
@@ -136,7 +136,7 @@ class PendingRequests:
         if next_step is None:
             raise RefusedError(f"{pending.id} takes no answer from here; answer it in its terminal")
         if isinstance(next_step, RequestForm):
-            self.replace(pending, needs.make_need_id(pending.id), next_step, ALREADY_ANSWERED)
+            self.replace(pending, needs.make_attention_item_id(pending.id), next_step, ALREADY_ANSWERED)
             return CommandOutcome(good=True, sentence=f"noted {choice}; {name} has another question ({pending.id})")
         pending.answered = True
         try:
@@ -159,7 +159,9 @@ class PendingRequests:
             del self._retired[next(iter(self._retired))]
 
     def _publish_to_fleet(self) -> None:
-        self._core.update(requests={pending.id: pending.request for pending in self._unanswered_requests()})
+        self._core.update_fleet(
+            requests={pending.id: pending.dashboard_request for pending in self._unanswered_requests()}
+        )
 
 
 def parse_choices(request: Request, command: AnswerNeed) -> list[int]:

@@ -27,19 +27,27 @@ async def read_screen_requests(
 
     async def read_dialog(agent: Agent) -> Request | None:
         row, verdict = rules.find_terminal(fleet, agent), rules.get_state_with_source(fleet, agent, now)
-        if row is None or verdict.state is not State.BLOCKED or rules.answerable_requests(fleet, agent, now):
+        if row is None or verdict.state is not State.BLOCKED or rules.list_answerable_requests(fleet, agent, now):
             return None
         dialog = await dialogs.read_options(rows, row.id, enlarge=True)
         if isinstance(dialog, str):
             return None
         request_id, kind = (
-            needs.make_need_id(row.id, verdict.since, dialog.lines),
+            needs.make_attention_item_id(row.id, verdict.since, dialog.lines),
             row.screen.kind or row.report.kind or "dialog",
         )
-        labels = dialog.labels[: len(dialog.keys)]
+        labels = dialog.labels[: len(dialog.option_number_keys)]
         since = verdict.since or 0.0
         return Request(
-            request_id, row.id, needs.KEYS, since, kind, verdict.summary, dialog.lines, labels, effects=dialog.effects
+            request_id,
+            row.id,
+            needs.KEYS,
+            since,
+            kind,
+            verdict.summary,
+            dialog.lines,
+            labels,
+            effects=dialog.option_effects,
         )
 
     agents = rules.list_agents(fleet)

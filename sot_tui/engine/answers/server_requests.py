@@ -31,13 +31,13 @@ class CodexServerRequests:
         self._pending: dict[int, PendingRequest] = {}
         """Keyed by `id()` of the unhashable `CodexRequest`. Each entry's `send` keeps that object alive."""
 
-    def update(self, open_requests: Sequence[tuple[CodexClient, CodexRequest]]) -> None:
+    def sync_with_open_requests(self, open_requests: Sequence[tuple[CodexClient, CodexRequest]]) -> None:
         """Add and remove pending requests to match those that the Codex servers have open."""
         for settled in self._pending.keys() - {id(server_request) for _, server_request in open_requests}:
             self._requests.remove(self._pending.pop(settled))
         for server, server_request in open_requests:
             if id(server_request) not in self._pending:
-                request_id = needs.make_need_id(
+                request_id = needs.make_attention_item_id(
                     server_request.thread, server_request.turn, server_request.item, server_request.number
                 )
                 send = partial(self._send_reply, server, server_request)
@@ -55,7 +55,7 @@ class CodexServerRequests:
 
     async def _send_reply(self, server: CodexClient, server_request: CodexRequest, reply: FormReply) -> str:
         leftover = (
-            await self._subagent_dialogs.find(server_request.session, server_request.asker)
+            await self._subagent_dialogs.find_closing_keypress(server_request.session, server_request.asker)
             if server_request.asker
             else None
         )
@@ -65,5 +65,5 @@ class CodexServerRequests:
         except OSError:
             return NOT_CONFIRMED
         if leftover:
-            await self._subagent_dialogs.close(leftover)
+            await self._subagent_dialogs.send_closing_keypress(leftover)
         return ""

@@ -29,7 +29,7 @@ class SubagentDialogCloser:
     def __init__(self, core: EngineCore, dialogs: TerminalDialogs, rows: Callable[[], RowManager | None]) -> None:
         self._core, self._dialogs, self._rows = core, dialogs, rows
 
-    async def find(self, session: str, subagent: str) -> AnswerDialog | None:
+    async def find_closing_keypress(self, session: str, subagent: str) -> AnswerDialog | None:
         """Return the keypress that closes a sub-agent's dialog.
 
         There is one only if the sub-agent has a single open request, and its dialog is on screen.
@@ -38,13 +38,13 @@ class SubagentDialogCloser:
         row = next((line.row for line in fleet.sessions.values() if line.id == session and line.row), None)
         count = sum((request.session, request.asker) == (session, subagent) for request in fleet.requests.values())
         offer = await self._dialogs.read_options(rows, row, enlarge=True) if rows and row and count == 1 else None
-        if row is None or not isinstance(offer, ParsedDialog) or offer.effects[-1] != DENY:
+        if row is None or not isinstance(offer, ParsedDialog) or offer.option_effects[-1] != DENY:
             return None
         details = [line.split() for line in offer.lines[1:] if line.strip()]
         is_its_dialog = bool(details) and details[0][:2] == ["Thread:", subagent]
-        return AnswerDialog(row, offer.keys[-1], offer.lines) if is_its_dialog else None
+        return AnswerDialog(row, offer.option_number_keys[-1], offer.lines) if is_its_dialog else None
 
-    async def close(self, keypress: AnswerDialog) -> None:
+    async def send_closing_keypress(self, keypress: AnswerDialog) -> None:
         """Send the keypress that `find` returned, if the same dialog is still open."""
         if rows := self._rows():
             await self._dialogs.answer(rows, keypress)

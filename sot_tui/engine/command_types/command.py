@@ -67,14 +67,14 @@ class Command(Generic[T]):
         """Return whether only the user may send this command. An unknown access level counts as user-only."""
         return self.spec.access not in (READS, WRITES)
 
-    def failed(self, reason: str) -> T:
+    def build_failure(self, reason: str) -> T:
         """Return this command's result for a failure. Unlike with `refused`, the command may have been partly run."""
         result: T = self.spec.result.failure(reason)
         return result
 
-    def refused(self, reason: str) -> T:
+    def build_refusal(self, reason: str) -> T:
         """Return a failure result that says the command was not run at all."""
-        return self.failed(f"{reason}; {self.spec.if_refused}" if self.spec.if_refused else reason)
+        return self.build_failure(f"{reason}; {self.spec.if_refused}" if self.spec.if_refused else reason)
 
 
 class CommandResult:

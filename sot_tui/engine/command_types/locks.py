@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 class InspectRegistryLock(Command[LockState], name="look_at_lock", access=READS):
     """Inspect the registry lock without taking it."""
 
-    def failed(self, reason: str) -> LockState:
+    def build_failure(self, reason: str) -> LockState:
         """Raise RefusedError, because `LockState` has no field for an error."""
         raise RefusedError(reason)
 
@@ -48,7 +48,7 @@ class PauseRegistryWrites(Command[CommandOutcome], name="rest_writes", access=WR
 
     rest: bool
 
-    def refused(self, reason: str) -> CommandOutcome:  # noqa: ARG002
+    def build_refusal(self, reason: str) -> CommandOutcome:  # noqa: ARG002
         """Report success even when refused: screens send this command automatically, so no error should show."""
         return CommandOutcome(good=True)
 

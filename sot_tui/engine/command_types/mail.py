@@ -22,7 +22,7 @@ class SendMessage(Command[CommandOutcome], name="send", access=WRITES, if_refuse
         """Return whether the text has a `[question ID` or `[answer ID` tag. Only the user may send such an answer."""
         return bool(re.search(r"\[(question|answer) [0-9a-f]{8}", self.text))
 
-    def failed(self, reason: str) -> CommandOutcome:
+    def build_failure(self, reason: str) -> CommandOutcome:
         """Return a failure result whose text is the mail protocol's `FAILED ...` line."""
         return CommandOutcome.failure(f"FAILED -> @{self.to}: {reason}")
 
@@ -119,7 +119,7 @@ class ReadInbox(Command[MessagePage], name="open_mail", access=READS):
     before: int = 0
     """Peek at the lines before this one, instead of the newest."""
 
-    def failed(self, reason: str) -> MessagePage:
+    def build_failure(self, reason: str) -> MessagePage:
         return MessagePage(self.handle, fault=reason)
 
 
@@ -148,7 +148,7 @@ class MarkMessageOpened(Command[CommandOutcome], name="mark_opened", access=WRIT
 
     letter: InboxMessage
 
-    def refused(self, reason: str) -> CommandOutcome:  # noqa: ARG002
+    def build_refusal(self, reason: str) -> CommandOutcome:  # noqa: ARG002
         """Report success even when refused: screens send this command automatically, so no error should show."""
         return CommandOutcome(good=True)
 
@@ -215,7 +215,7 @@ class SendBroadcast(Command[BroadcastResult], name="broadcast", access=WRITES, i
     only: tuple[str, ...] = ()
     """The handles that an earlier attempt did not reach; empty means all."""
 
-    def failed(self, reason: str) -> BroadcastResult:
+    def build_failure(self, reason: str) -> BroadcastResult:
         """Return a failure result with the mail protocol's `FAILED ...` line, and keep the recipients for a retry."""
         return BroadcastResult(good=False, sentence=f"FAILED -> --broadcast: {reason}", left=self.only)
 
@@ -304,6 +304,6 @@ class AdvanceCursor(Command[CommandOutcome], name="listed", access=WRITES):
 
     batch: int
 
-    def refused(self, reason: str) -> CommandOutcome:  # noqa: ARG002
+    def build_refusal(self, reason: str) -> CommandOutcome:  # noqa: ARG002
         """Report success even when refused: screens send this command automatically, so no error should show."""
         return CommandOutcome(good=True)

@@ -41,8 +41,8 @@ class SendPrompt(Command[PromptOutcome], name="send_prompt", access=USER_ONLY):
     """If the new agent turns out to have only an inbox, send the prompt as mail; if that fails too, save it as a draft.
     """
 
-    def refused(self, reason: str) -> PromptOutcome:
-        return self.failed(f"Not sent: {reason}")
+    def build_refusal(self, reason: str) -> PromptOutcome:
+        return self.build_failure(f"Not sent: {reason}")
 
 
 @frozen

@@ -76,10 +76,10 @@ class PeerConnection:
         if self._closed or name in self._tasks:
             return False
         task = self._tasks[name] = asyncio.create_task(work(), name=f"sot-peer-{name}")
-        task.add_done_callback(lambda _: self._finish_task(name))
+        task.add_done_callback(lambda _: self._drop_connection_if_task_failed(name))
         return True
 
-    def _finish_task(self, name: str) -> None:
+    def _drop_connection_if_task_failed(self, name: str) -> None:
         task = self._tasks.pop(name)
         if not task.cancelled() and (error := task.exception()):
             self.drop(f"{name} failed: {type(error).__name__}: {error}")
@@ -95,7 +95,7 @@ class PeerConnection:
             line = await self._read_line()
             if line is None:
                 return None
-            frame = wire.decode(line)
+            frame = wire.decode_frame(line)
             if frame is not None and frame.number >= 0 and frame.kind in {"req", "res", "evt"}:
                 return frame
             if not skip_banner:

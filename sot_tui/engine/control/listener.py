@@ -72,7 +72,7 @@ def probe_socket(home: CommHome, path: str) -> ControlSocketState:
     return ControlSocketState.LIVE
 
 
-def listen(home: CommHome, path: str) -> ControlSocketListener:
+def open_control_socket(home: CommHome, path: str) -> ControlSocketListener:
     """Bind and listen at a path; raises RefusedError on failure. The caller must hold the daemon lock."""
     folder = os.path.dirname(path)
     for parent in (os.path.dirname(folder), folder) if _is_default_location(path) else (folder,):
@@ -105,11 +105,11 @@ async def wait_for_listener(home: CommHome, in_thread: Awaitable[ControlSocketLi
         return await asyncio.shield(listening)
     except asyncio.CancelledError:
         with suppress(SotError, OSError):
-            close(home, await listening)
+            close_control_socket(home, await listening)
         raise
 
 
-async def accept(listener: socket.socket) -> socket.socket:
+async def accept_connection(listener: socket.socket) -> socket.socket:
     """Accept the next connection. Replaces asyncio's `sock_accept`, which can lose a connection when cancelled."""
     loop, readable = asyncio.get_running_loop(), asyncio.Event()
     while True:
@@ -140,7 +140,7 @@ def owns_socket_file(home: CommHome, listener: ControlSocketListener) -> bool:
     return (file_stat.st_dev, file_stat.st_ino) == listener.file_id
 
 
-def close(home: CommHome, listener: ControlSocketListener) -> None:
+def close_control_socket(home: CommHome, listener: ControlSocketListener) -> None:
     """Close the socket, and remove its file unless another socket has replaced it."""
     listener.socket.close()
     if owns_socket_file(home, listener):

@@ -21,7 +21,7 @@ from weakref import WeakValueDictionary
 
 from sot_tui.base import paths, peers, processes
 from sot_tui.base.errors import SotError, UnreadableError
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.comm import registry
 from sot_tui.engine.client import PauseRegistryWrites
 from sot_tui.engine.control import listener as listeners
@@ -110,7 +110,7 @@ class ControlServer:
         log: Callable[[str, bool], None],
         *,
         offers: OfferToLinks | None = None,
-        why_not_user: Callable[[CommHome, int], str] = ancestry.non_user_reason,
+        why_not_user: Callable[[CommHome, int], str] = ancestry.explain_why_process_is_not_user,
         on_window_count: Callable[[int], None] = lambda _count: None,
         link: Callable[[], LinkStatus] = LinkStatus,
         own_window: str = "",
@@ -177,10 +177,10 @@ class ControlServer:
         Raises RefusedError if it cannot listen.
         """
         self._listener = await listeners.wait_for_listener(
-            self._home, self._pool.run(lambda: listeners.listen(self._home, self.config.path))
+            self._home, self._pool.run(lambda: listeners.open_control_socket(self._home, self.config.path))
         )
-        self._unsubscribe_rows = self._rows.listen(self._publish_row_change)
-        unsubscribe_fleet = self._client.listen(self.notify_fleet_changed)
+        self._unsubscribe_rows = self._rows.subscribe_to_changes(self._publish_row_change)
+        unsubscribe_fleet = self._client.subscribe_to_changes(self.notify_fleet_changed)
         try:
             async with asyncio.TaskGroup() as self._group:
                 accepting = self._accept_connections(self._listener.socket)
@@ -209,7 +209,7 @@ class ControlServer:
                 self._unstarted_sockets.pop().close()
             self._group = None
             if self._listener is not None:
-                listeners.close(self._home, self._listener)
+                listeners.close_control_socket(self._home, self._listener)
                 self._listener = None
 
     async def drain(self, seconds: float = DRAIN_SECS) -> None:
@@ -224,7 +224,7 @@ class ControlServer:
         """Switch to a new supervisor of agent terminals (rows) after that service has restarted."""
         self._unsubscribe_rows()
         self._rows, self._op_context = rows, replace(self._op_context, rows=rows)
-        self._unsubscribe_rows = rows.listen(self._publish_row_change)
+        self._unsubscribe_rows = rows.subscribe_to_changes(self._publish_row_change)
 
     def close(self) -> None:
         """Let the worker threads exit once their current work is done."""
@@ -241,12 +241,12 @@ class ControlServer:
         if self._accepting is not None:
             self._accepting.cancel()
             await asyncio.wait([self._accepting])
-        await self._pool.run(lambda: listeners.close(self._home, listener))
+        await self._pool.run(lambda: listeners.close_control_socket(self._home, listener))
 
     async def _accept_connections(self, listener: socket.socket) -> None:
         while True:
             try:
-                accepted = await listeners.accept(listener)
+                accepted = await listeners.accept_connection(listener)
             except OSError as error:
                 self._log_rejection(f"a connection could not be accepted: {error.strerror}")
                 await asyncio.sleep(ACCEPT_PAUSE_SECS)
@@ -257,7 +257,7 @@ class ControlServer:
     def _start_connection(self, accepted: socket.socket) -> None:
         """Start serving an accepted socket, unless its peer is another account or there are too many connections."""
         try:
-            is_own_account, pid = peers.is_same_user(accepted), peers.get_peer_pid(accepted)
+            is_own_account, pid = peers.is_peer_same_user(accepted), peers.get_peer_pid(accepted)
         except OSError:
             accepted.close()
             return
@@ -345,7 +345,7 @@ class ControlServer:
             self._log_rejection(
                 f"a hello was refused ({hello.code})", f", of process {connection.pid}: {hello.message}"
             )
-            await connection.send(wire.encode(first.number, "res", "hello", hello.to_payload()))
+            await connection.send(wire.encode_frame(first.number, "res", "hello", hello.to_payload()))
             return
         if hello.role is ClientRole.HANDOFF:
             await self._reject_handoff_client(connection, first)
@@ -358,7 +358,7 @@ class ControlServer:
                 frame = await connection.read_frame()
                 if frame is None:
                     break
-                await connection.skip_frame_blob(frame.blob_bytes)
+                await connection.skip_frame_blob(frame.blob_size)
             if frame.kind == "res" and hello.role is ClientRole.LINK:
                 self._hub.handle_response(connection, frame)
             if frame.kind == "evt" and frame.op == "tui.terminal":  # no task, so that keys keep their order
@@ -404,7 +404,7 @@ class ControlServer:
             "comm_home": self._home.path,
             **({"remote_protocol": REMOTE_PROTOCOL} if first.payload.get("remote") is True else {}),
         }
-        return wire.encode(first.number, "res", "hello", payload, self.revision)
+        return wire.encode_frame(first.number, "res", "hello", payload, self.revision)
 
     def _find_missed_events(self, hello: ClientHello) -> list[bytes] | None:
         """Return the events that a reconnecting peer has missed, or None if some are no longer available."""
@@ -425,7 +425,7 @@ class ControlServer:
         payload: dict[str, object] = {"error": f"unknown op: {frame.op}"}
         if frame.op not in _HANDOFF_OPS:
             payload = {"error": f"a handoff connection cannot ask for {frame.op}", "code": "bad_request"}
-        await connection.send(wire.encode(frame.number, "res", frame.op, payload))
+        await connection.send(wire.encode_frame(frame.number, "res", frame.op, payload))
 
     def _remove_connection(self, connection: PeerConnection) -> None:
         self._connections.pop(connection, None)
@@ -460,10 +460,12 @@ class ControlServer:
         try:
             async with self._process_slots.setdefault(connection.pid, asyncio.Semaphore(REQUESTS_PER_PROCESS)):
                 reply = await self._run_request_handler(connection, frame)
-            data = wire.encode(frame.number, "res", frame.op, reply.payload, reply.rev)
+            data = wire.encode_frame(frame.number, "res", frame.op, reply.payload, reply.rev)
             if len(data) - 1 > wire.FRAME_LIMIT:
                 message = f"frame envelope is {len(data) - 1} bytes; cap is {wire.FRAME_LIMIT}"
-                data = wire.encode(frame.number, "res", frame.op, {"error": message, "code": "envelope_too_large"})
+                data = wire.encode_frame(
+                    frame.number, "res", frame.op, {"error": message, "code": "envelope_too_large"}
+                )
             await connection.send(data)
         finally:
             connection.pending.release()
@@ -490,15 +492,15 @@ class ControlServer:
         """Return every admitted connection, oldest first."""
         return tuple(self._admitted)
 
-    def list_disconnected(self) -> Sequence[tuple[str, float]]:
+    def list_disconnected_clients(self) -> Sequence[tuple[str, float]]:
         """Return the names of recently disconnected clients, each with the seconds since it left."""
         now = self._home.clock.monotonic()
         return [(name, now - at) for name, at in self._disconnected]
 
-    def publish(self, op: str, payload: Mapping[str, object]) -> None:
+    def broadcast_event(self, op: str, payload: Mapping[str, object]) -> None:
         """Send an event to every connection, and keep it for clients that reconnect."""
         self.revision += 1
-        data = wire.encode(0, "evt", op, payload, self.revision)
+        data = wire.encode_frame(0, "evt", op, payload, self.revision)
         self._replay_buffer.append((self.revision, data))
         self._replay_bytes += len(data)
         while self._replay_buffer and (len(self._replay_buffer) > REPLAY_EVENTS or self._replay_bytes > REPLAY_BYTES):
@@ -508,13 +510,13 @@ class ControlServer:
 
     def _publish_row_change(self, action: str, row: Row) -> None:
         if action in _WIRE_ACTIONS:
-            self.publish("workspace.changed", row_ops.build_row_changed_event(action, row))
+            self.broadcast_event("workspace.changed", row_ops.build_row_changed_event(action, row))
 
     async def get_link_status(self) -> LinkStatus:
         """Return the status of this machine's connection to the mail relay (hub), and of those from other machines."""
         linked = self._hub.linked_hosts()
-        shown = tuple(sanitize(host, links.MAX_REASON_CHARS) for host in linked)
-        return self._link()._replace(linked=shown, missing=await self._hub.missing_hosts(linked))
+        shown = tuple(sanitize_line(host, links.MAX_REASON_CHARS) for host in linked)
+        return self._link()._replace(linked=shown, missing=await self._hub.list_unlinked_hosts(linked))
 
     def report_window_count(self) -> None:
         """Report the current number of connected windows to the engine."""
@@ -528,7 +530,7 @@ class ControlServer:
         for connection in tuple(self._admitted):
             if connection.wants_changes:
                 connection.wants_changes = False
-                connection.send_event(wire.encode(0, "evt", "tui.changed", {}))
+                connection.send_event(wire.encode_frame(0, "evt", "tui.changed", {}))
 
     def _read_initial_registry_and_hosts(self) -> tuple[_RegistryChangeDetector, str]:
         """Read the registry and hosts.toml before any client connects, so that only changes are broadcast."""
@@ -546,10 +548,10 @@ class ControlServer:
             await asyncio.sleep(POLL_SECS)
             await self._has_clients.wait()
             if await self._pool.run(detector.check_for_change):
-                self.publish("workspace.changed", {"action": "agent_state", "slug": "", "workspace_id": ""})
+                self.broadcast_event("workspace.changed", {"action": "agent_state", "slug": "", "workspace_id": ""})
             new_hash = await self._pool.run(lambda: hash_hosts_file(self._home, self.config.environ))
             if new_hash != hosts_hash:
-                self.publish("topology.changed", {"hash": new_hash})
+                self.broadcast_event("topology.changed", {"hash": new_hash})
             hosts_hash = new_hash
 
 
@@ -564,12 +566,12 @@ class _RegistryChangeDetector:
     def check_for_change(self) -> bool:
         """Read the registry and return whether it has changed. The first call only records it."""
         try:
-            data = self._home.disk.read_up_to(self._home.registry, registry.MAX_REGISTRY_BYTES)
+            data = self._home.disk.read_up_to(self._home.registry_path, registry.MAX_REGISTRY_BYTES)
         except OSError:
             return False
         if data == self._data:
             return False
-        parsed = registry.parse(data)
+        parsed = registry.parse_registry(data)
         if parsed is None:
             return False
         previous, self._data = self._seen, data

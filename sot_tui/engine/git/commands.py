@@ -15,44 +15,44 @@ from sot_tui.engine.client import (
     SaveReviewComment,
     StoredReview,
 )
-from sot_tui.engine.commands import CommandContext, handles
+from sot_tui.engine.commands import CommandContext, command_handler
 
 
-@handles(RefreshGitStatus, rescan=False)
+@command_handler(RefreshGitStatus, rescan=False)
 async def _refresh_git_status(context: CommandContext, command: RefreshGitStatus) -> CommandOutcome:
     context.running.git.select_folder(command.folder)
     return CommandOutcome(good=True)
 
 
-@handles(LoadReview, rescan=False)
+@command_handler(LoadReview, rescan=False)
 async def _load_review(context: CommandContext, command: LoadReview) -> StoredReview:
     return await context.running.reviews.load_review(command.folder)
 
 
-@handles(ReadDiff, rescan=False)
+@command_handler(ReadDiff, rescan=False)
 async def _read_diff(context: CommandContext, command: ReadDiff) -> DiffResult:
     return await context.running.reviews.read_diff(command)
 
 
-@handles(ReadFileLines, rescan=False)
+@command_handler(ReadFileLines, rescan=False)
 async def _read_file_lines(context: CommandContext, command: ReadFileLines) -> FileLines:
     return await context.running.reviews.read_file_lines(command)
 
 
-@handles(SaveReviewComment, rescan=False)
+@command_handler(SaveReviewComment, rescan=False)
 async def _save_review_comment(context: CommandContext, command: SaveReviewComment) -> CommandOutcome:
     await context.running.reviews.update_review(command.folder, lambda store: store.save_comment(command.comment))
     return CommandOutcome(good=True)
 
 
-@handles(MarkChangesSeen, rescan=False)
+@command_handler(MarkChangesSeen, rescan=False)
 async def _mark_changes_seen(context: CommandContext, command: MarkChangesSeen) -> CommandOutcome:
     version = command.version._replace(at=context.home.clock.now())
     await context.running.reviews.update_review(command.folder, lambda store: store.save_seen_version(version))
     return CommandOutcome(good=True)
 
 
-@handles(MarkFileViewed, rescan=False)
+@command_handler(MarkFileViewed, rescan=False)
 async def _mark_file_viewed(context: CommandContext, command: MarkFileViewed) -> CommandOutcome:
     await context.running.reviews.update_review(
         command.folder, lambda store: store.set_viewed_mark(command.fingerprint, viewed=command.viewed)

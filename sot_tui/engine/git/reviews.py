@@ -97,7 +97,7 @@ class ReviewService:
         return await self._run_git(read)
 
     async def _run_git(self, function: Callable[[], T]) -> T:
-        return await self._git.pool.run(partial(_refuse_on_error, function))
+        return await self._git.pool.run(partial(_call_or_raise_refusal, function))
 
     # -- comments and marks --------------------------------------------------------------------------------------------
 
@@ -128,14 +128,16 @@ class ReviewService:
             await self._run_in_store_thread(partial(update, ReviewStore(self._core.environ, folder)))
 
     async def _run_in_store_thread(self, function: Callable[[], T]) -> T:
-        return await self._store_thread.run(partial(_refuse_on_error, function))
+        return await self._store_thread.run(partial(_call_or_raise_refusal, function))
 
     # -- removed worktrees ---------------------------------------------------------------------------------------------
 
     async def end_reviews_of_removed_worktrees(self, mark_healthy: Callable[[], None]) -> None:
         """While a dashboard is open, end reviews whose worktree is gone, until cancelled. Runs no git."""
         folder_vanished, expired_at = asyncio.Event(), 0.0
-        stop_listening = self._git.listen(lambda _, snapshot: None if snapshot.work_tree.top else folder_vanished.set())
+        stop_listening = self._git.subscribe_to_snapshots(
+            lambda _, snapshot: None if snapshot.work_tree.top else folder_vanished.set()
+        )
         try:
             while await self._git.watched.wait():
                 folder_vanished.clear()
@@ -169,7 +171,7 @@ class ReviewService:
             self._core.apply_event(LogEvent(EventTopic.NOTICE, notice))
 
 
-def _refuse_on_error(function: Callable[[], T]) -> T:
+def _call_or_raise_refusal(function: Callable[[], T]) -> T:
     """Call a function, and raise a git or disk error as RefusedError, which becomes the command's failed result."""
     try:
         return function()

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.state import work_folder
+from sot_tui.fleet.state import get_agent_work_folder
 from sot_tui.fleet.values import State
 from sot_tui.work import changes
 from sot_tui.work.conflict_forecast import ConflictForecast, ConflictForecaster
@@ -69,12 +69,12 @@ class GitStatusService:
         self._selection_changed, self._refresh_needed = asyncio.Event(), asyncio.Event()
         self._forecast_needed = asyncio.Event()
 
-    def listen(self, callback: Callable[[str, GitSnapshot], None]) -> Callable[[], None]:
+    def subscribe_to_snapshots(self, callback: Callable[[str, GitSnapshot], None]) -> Callable[[], None]:
         """Call `callback(folder, snapshot)` after each read of a folder. Return a function that unsubscribes."""
         self._listeners.append(callback)
         return lambda: self._listeners.remove(callback)
 
-    def set_watched(self, *, watched: bool) -> None:
+    def set_dashboard_open(self, *, watched: bool) -> None:
         """Start or stop running git, depending on whether a dashboard is open."""
         (self.watched.set if watched else self.watched.clear)()
 
@@ -101,27 +101,27 @@ class GitStatusService:
             try:
                 async with asyncio.TaskGroup() as group:
                     tasks = [group.create_task(loop()) for loop in loops]
-                    await self._follow_agents(mark_healthy)
+                    await self._queue_refreshes_on_agent_changes(mark_healthy)
                     for task in tasks:
                         task.cancel()
             finally:  # the next dashboard must not see an old status
                 self._turns, self._folders, self._pending_folders = {}, set(), {}
                 self.snapshots, self._forecasts, self._forecasters = {}, {}, {}
-                self._core.update(git={})
+                self._core.update_fleet(git={})
 
     # -- deciding what to read -----------------------------------------------------------------------------------------
 
-    async def _follow_agents(self, mark_healthy: Callable[[], None]) -> None:
+    async def _queue_refreshes_on_agent_changes(self, mark_healthy: Callable[[], None]) -> None:
         """Queue a git refresh for new agent folders and after each finished turn, until the last dashboard closes."""
         changed = asyncio.Event()
-        stop_listening = self._core.listen(changed.set)
+        stop_listening = self._core.subscribe_to_changes(changed.set)
         changed.set()
         try:
             while self.watched.is_set():
                 if await wait_for_event(changed, STAT_SECS):
                     await asyncio.sleep(min(STAT_SECS, SETTLE_SECS * max(1, len(self._turns) / _MANY_FOLDERS)))
                     changed.clear()
-                    self._queue_finished_turns()
+                    self._queue_refreshes_after_turns()
                     mark_healthy()
         finally:
             stop_listening()
@@ -132,10 +132,12 @@ class GitStatusService:
             if agent.root and agent.handle != fleet.operator and rules.is_local(fleet, agent):
                 session = rules.find_session(fleet, agent)
                 turn = (agent.status_at, session and session.finished)
-                turns[agent.handle] = _AgentTurn(work_folder(fleet, agent), rules.get_state(fleet, agent, now), turn)
+                turns[agent.handle] = _AgentTurn(
+                    get_agent_work_folder(fleet, agent), rules.get_state(fleet, agent, now), turn
+                )
         return turns
 
-    def _queue_finished_turns(self) -> None:
+    def _queue_refreshes_after_turns(self) -> None:
         previous, self._turns = self._turns, self._list_agent_folders()
         self._folders = {folder for folder, _, _ in self._turns.values()}
         for key, (folder, state, _) in self._turns.items():
@@ -143,14 +145,14 @@ class GitStatusService:
                 self.request_refresh(folder)
         if gone := self.snapshots.keys() - self._folders:
             for folder in gone:
-                self._request_forecast(self.snapshots.pop(folder))
-            self._publish(gone)
+                self._request_conflict_forecast(self.snapshots.pop(folder))
+            self._publish_statuses(gone)
 
     async def _poll_git_folders(self) -> None:
         while True:
             await asyncio.sleep(STAT_SECS)
             if self._unpublished:
-                self._publish()
+                self._publish_statuses()
             if snapshots := {folder: snapshot for folder, snapshot in self.snapshots.items() if snapshot.fingerprints}:
                 for folder in await self.pool.run(partial(_list_outdated_folders, snapshots)):
                     if self.snapshots.get(folder) is snapshots[folder]:
@@ -163,17 +165,17 @@ class GitStatusService:
             self._selection_changed.clear()
             await asyncio.sleep(_SELECT_DELAY_SECS)
             if not self._selection_changed.is_set():
-                await self._read_folder(self.selected)
+                await self._read_folder_status(self.selected)
 
     async def _refresh_queued_folders(self) -> None:
         while await self._refresh_needed.wait():
             self._refresh_needed.clear()
             while pending := self._pending_folders:
                 began = monotonic()
-                await self._read_folder(self.selected if self.selected in pending else next(iter(pending)))
+                await self._read_folder_status(self.selected if self.selected in pending else next(iter(pending)))
                 await asyncio.sleep(min(STAT_SECS, monotonic() - began))  # leave CPU time for the agents
 
-    async def _read_folder(self, folder: str) -> None:
+    async def _read_folder_status(self, folder: str) -> None:
         self._pending_folders.pop(folder, None)
         if folder in self._folders and self.watched.is_set():
             self.store_snapshot(folder, await self.pool.run(partial(changes.read_changes, folder)))
@@ -184,14 +186,14 @@ class GitStatusService:
         if folder not in self._folders or (previous and snapshot.at < previous.at <= self._core.home.clock.now()):
             return
         self.snapshots[folder] = snapshot
-        self._request_forecast(snapshot if snapshot.work_tree.common else previous or snapshot)
+        self._request_conflict_forecast(snapshot if snapshot.work_tree.common else previous or snapshot)
         self._unpublished.add(folder)
         if folder == self.selected or len(self._pending_folders) < _MANY_FOLDERS:
-            self._publish()
+            self._publish_statuses()
         for callback in tuple(self._listeners):
             callback(folder, snapshot)
 
-    def _publish(self, folders: Iterable[str] = ()) -> None:
+    def _publish_statuses(self, folders: Iterable[str] = ()) -> None:
         """Copy these folders' git status to `Fleet.git`, along with any status that was stored but not yet published.
 
         A folder without a stored status is removed from `Fleet.git`.
@@ -206,11 +208,11 @@ class GitStatusService:
             statuses[folder] = snapshot.summarize()._replace(
                 conflicts=forecast.conflicts, conflicts_error=forecast.error
             )
-        self._core.update(git=statuses)
+        self._core.update_fleet(git=statuses)
 
     # -- predicting conflicts ------------------------------------------------------------------------------------------
 
-    def _request_forecast(self, snapshot: GitSnapshot) -> None:
+    def _request_conflict_forecast(self, snapshot: GitSnapshot) -> None:
         if snapshot.work_tree.common:
             self._pending_repositories.add(snapshot.work_tree.common)
             self._forecast_needed.set()
@@ -220,10 +222,10 @@ class GitStatusService:
             self._forecast_needed.clear()
             while self._pending_repositories:
                 began = monotonic()
-                await self._predict_for_repository(self._pending_repositories.pop())
+                await self._predict_repository_conflicts(self._pending_repositories.pop())
                 await asyncio.sleep(min(STAT_SECS, monotonic() - began))  # as above
 
-    async def _predict_for_repository(self, common: str) -> None:
+    async def _predict_repository_conflicts(self, common: str) -> None:
         snapshots = {
             folder: snapshot for folder, snapshot in self.snapshots.items() if snapshot.work_tree.common == common
         }
@@ -236,7 +238,7 @@ class GitStatusService:
         newest_last = sorted(snapshots.values(), key=lambda snapshot: snapshot.at)
         forecaster = self._forecasters.setdefault(common, ConflictForecaster())
         self._forecasts[common] = await self.pool.run(partial(forecaster.predict, newest_last, busy))
-        self._publish(snapshots)
+        self._publish_statuses(snapshots)
 
 
 def _list_outdated_folders(snapshots: dict[str, GitSnapshot]) -> list[str]:

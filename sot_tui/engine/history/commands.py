@@ -17,18 +17,18 @@ from sot_tui.engine.client import (
     ResumeFolders,
     SearchConversations,
 )
-from sot_tui.engine.commands import CommandContext, handles
+from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.fleet.values import EngineRole
 from sot_tui.history import merge_status, substitute_folder
 from sot_tui.history.files import TranscriptArchive
 
 
-@handles(ReadConversationPage, rescan=False)
+@command_handler(ReadConversationPage, rescan=False)
 async def _read_conversation_page(context: CommandContext, command: ReadConversationPage) -> ConversationPage:
     return await context.history.read_page(context.core.fleet, command)
 
 
-@handles(SearchConversations, rescan=False)
+@command_handler(SearchConversations, rescan=False)
 async def _search_conversations(context: CommandContext, command: SearchConversations) -> ConversationSearchResults:
     if not command.offset and not context.history.has_search(command.search_id):
         archive = TranscriptArchive(context.home, await context.callers.get_environment(context.origin, command.asker))
@@ -37,19 +37,19 @@ async def _search_conversations(context: CommandContext, command: SearchConversa
     return await context.history.fetch_results(command.search_id, max(0, command.offset))
 
 
-@handles(ListFinishedWork, rescan=False)
+@command_handler(ListFinishedWork, rescan=False)
 async def _list_finished_work(context: CommandContext, command: ListFinishedWork) -> FinishedWork:
     archive = TranscriptArchive(context.home, await context.callers.get_environment(context.origin, command.asker))
     return await context.history.list_finished_work(archive, command)
 
 
-@handles(FindResumeFolders, rescan=False)
+@command_handler(FindResumeFolders, rescan=False)
 async def _find_resume_folders(context: CommandContext, command: FindResumeFolders) -> ResumeFolders:
     _, repository = await context.in_thread(partial(merge_status.locate_removed_worktree, command.folder))
     return ResumeFolders(repository, substitute_folder.path_for_conversation(context.environ, command.past))
 
 
-@handles(CreateSubstituteFolder, rescan=False)
+@command_handler(CreateSubstituteFolder, rescan=False)
 async def _create_substitute_folder(context: CommandContext, command: CreateSubstituteFolder) -> CommandOutcome:
     await context.in_thread(partial(substitute_folder.create_folder, context.environ, command.folder))
     return CommandOutcome(good=True)

@@ -37,7 +37,7 @@ def copy_conversation(home: CommHome, row: Row, account: str, environ: Mapping[s
     source, target = conversations.read_config_folder(home, row_folder, row.agent) or default_folder, folders[account]
     conversation_id = conversations.read_conversation_id(home, row_folder, row.agent)
     if conversation_id is None:
-        conversation_id = conversations.find_legacy_conversation(table, source, row.root, row.created)
+        conversation_id = conversations.find_conversation_for_legacy_row(table, source, row.root, row.created)
     files = conversations.find_transcript_files(table, source, conversation_id) if conversation_id else []
     if not files and conversations.can_resume_conversation(table, source, conversation_id):
         raise PermissionError(errno.EACCES, f"{source} cannot be read")
@@ -49,7 +49,7 @@ def copy_conversation(home: CommHome, row: Row, account: str, environ: Mapping[s
     ]
     for file in (*filter(os.path.isfile, related_files), *files):
         _copy_with_backup(home, file, os.path.join(target, os.path.relpath(file, source)))
-    conversations.record_reported_conversation(home, row_folder, row.agent, conversation_id, target)
+    conversations.store_reported_conversation_id(home, row_folder, row.agent, conversation_id, target)
 
 
 def _copy_with_backup(home: CommHome, source: str, target: str) -> None:

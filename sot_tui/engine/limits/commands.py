@@ -6,18 +6,18 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.client import ChangeAccount, CommandOutcome, ContinueStoppedAgents, EventTopic
-from sot_tui.engine.commands import CommandContext, handles
+from sot_tui.engine.commands import CommandContext, command_handler
 
 if TYPE_CHECKING:
     from sot_tui.engine.rows.row_manager import RowManager
 
 
-@handles(ContinueStoppedAgents, log=EventTopic.ROW)
+@command_handler(ContinueStoppedAgents, log=EventTopic.ROW)
 async def _continue_stopped_agents(context: CommandContext, command: ContinueStoppedAgents) -> CommandOutcome:
-    return await context.limits.continue_stopped(_require_row_manager(context), command)
+    return await context.limits.continue_stopped_agents(_require_row_manager(context), command)
 
 
-@handles(ChangeAccount, log=EventTopic.ROW)
+@command_handler(ChangeAccount, log=EventTopic.ROW)
 async def _change_account(context: CommandContext, command: ChangeAccount) -> CommandOutcome:
     return await context.limits.change_account(_require_row_manager(context), command)
 

@@ -32,12 +32,15 @@ class UsageLimitHandler:
         self._continued: dict[str, float | None] = {}
         """For each handle that was told to continue, the time at which it had stopped."""
 
-    async def continue_stopped(self, rows: RowManager, command: ContinueStoppedAgents) -> CommandOutcome:
+    async def continue_stopped_agents(self, rows: RowManager, command: ContinueStoppedAgents) -> CommandOutcome:
         """Send "continue" to the stopped agents that the command selects."""
         fleet, now = self._core.fleet, self._core.home.clock.now()
         due = {
             agent: verdict.since
-            for agent, verdict in (*rules.local_limited_agents(fleet, now), *rules.local_interrupted_agents(fleet, now))
+            for agent, verdict in (
+                *rules.list_local_usage_limited_agents(fleet, now),
+                *rules.list_local_interrupted_agents(fleet, now),
+            )
             if (command.early or verdict.until <= now)
             and command.only in {"", agent.handle, overview.identity(fleet, agent)}
             and self._continued.get(agent.handle, 0.0) != verdict.since

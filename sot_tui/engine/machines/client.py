@@ -15,7 +15,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple, Self, TypeVar, cast
 
 from sot_tui.base.errors import SotError
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.comm import names
 from sot_tui.engine.client import TerminalUnavailable
 from sot_tui.engine.executors import GrowingThreadPool
@@ -70,7 +70,7 @@ class MachineNotice(NamedTuple):
     """Whether the daemon ran the command; None if that cannot be known."""
 
 
-class _CutOffCommand(NamedTuple):
+class _CommandWithLostReply(NamedTuple):
     """A command that was sent, but whose reply did not arrive."""
 
     command: Command[Any]
@@ -149,7 +149,7 @@ class RemoteEngineClient:
         """
         return self._home.clock.now() + self._clock_offset
 
-    def listen(self, changed: Callable[[], None]) -> Callable[[], None]:
+    def subscribe_to_changes(self, changed: Callable[[], None]) -> Callable[[], None]:
         """Call `changed` after each visible change of `fleet` or `status`. Return a function that unsubscribes."""
         self._listeners.append(changed)
         return lambda: self._listeners.remove(changed)
@@ -182,14 +182,14 @@ class RemoteEngineClient:
         self._received, self._delta_parts = Fleet(), []
         self._has_fleet.clear()
         try:
-            host = await self._pool.run(lambda: names.declared_host(self._environ, self._home.procs))
+            host = await self._pool.run(lambda: names.get_configured_host_name(self._environ, self._home.procs))
             connection = await SshDaemonConnection.open(
                 self._home, self._environ, self.machine, self._handle_event, self._pool.run
             )
         except SotError as error:
             return MachineUnreachable(error.message), self._home.clock.now()
         try:
-            await self._subscribe(connection, host)
+            await self._handshake_and_subscribe(connection, host)
             self._connection = connection
             self._set_status(MachineStatus(ConnectionState.CONNECTED, self._home.clock.now(), "", self._daemon.version))
             await connection.lost.wait()
@@ -203,16 +203,16 @@ class RemoteEngineClient:
             await connection.close()
         return connection.error, connection.heard_at
 
-    async def _subscribe(self, connection: SshDaemonConnection, own_host: str) -> None:
+    async def _handshake_and_subscribe(self, connection: SshDaemonConnection, own_host: str) -> None:
         """Send the handshake, subscribe to the agents' state and wait for its first copy. Raises MachineUnreachable."""
-        is_user = not self._readonly and not await self._pool.run(self._find_write_refusal)
+        is_user = not self._readonly and not await self._pool.run(self._find_read_only_reason)
         welcome = connection.send_request("hello", handshake.build_hello(own_host, is_dashboard=True))
         if is_user:
             connection.send_request("tui.window", {})  # the user counts as present there
         following = connection.send_request("tui.follow", {})
         self._daemon = handshake.parse_welcome(self.machine, await welcome)
         if error := wire.DaemonResponse(await following).error:
-            raise MachineUnreachable(sanitize(error, 200))
+            raise MachineUnreachable(sanitize_line(error, 200))
         await wait_for_any_event(self._has_fleet, connection.lost)
         if connection.lost.is_set():
             raise connection.error
@@ -240,7 +240,7 @@ class RemoteEngineClient:
             await self._apply_delta_part(payload)
 
     async def _apply_delta_part(self, payload: dict[str, Any]) -> None:
-        text, now = payload.get("json"), untrusted.make_harmless(payload.get("now"))
+        text, now = payload.get("json"), untrusted.sanitize_json_value(payload.get("now"))
         if not isinstance(text, str) or not text:
             raise ValueError("a change holds no text")
         self._delta_parts.append(text)
@@ -274,12 +274,12 @@ class RemoteEngineClient:
         """Run a command on the other machine, at most once, and return its result."""
         writes = command.needs_write_access()
         if writes and self._connection is not None:
-            check = partial(self._find_write_refusal, user_only=command.is_user_only())
+            check = partial(self._find_read_only_reason, user_only=command.is_user_only())
             if refusal := _READ_ONLY if self._readonly else await self._pool.run(check):
-                return command.refused(refusal)
+                return command.build_refusal(refusal)
         if (connection := self._connection) is None:
-            return command.refused(self._describe_status())
-        sent = _CutOffCommand(command, secrets.token_hex(12), self._home.clock.now(), self._daemon.session)
+            return command.build_refusal(self._describe_status())
+        sent = _CommandWithLostReply(command, secrets.token_hex(12), self._home.clock.now(), self._daemon.session)
         fields = json.dumps(json_values.encode_command(command), separators=(",", ":"))
         request = {"command": command.spec.name, "json": fields, **({"once": sent.id} if writes else {})}
         try:
@@ -289,13 +289,13 @@ class RemoteEngineClient:
             return await self._decode_result(command, reply)
         except RequestNotSent as error:
             self._log_command(command, "not sent after all")
-            return command.refused(f"{self.machine.name}: {error.message}")
+            return command.build_refusal(f"{self.machine.name}: {error.message}")
         except MachineUnreachable:
             if not writes:
-                return command.failed(f"the connection to {self.machine.name} was lost")
-            return cast("T", await self._wait_briefly_for_fate(sent))
+                return command.build_failure(f"the connection to {self.machine.name} was lost")
+            return cast("T", await self._wait_briefly_for_lost_result(sent))
 
-    def _find_write_refusal(self, *, user_only: bool = False) -> str | None:
+    def _find_read_only_reason(self, *, user_only: bool = False) -> str | None:
         """Return why this process may not change anything on another machine, if there is a reason.
 
         The check runs locally, because the remote daemon cannot tell whether the user or an agent started this process.
@@ -304,9 +304,9 @@ class RemoteEngineClient:
         if self._why_not_user is not None:
             reason = self._why_not_user(self._home, pid)
         elif user_only:
-            reason = user_check.user_refusal_reason(self._home, self._environ, pid)
+            reason = user_check.explain_why_caller_is_not_user(self._home, self._environ, pid)
         else:
-            reason = ancestry.non_user_reason(self._home, pid)
+            reason = ancestry.explain_why_process_is_not_user(self._home, pid)
         return f"this dashboard cannot act on {self.machine.name}: {reason}" if reason else None
 
     def _log_command(self, command: Command[Any], outcome: str) -> None:
@@ -315,10 +315,10 @@ class RemoteEngineClient:
             self._start_task(self._log_thread.run(partial(write, outcome)))
 
     async def _decode_result(self, command: Command[T], reply: RemoteReply) -> T:
-        if reply.response.code in versions.UNKNOWN_COMMAND_CODES:
-            return command.refused(handshake.describe_missing_feature(self.machine, self._daemon))
+        if reply.response.error_code in versions.UNKNOWN_COMMAND_CODES:
+            return command.build_refusal(handshake.describe_missing_feature(self.machine, self._daemon))
         if reply.response.error:
-            return command.failed(f"{self.machine.name}: {sanitize(reply.response.error)}")
+            return command.build_failure(f"{self.machine.name}: {sanitize_line(reply.response.error)}")
 
         def decode() -> T:
             data = untrusted.parse_untrusted_json(reply.text)
@@ -328,36 +328,38 @@ class RemoteEngineClient:
             return decode() if len(reply.text) < _INLINE_CHARS else await self._pool.run(decode)
         except (json_values.JsonDecodingError, ValueError, TypeError) as error:
             source = f"{self.machine.name} (sot-tui {self._daemon.version})"
-            return command.failed(f"the reply of {source} is not understood: {sanitize(str(error), 200)}")
+            return command.build_failure(f"the reply of {source} is not understood: {sanitize_line(str(error), 200)}")
 
-    async def _wait_briefly_for_fate(self, sent: _CutOffCommand) -> object:
+    async def _wait_briefly_for_lost_result(self, sent: _CommandWithLostReply) -> object:
         """After a command's reply was lost, wait briefly for a reconnect and return the command's real result.
 
         If reconnecting takes longer, the outcome is reported later in a notice.
         """
-        asking = self._start_task(self._ask_for_fate(sent))
+        asking = self._start_task(self._fetch_lost_result(sent))
         try:
             await asyncio.wait([asking], timeout=FATE_WAIT_SECS)
         finally:
             if not asking.done():
-                asking.add_done_callback(partial(self._announce_fate, sent.command))
+                asking.add_done_callback(partial(self._announce_late_result, sent.command))
         if asking.done() and not asking.cancelled():
             return asking.result()[1]
-        return sent.command.failed(f"the connection to {self.machine.name} was lost before it replied; {FATE_FOLLOWS}")
+        return sent.command.build_failure(
+            f"the connection to {self.machine.name} was lost before it replied; {FATE_FOLLOWS}"
+        )
 
-    async def _ask_for_fate(self, sent: _CutOffCommand) -> tuple[bool | None, object]:
+    async def _fetch_lost_result(self, sent: _CommandWithLostReply) -> tuple[bool | None, object]:
         """Wait for a reconnect, then return whether a command ran remotely (None if unknown) and its result."""
         name, command = self.machine.name, sent.command
-        reply = await self._request_receipt(sent)
+        reply = await self._request_command_receipt(sent)
         fate = reply.response.payload.get("fate") if self._daemon.session == sent.session else None
-        self._log_command(command, command_log.describe_fate(fate))
+        self._log_command(command, command_log.describe_lost_command_outcome(fate))
         if fate == "ran":
             return True, await self._decode_result(command, reply)
         if fate == "not_run":
-            return False, command.refused(f"the connection was lost before this reached {name}")
-        return None, command.failed(f"the daemon on {name} has restarted, so check whether this arrived")
+            return False, command.build_refusal(f"the connection was lost before this reached {name}")
+        return None, command.build_failure(f"the daemon on {name} has restarted, so check whether this arrived")
 
-    async def _request_receipt(self, sent: _CutOffCommand) -> RemoteReply:
+    async def _request_command_receipt(self, sent: _CommandWithLostReply) -> RemoteReply:
         while True:
             await self._connected.wait()
             with suppress(MachineUnreachable):
@@ -366,14 +368,14 @@ class RemoteEngineClient:
                     return await self._connection.request("tui.fate", {"once": sent.id, "age": age})
             await asyncio.sleep(RECONNECT_PAUSES[0])
 
-    def _announce_fate(self, command: Command[Any], asking: asyncio.Task[tuple[bool | None, object]]) -> None:
+    def _announce_late_result(self, command: Command[Any], asking: asyncio.Task[tuple[bool | None, object]]) -> None:
         if asking.cancelled():
             return
         ran, result = (None, None) if asking.exception() else asking.result()
         subject = f"{self.machine.name} is back. Your {command_log.describe_command(command.spec.name)}"
         if ran:
             details = getattr(result, "sentence", "") or getattr(result, "fault", "")
-            text = f"{subject} had arrived" + (f": {sanitize(details)}" if details else "")
+            text = f"{subject} had arrived" + (f": {sanitize_line(details)}" if details else "")
         elif ran is None:
             text = f"{subject} may or may not have arrived, because its daemon has restarted"
         else:
@@ -392,7 +394,7 @@ class RemoteEngineClient:
 
     async def open_viewer(self, row: str) -> TerminalViewer | TerminalUnavailable:
         """Open a live view of an agent's terminal on the other machine."""
-        refusal = _READ_ONLY if self._readonly else await self._pool.run(self._find_write_refusal)
+        refusal = _READ_ONLY if self._readonly else await self._pool.run(self._find_read_only_reason)
         if (connection := self._connection) is None:
             return TerminalUnavailable(self._describe_status())
         channel = self._last_channel = self._last_channel + 1

@@ -6,7 +6,7 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.engine.client import TerminalUnavailable
 from sot_tui.engine.ops import fleet_deltas, json_values
 from sot_tui.engine.rows import last_screen
@@ -46,9 +46,11 @@ def decode_stopped_terminal(reply: RemoteReply) -> TerminalUnavailable:
     A malformed screen is left out.
     """
     payload = reply.response.payload
-    reason = sanitize(reply.response.error or str(payload.get("reason")), 300)
+    reason = sanitize_line(reply.response.error or str(payload.get("reason")), 300)
     try:
-        ended = json_values.decode_value(float | None, untrusted.make_harmless(payload.get("ended")), lenient=True)
+        ended = json_values.decode_value(
+            float | None, untrusted.sanitize_json_value(payload.get("ended")), lenient=True
+        )
         saved = untrusted.parse_untrusted_json(reply.text) if 0 < len(reply.text) <= last_screen.LIMIT else None
         for part in saved["parts"] if saved else ():
             remove_file_links(part)

@@ -11,7 +11,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any, cast
 
 from sot_tui.base.errors import SotError
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.engine.machines import decoding
 from sot_tui.engine.ops.terminal_relay import PUSHED_SCREEN_ID, UNACKNOWLEDGED_SCREENS
 from sot_tui.engine.rows import capsule_protocol
@@ -101,11 +101,11 @@ class RemoteTerminal(CapsuleClient):
             self._unacknowledged = 0
         return self._newest
 
-    async def keys(self, pressed: Iterable[KeyPress]) -> str:
+    async def send_keys(self, pressed: Iterable[KeyPress]) -> str:
         """Send keys without waiting for a response. Return the error of earlier input, if one has arrived meanwhile."""
         return self._send_input("keys", keys=[capsule_protocol.encode_key(key) for key in pressed])
 
-    async def mouse(self, mouse: MouseInput) -> str:
+    async def send_mouse_event(self, mouse: MouseInput) -> str:
         """Send a mouse event without waiting, like `keys`."""
         return self._send_input("mouse", **capsule_protocol.encode_mouse(mouse))
 
@@ -123,7 +123,7 @@ class RemoteTerminal(CapsuleClient):
 
     def _dispatch_message(self, message: dict[str, Any]) -> None:
         try:
-            self._handle_untrusted_message(untrusted.make_harmless(message))
+            self._handle_untrusted_message(untrusted.sanitize_json_value(message))
         except (SotError, ArithmeticError, AttributeError) as error:
             raise ValueError(str(error)) from error
 
@@ -133,10 +133,10 @@ class RemoteTerminal(CapsuleClient):
         if number == PUSHED_SCREEN_ID:
             self._collect_screen_part(message)
         elif number == _SETUP_ID and "error" in message:
-            raise ValueError(sanitize(str(message["error"]), 200))
+            raise ValueError(sanitize_line(str(message["error"]), 200))
         elif number in self._unawaited:
             self._unawaited.discard(number)
-            self._late_error = sanitize(str(message.get("error", "")), 200) or self._late_error
+            self._late_error = sanitize_line(str(message.get("error", "")), 200) or self._late_error
         elif number in self._pending and len(self._pending[number].parts) > _MAX_PARTS:
             raise ValueError("a response is too long")
         elif message.get("event") != "signs":

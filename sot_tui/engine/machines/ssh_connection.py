@@ -10,7 +10,7 @@ import asyncio
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, NamedTuple, Self
 
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.wire import client as wire
 from sot_tui.wire.machines import ssh, untrusted
@@ -140,7 +140,7 @@ class SshDaemonConnection:
     def abort(self, reason: str | MachineUnreachable) -> MachineUnreachable:
         """End the connection, fail every pending request, and return the error that they get."""
         if not self.lost.is_set():
-            self.error = MachineUnreachable(sanitize(reason, 200)) if isinstance(reason, str) else reason
+            self.error = MachineUnreachable(sanitize_line(reason, 200)) if isinstance(reason, str) else reason
             self.lost.set()
             for response in self._pending.values():
                 if not response.done():
@@ -173,7 +173,7 @@ class SshDaemonConnection:
     def _write_frame(self, number: int, kind: str, op: str, payload: Mapping[str, Any]) -> None:
         if self.lost.is_set() or self._input is None:
             raise RequestNotSent(self.error.message)
-        data = wire.encode(number, kind, op, payload)
+        data = wire.encode_frame(number, kind, op, payload)
         if len(data) - 1 > wire.FRAME_LIMIT:
             raise RequestNotSent(f"the request has {len(data) - 1} bytes, and the limit is {wire.FRAME_LIMIT}")
         if self._input.get_write_buffer_size() > untrusted.REPLY_CHARS:
@@ -199,10 +199,10 @@ class SshDaemonConnection:
             self.abort(f"what it sent is not understood: {type(error).__name__}: {error}")
         else:
             code = await self._wait_for_exit()
-            self.abort(ssh.explain_exit(self._machine, code, self._stderr.data))
+            self.abort(ssh.build_ssh_exit_error(self._machine, code, self._stderr.data))
 
     async def _handle_line(self, line: bytes) -> None:
-        frame = wire.decode(line)
+        frame = wire.decode_frame(line)
         if frame is None or not isinstance(frame.payload, dict):
             self._banner_bytes += len(line) + 1
             if self._has_answered or self._banner_bytes > untrusted.BANNER_BYTES:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from sot_tui.engine.answers import mail_questions
 from sot_tui.engine.client import CommandOutcome, EventTopic
 from sot_tui.engine.command_types import mail
-from sot_tui.engine.commands import CommandContext, handles
+from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.mail import search
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import EngineRole
@@ -18,24 +18,24 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
 
-@handles(mail.SendMessage, log=EventTopic.MAIL)
+@command_handler(mail.SendMessage, log=EventTopic.MAIL)
 async def _send_message(context: CommandContext, command: mail.SendMessage) -> CommandOutcome:
-    await context.core.wait_for_operator_join()
+    await context.core.wait_for_user_registration()
     if answer := mail_questions.parse_quoted_answer(context.core.fleet, command):
         return await context.run_command(answer)
     return await context.core.run_in_thread("send", lambda: context.mailroom.send(command.to, command.text))
 
 
-@handles(mail.SendBroadcast, log=EventTopic.MAIL)
+@command_handler(mail.SendBroadcast, log=EventTopic.MAIL)
 async def _send_broadcast(context: CommandContext, command: mail.SendBroadcast) -> mail.BroadcastResult:
-    await context.core.wait_for_operator_join()
+    await context.core.wait_for_user_registration()
     return await context.core.run_in_thread("send", lambda: context.mailroom.broadcast(command))
 
 
-@handles(mail.ReadInbox, rescan=False)
+@command_handler(mail.ReadInbox, rescan=False)
 async def _read_inbox(context: CommandContext, command: mail.ReadInbox) -> mail.MessagePage:
     if command.poll:
-        await context.core.wait_for_operator_join()
+        await context.core.wait_for_user_registration()
     if context.core.fleet.stance is not EngineRole.HOST:  # only the engine that hosts may move a cursor
         command = replace(command, poll=False)
     page = await context.core.run_in_thread("inbox", lambda: context.mailroom.open_inbox(command))
@@ -64,44 +64,44 @@ async def _mark_announced_messages(context: CommandContext, page: mail.MessagePa
     return replace(page, letters=tuple(messages))
 
 
-@handles(mail.ReadMessage, rescan=False)
+@command_handler(mail.ReadMessage, rescan=False)
 async def _read_message(context: CommandContext, command: mail.ReadMessage) -> mail.MessageBody:
     return await context.core.run_in_thread("inbox", lambda: context.mailroom.read_message_body(command.letter))
 
 
-@handles(mail.SearchMail, rescan=False)
-async def _search(context: CommandContext, command: mail.SearchMail) -> mail.MailSearchResult:
+@command_handler(mail.SearchMail, rescan=False)
+async def _search_mail(context: CommandContext, command: mail.SearchMail) -> mail.MailSearchResult:
     return await context.core.run_in_thread(
         "search", lambda: search.search_next_mail_chunk(context.home, context.store, command)
     )
 
 
-@handles(mail.AdvanceCursor, log=EventTopic.MAIL)
+@command_handler(mail.AdvanceCursor, log=EventTopic.MAIL)
 async def _advance_inbox_cursor(context: CommandContext, command: mail.AdvanceCursor) -> CommandOutcome:
     return await context.core.run_in_thread("inbox", lambda: context.mailroom.advance_cursor(command.batch))
 
 
-@handles(mail.MarkMessageOpened)
+@command_handler(mail.MarkMessageOpened)
 async def _mark_message_opened(context: CommandContext, command: mail.MarkMessageOpened) -> CommandOutcome:
     return await _write_window_state(context, lambda: context.store.mark_opened(command.letter))
 
 
-@handles(mail.LoadDrafts, rescan=False)
+@command_handler(mail.LoadDrafts, rescan=False)
 async def _load_drafts(context: CommandContext, _command: mail.LoadDrafts) -> mail.SavedDraftList:
     return await context.core.run_in_thread("desk", context.store.load_drafts)
 
 
-@handles(mail.SaveDraft, rescan=False)
+@command_handler(mail.SaveDraft, rescan=False)
 async def _save_draft(context: CommandContext, command: mail.SaveDraft) -> CommandOutcome:
     return await _write_window_state(context, lambda: context.store.save_draft(command.draft))
 
 
-@handles(mail.DeleteDraft, rescan=False)
+@command_handler(mail.DeleteDraft, rescan=False)
 async def _delete_draft(context: CommandContext, command: mail.DeleteDraft) -> CommandOutcome:
     return await _write_window_state(context, lambda: context.store.delete_draft(command.slot))
 
 
-@handles(mail.CreateEditorFile, rescan=False)
+@command_handler(mail.CreateEditorFile, rescan=False)
 async def _write_editor_file(context: CommandContext, command: mail.CreateEditorFile) -> mail.EditorFile:
     if (message := command.letter) is not None:
         return await context.core.run_in_thread("desk", lambda: context.mailroom.write_editor_file(message))
@@ -110,9 +110,9 @@ async def _write_editor_file(context: CommandContext, command: mail.CreateEditor
     )
 
 
-@handles(mail.CollectEditorFile, rescan=False)
+@command_handler(mail.CollectEditorFile, rescan=False)
 async def _read_editor_file(context: CommandContext, command: mail.CollectEditorFile) -> mail.MessageBody:
-    return await context.core.run_in_thread("desk", lambda: context.store.collect_editor_file(command.sheet))
+    return await context.core.run_in_thread("desk", lambda: context.store.read_and_remove_editor_file(command.sheet))
 
 
 async def _write_window_state(context: CommandContext, write: Callable[[], str]) -> CommandOutcome:

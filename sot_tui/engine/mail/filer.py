@@ -214,7 +214,7 @@ class InboxDeliverer:
             record = mounts.read_lock_manager_record(home)
         except OSError as error:
             return _build_delivery_failure(
-                f"the inbox lock record at {home.lock_manager} could not be read: {error.strerror}"
+                f"the inbox lock record at {home.lock_manager_file_path} could not be read: {error.strerror}"
             )
         if record is None or record.manager != own_manager or own_manager == mounts.NO_MANAGER:
             return (
@@ -248,7 +248,7 @@ class InboxDeliverer:
 
         With `local_only`, a recipient on another machine counts as not registered.
         """
-        entries = registry.read(self._home)
+        entries = registry.read_registry(self._home)
         if isinstance(entries, registry.RegistryReadFailed):
             if entries.missing:
                 return _build_unknown_address_failure(to)
@@ -257,7 +257,7 @@ class InboxDeliverer:
         host = entry.get("host") if entry is not None else None
         if not isinstance(host, str) or not host or (local_only and host.lower() != self._host.lower()):
             return _UNLISTED
-        if not registry.is_live(entry, self._home.clock.now()):
+        if not registry.is_entry_recently_seen(entry, self._home.clock.now()):
             return InboxDeliveryFailure("no_live_session", f"no live session holds @{to}")
         return ""
 
@@ -273,7 +273,7 @@ class InboxDeliverer:
         ]
         outcome = inbox.append_lines(home, to, b"".join(lines), route.manager, route.wait_s)
         if outcome.cut_bytes:
-            path = home.inbox(to)
+            path = home.inbox_path(to)
             notes.append(f"cut {outcome.cut_bytes} bytes of an unterminated line a dead writer left in {path}")
         return (
             _build_delivery_failure(outcome.reason)
@@ -305,7 +305,7 @@ class InboxDeliverer:
         if isinstance(answer, wire.NoResponse):
             return _build_delivery_failure(answer.reason)
         if answer.error:
-            return InboxDeliveryFailure(answer.code or "file_failed", answer.error)
+            return InboxDeliveryFailure(answer.error_code or "file_failed", answer.error)
         if answer.payload.get("ok") is not True:
             return _build_delivery_failure(
                 f"the hub answered neither ok nor a refusal: {wire.format_payload(answer.payload)}"

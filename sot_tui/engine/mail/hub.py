@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from itertools import count
 from typing import TYPE_CHECKING
 
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.comm import inbox_lock
 from sot_tui.engine.mail.filer import InboxDeliveryFailure, InboxDeliverySuccess
 from sot_tui.wire import client as wire, links, topology
@@ -103,9 +103,9 @@ class MailHub:
         """Return the host names of the linked machines, oldest link first."""
         return tuple(link.host for link in self._links.values())
 
-    async def missing_hosts(self, linked: Sequence[str]) -> tuple[str, ...]:
+    async def list_unlinked_hosts(self, linked: Sequence[str]) -> tuple[str, ...]:
         """Return the machines that are configured to connect to this mail relay (hub) but are missing from `linked`."""
-        hosts_config = await self._in_thread(lambda: topology.read(self._environ, self._home.disk))
+        hosts_config = await self._in_thread(lambda: topology.read_topology(self._environ, self._home.disk))
         return links.find_unlinked_machines(hosts_config, self._host, linked)
 
     # -- offers ------------------------------------------------------------------------------------------------------
@@ -116,7 +116,7 @@ class MailHub:
             inbox_lock.timeout_from_env(inbox_lock.WRITE_TIMEOUT_VARIABLE, self._environ) + links.FORWARD_GRACE_SECS
         )
         payload = request.forward_payload()
-        size = len(wire.encode(_MAX_REQUEST_ID, "req", OP, payload)) - 1 if self._links else 0
+        size = len(wire.encode_frame(_MAX_REQUEST_ID, "req", OP, payload)) - 1 if self._links else 0
         if size > wire.FRAME_LIMIT:
             return InboxDeliveryFailure("file_failed", f"frame envelope is {size} bytes; cap is {wire.FRAME_LIMIT}")
         tasks = [
@@ -137,7 +137,7 @@ class MailHub:
         finally:
             for task in tasks:
                 task.cancel()
-        result = links.combine_link_responses(request.to, answers, seconds, await self.missing_hosts(responded))
+        result = links.combine_link_responses(request.to, answers, seconds, await self.list_unlinked_hosts(responded))
         return (
             InboxDeliverySuccess()
             if isinstance(result, DeliveredOverLink)
@@ -161,7 +161,7 @@ class MailHub:
         try:
             async with asyncio.timeout(seconds), link.offer_slots:
                 if not offer.answer.done():
-                    sent = link.connection.send(wire.encode(number, "req", OP, payload))
+                    sent = link.connection.send(wire.encode_frame(number, "req", OP, payload))
                 answer: DeliveredOverLink | LinkRefusal | LinkTimeout | None = await offer.answer
         except TimeoutError:
             return link.host, LinkTimeout(link.host)
@@ -187,4 +187,4 @@ class MailHub:
 
 
 def _describe_machine(link: _LinkedMachine) -> str:
-    return f"the box {sanitize(link.host, links.MAX_REASON_CHARS)}"
+    return f"the box {sanitize_line(link.host, links.MAX_REASON_CHARS)}"

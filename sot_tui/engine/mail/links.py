@@ -14,7 +14,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from sot_tui.base import runner
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.engine.control.connection import PENDING_LIMIT, ConnectionDropped, PeerConnection
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.mail.filer import InboxDeliverer
@@ -81,8 +81,8 @@ class HubLink:
     async def maintain_link(self, mark_healthy: Callable[[], None]) -> None:
         """Keep the link connected until cancelled. `mark_healthy` is called after each successful connection."""
         if not self._decided:
-            hosts_config = await self._pool.run(lambda: topology.read(self._environ, self._home.disk))
-            self._hub, self._decided = links.hub_link_endpoint(hosts_config, self._host), True
+            hosts_config = await self._pool.run(lambda: topology.read_topology(self._environ, self._home.disk))
+            self._hub, self._decided = links.find_hub_link_endpoint(hosts_config, self._host), True
         if self._hub is None:
             await asyncio.Event().wait()
         pause = 0.0
@@ -101,7 +101,7 @@ class HubLink:
         now = self._home.clock.monotonic()
         if self._up or not self._failure_reason:
             self._since = now
-        self._up, self._failure_reason = False, sanitize(reason, links.MAX_REASON_CHARS)
+        self._up, self._failure_reason = False, sanitize_line(reason, links.MAX_REASON_CHARS)
         self._next_try = now + pause
         hub = self._hub.target if self._hub is not None else ""
         self._on_failure(f"the link to {hub} failed: {self._failure_reason}")
@@ -141,7 +141,7 @@ class HubLink:
                 await _stop_ssh(process)
             finally:
                 if process.returncode is None:  # the engine is shutting down while we wait for ssh to exit
-                    runner.signal_group(process.pid, signal.SIGKILL)
+                    runner.signal_process_group(process.pid, signal.SIGKILL)
                 # The pipes stay open while they hold unread data or a child of ssh lives. No public API closes them,
                 # and a transport that outlives the event loop prints a traceback.
                 process._transport.close()  # type: ignore[attr-defined]  # noqa: SLF001
@@ -195,7 +195,7 @@ class HubLink:
             self._record_connect(mark_healthy)
             pings.start()
             while (frame := await connection.read_frame()) is not None:
-                await connection.skip_frame_blob(frame.blob_bytes)
+                await connection.skip_frame_blob(frame.blob_size)
                 if frame.kind == "res":
                     pings.handle_response(frame)
                 elif frame.kind == "req":
@@ -216,7 +216,7 @@ class HubLink:
     async def _respond_to_request(self, connection: PeerConnection, frame: DaemonFrame) -> None:
         try:
             payload = await self._build_response(frame)
-            await connection.send(wire.encode(frame.number, "res", frame.op, payload))
+            await connection.send(wire.encode_frame(frame.number, "res", frame.op, payload))
         finally:
             self._request_slots.release()
 
@@ -245,7 +245,7 @@ async def _await_hello_response(connection: PeerConnection) -> str | None:
         frame = await connection.read_frame(skip_banner=True)
         if frame is None:
             return ""
-        await connection.skip_frame_blob(frame.blob_bytes)
+        await connection.skip_frame_blob(frame.blob_size)
         if (frame.kind, frame.op, frame.number) != ("res", "hello", _HELLO_ID):
             continue
         if not isinstance(frame.payload, dict):
@@ -276,7 +276,7 @@ class _LinkPinger:
         await self._began.wait()
         while True:
             self._sent += 1
-            self._connection.send_event(wire.encode(self._sent, "req", "ping", {}))
+            self._connection.send_event(wire.encode_frame(self._sent, "req", "ping", {}))
             await asyncio.sleep(PING_SECS)
             if self._answered != self._sent:
                 return f"the hub answered no ping within {PING_SECS:g} s"
@@ -312,7 +312,7 @@ async def _stop_ssh(process: Process) -> None:
         if process.returncode is not None:
             return
         if signum is not None:
-            runner.signal_group(process.pid, signum)
+            runner.signal_process_group(process.pid, signum)
         with suppress(TimeoutError):
             async with asyncio.timeout(EXIT_WAIT_SECS):
                 await process.wait()

@@ -20,7 +20,7 @@ from sot_tui.engine.client import (
     MessagePage,
     ReadInbox,
 )
-from sot_tui.engine.mail.messages import format_for_editor, message_text, parse_message
+from sot_tui.engine.mail.messages import extract_message_text, format_for_editor, parse_message
 from sot_tui.fleet import scan, unopened_mail
 from sot_tui.fleet.values import Mail, MailCountStatus
 from sot_tui.session import identity, routes
@@ -75,9 +75,9 @@ class MailService:
         for handle in filter(names.is_file_safe_handle, sorted(wanted & everyone)):
             # Take the fingerprint before counting, so that a line arriving in between is noticed next time.
             unopened = self._unopened.get(handle, ())
-            fingerprint = (*inbox.mailbox_fingerprint(self._home, handle), unopened)
+            fingerprint = (*inbox.read_inbox_and_cursor_fingerprint(self._home, handle), unopened)
             if handle == user_handle:
-                fingerprint += (open_questions.answers_revision(self._home, user_handle), everyone)
+                fingerprint += (open_questions.read_answer_log_revision(self._home, user_handle), everyone)
             if self._fingerprints.get(handle) == fingerprint:
                 continue
             counts[handle] = unopened_mail.add_unopened_count(
@@ -101,7 +101,7 @@ class MailService:
         sender = self._verify_sender(f"@{to}")
         if isinstance(sender, str):
             return CommandOutcome(good=False, sentence=sender)
-        outcome = routes.send(self._home, sender.name, sender.project.repo, to, text, environ=self._environ)
+        outcome = routes.send_message(self._home, sender.name, sender.project.repo, to, text, environ=self._environ)
         return CommandOutcome(good=isinstance(outcome, routes.SendSuccess), sentence=outcome.message)
 
     def broadcast(self, command: SendBroadcast) -> BroadcastResult:
@@ -117,7 +117,7 @@ class MailService:
             if not names.is_file_safe_handle(handle):
                 failed[handle] = f"FAILED -> @{handle}: {names.format_invalid_handle_error(handle)}"
                 continue
-            outcome = routes.send(
+            outcome = routes.send_message(
                 self._home,
                 sender.name,
                 sender.project.repo,
@@ -192,7 +192,7 @@ class MailService:
             number = self._last_batch = self._last_batch + 1
             self._batches = {number: (handle, batch)}
         notes = tuple(note for note in (batch.warning, batch.note) if note)
-        stale = _stale_unopened_entries(self._store.get_unopened_messages(handle), (*old, *fresh), batch.total)
+        stale = _find_stale_unopened_entries(self._store.get_unopened_messages(handle), (*old, *fresh), batch.total)
         if stale:
             self._store.remove_unopened_messages(handle, stale)
         return MessagePage(
@@ -247,14 +247,14 @@ class MailService:
         peeked = inbox_pages.peek_inbox(self._home, message.inbox, 1, message.line + 1)
         if isinstance(peeked, inbox.InboxReadFailed):
             return MessageBody(fault=f"the inbox of @{message.inbox} could not be read: {peeked.why}")
-        if not peeked.lines or cursor.line_hash(peeked.lines[0].line) != message.mark:
+        if not peeked.lines or cursor.compute_line_checksum(peeked.lines[0].line) != message.mark:
             return MessageBody(
                 fault=f"it is no longer there: the inbox of @{message.inbox} was cut back, or is another one"
             )
-        return message_text(peeked.lines[0].line)
+        return extract_message_text(peeked.lines[0].line)
 
 
-def _stale_unopened_entries(
+def _find_stale_unopened_entries(
     waits: Sequence[UnopenedMessage], messages: Sequence[InboxMessage], total: int
 ) -> list[UnopenedMessage]:
     """Return the saved "unopened" flags that no longer apply, because the inbox was truncated or their line changed."""

@@ -20,8 +20,8 @@ if TYPE_CHECKING:
 
 def parse_message(store: WindowStateStore, inbox: str, number: int, line: bytes, *, read: bool) -> InboxMessage:
     """Parse line `number` of an inbox into a message for display."""
-    frame = frames.parse_line(line)
-    line_hash = cursor.line_hash(line)
+    frame = frames.parse_inbox_line(line)
+    line_hash = cursor.compute_line_checksum(line)
     opened = store.is_opened(inbox, number, line_hash)
     if frame is None:
         text = line.decode("utf-8", "replace")
@@ -47,9 +47,9 @@ def classify_message(frame: MessageFrame, inbox: str) -> MessageKind:
     return MessageKind.DIRECTED if frame.to == inbox and frame.sender != inbox else MessageKind.OTHER
 
 
-def message_text(line: bytes) -> str:
+def extract_message_text(line: bytes) -> str:
     """Return the full message text of an inbox line, or the raw line if it cannot be parsed."""
-    frame = frames.parse_line(line)
+    frame = frames.parse_inbox_line(line)
     return line.decode("utf-8", "replace") if frame is None else frame.msg
 
 

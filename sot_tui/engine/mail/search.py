@@ -71,7 +71,9 @@ def search_next_mail_chunk(home: CommHome, store: WindowStateStore, command: Sea
 def list_inboxes(home: CommHome, first: str) -> list[str]:
     """Return the addresses that have an inbox: `first`, then the others by most recent modification."""
     handles = [
-        name.removesuffix(_INBOX_SUFFIX) for name in home.disk.listdir(home.inboxes) if name.endswith(_INBOX_SUFFIX)
+        name.removesuffix(_INBOX_SUFFIX)
+        for name in home.disk.listdir(home.inbox_folder)
+        if name.endswith(_INBOX_SUFFIX)
     ]
     return sorted(
         filter(names.is_file_safe_handle, handles),
@@ -92,7 +94,7 @@ def _build_line_filter(command: SearchMail, inbox: str) -> Callable[[bytes], boo
             lowered = line.lower()
             if any(needle not in lowered for needle in needles) or (sender and sender.encode() not in line):
                 return False
-        frame = frames.parse_line(line)
+        frame = frames.parse_inbox_line(line)
         if frame is None:
             return not sender and all(word in line.decode("utf-8", "replace").lower() for word in words)
         if sender and frame.sender != sender:
@@ -118,13 +120,13 @@ def _is_never_json_escaped(word: str) -> bool:
 
 def _inbox_mtime(home: CommHome, handle: str) -> float:
     try:
-        return home.disk.stat(home.inbox(handle)).st_mtime
+        return home.disk.stat(home.inbox_path(handle)).st_mtime
     except OSError:
         return 0.0  # sorts last; the read error is reported later
 
 
 def _inbox_size(home: CommHome, handle: str) -> int:
     try:
-        return home.disk.stat(home.inbox(handle)).st_size
+        return home.disk.stat(home.inbox_path(handle)).st_size
     except OSError:
         return 0

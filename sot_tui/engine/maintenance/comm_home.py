@@ -41,7 +41,7 @@ class CommHomeInitializer:
                     )
                 )
             self._store.migrate_from_old_paths()
-            if former_names.migrate_snoozes_and_unopened(home, environ):
+            if former_names.migrate_snoozes_and_unopened_mail(home, environ):
                 events.append(FleetFieldsUpdated({"aside": snoozes.read_snoozes(home, environ).by_handle}))
         except OSError as error:
             events.append(
@@ -80,7 +80,7 @@ class CommHomeInitializer:
         except OSError:
             return None
         try:
-            disk.stat(self._home.lock_manager)
+            disk.stat(self._home.lock_manager_file_path)
         except OSError:
             return (info.st_dev, info.st_ino, False)
         return (info.st_dev, info.st_ino, True)

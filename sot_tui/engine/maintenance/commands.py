@@ -9,7 +9,7 @@ from sot_tui.base import paths
 from sot_tui.engine import operator
 from sot_tui.engine.client import CommandOutcome, EventLogPage, EventTopic, ReadEvents, RemoveStaleHandle
 from sot_tui.engine.command_types import locks
-from sot_tui.engine.commands import CommandContext, handles
+from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.fleet_events import LockInspected
 from sot_tui.fleet.values import EngineRole
 
@@ -17,33 +17,33 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import LockState
 
 
-@handles(locks.InspectRegistryLock)
+@command_handler(locks.InspectRegistryLock)
 async def _inspect_registry_lock(context: CommandContext, _command: locks.InspectRegistryLock) -> LockState:
     context.core.apply_event(await context.core.run_in_thread("look", context.observer.inspect_registry_lock))
     return context.core.fleet.lock
 
 
-@handles(locks.InspectAllLocks)
+@command_handler(locks.InspectAllLocks)
 async def _inspect_locks(context: CommandContext, _command: locks.InspectAllLocks) -> locks.AllLockStates:
     state = await context.core.run_in_thread("look", context.observer.inspect_all_locks)
     context.core.apply_event(LockInspected(state.registry, context.home.clock.monotonic()))
     return replace(state, registry=context.core.fleet.lock)
 
 
-@handles(locks.PauseRegistryWrites)
+@command_handler(locks.PauseRegistryWrites)
 async def _pause_registry_writes(context: CommandContext, command: locks.PauseRegistryWrites) -> CommandOutcome:
     context.core.set_writes_paused(paused=command.rest)
     return CommandOutcome(good=True)
 
 
-@handles(locks.RecoverLock, log=EventTopic.LOCK)
+@command_handler(locks.RecoverLock, log=EventTopic.LOCK)
 async def _recover_lock(context: CommandContext, command: locks.RecoverLock) -> locks.LockRecoveryResult:
     return await context.core.run_in_thread("registry", lambda: context.observer.recover_lock(command.record))
 
 
-@handles(RemoveStaleHandle, log=EventTopic.REGISTRY)
+@command_handler(RemoveStaleHandle, log=EventTopic.REGISTRY)
 async def _remove_stale_registry_entry(context: CommandContext, command: RemoveStaleHandle) -> CommandOutcome:
-    await context.core.wait_for_operator_join()
+    await context.core.wait_for_user_registration()
     if (user := context.mailroom.user) is None:
         return CommandOutcome.failure("you are not joined; nothing was removed")
     return await context.core.write_registry(
@@ -52,7 +52,7 @@ async def _remove_stale_registry_entry(context: CommandContext, command: RemoveS
     )
 
 
-@handles(ReadEvents, rescan=False)
+@command_handler(ReadEvents, rescan=False)
 async def _read_event_log(context: CommandContext, command: ReadEvents) -> EventLogPage:
-    file = paths.events_log(context.environ) if context.core.fleet.stance is EngineRole.HOST else ""
+    file = paths.events_log_path(context.environ) if context.core.fleet.stance is EngineRole.HOST else ""
     return EventLogPage(context.core.event_buffer.get_lines_after(command.after), file)

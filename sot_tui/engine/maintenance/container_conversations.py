@@ -24,7 +24,7 @@ async def track_conversations(core: EngineCore, mark_healthy: Callable[[], None]
     The first conversation seen for an agent may be a guess, so it is not recorded.
     """
     changed = asyncio.Event()
-    stop_listening = core.listen(changed.set)
+    stop_listening = core.subscribe_to_changes(changed.set)
     last_ids: dict[str, str] = {}
     try:
         while True:
@@ -37,7 +37,7 @@ async def track_conversations(core: EngineCore, mark_healthy: Callable[[], None]
                     last_ids[row.id], folder = session.id, paths.row_folder(core.environ, row.id)
                     await core.run_in_thread(
                         "sessions",
-                        partial(conversations.record_reported_conversation, core.home, folder, row.agent, session.id),
+                        partial(conversations.store_reported_conversation_id, core.home, folder, row.agent, session.id),
                     )
             mark_healthy()
             await changed.wait()

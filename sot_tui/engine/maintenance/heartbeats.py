@@ -61,7 +61,7 @@ class RegistryHeartbeats:
 
     def publish_absent_user_handle(self) -> None:
         """While the user is absent, publish their configured mail address to dashboards without registering it."""
-        self._core.update(
+        self._core.update_fleet(
             operator=from_registry.operator_handle(self._core.fleet.host, self._config) if self._core.fleet.host else ""
         )
 
@@ -88,7 +88,7 @@ class RegistryHeartbeats:
                 handle = await self._core.write_registry("our own write (join)", join)
                 self._mailroom.user = user
             self._unlisted.clear()
-            self._core.update(operator=handle)
+            self._core.update_fleet(operator=handle)
             self._core.apply_event(LogEvent(EventTopic.OPERATOR, f"joined as @{handle}"))
             self._core.rescan_requested.set()
             mark_healthy()
@@ -116,9 +116,15 @@ class RegistryHeartbeats:
         passes = liveness.HeartbeatSchedule(self._home.clock)
         while True:
             outside = (
-                name for name, target in notice_policy.notifiable_sessions(self._core.fleet).items() if not target.row
+                name
+                for name, target in notice_policy.find_notifiable_sessions(self._core.fleet).items()
+                if not target.row
             )
-            handles = (*await rows.live_handles(), *outside, *liveness.find_sessions_awaiting_answer(self._core.fleet))
+            handles = (
+                *await rows.read_running_agent_handles(),
+                *outside,
+                *liveness.find_sessions_awaiting_answer(self._core.fleet),
+            )
             if passes.is_due(handles) and not await self._should_skip_heartbeat(handles, liveness.TICK_SECS):
                 await self._core.may_write.wait()
                 host = self._core.fleet.host
@@ -143,13 +149,15 @@ class RegistryHeartbeats:
         if not current_lock.dead or waited + next_s > DEAD_LOCK_SECS:
             return False
         # Skipping must never let a handle go stale, as it could after a suspend: messages to it would be refused.
-        current_registry = await self._core.run_in_thread("look", partial(registry.read, self._home))
+        current_registry = await self._core.run_in_thread("look", partial(registry.read_registry, self._home))
         entries = (
             ()
             if isinstance(current_registry, registry.RegistryReadFailed)
             else filter(None, map(current_registry.entry, handles))
         )
-        return all(registry.is_live(entry, clock.now() + next_s + liveness.PASS_SECS) for entry in entries)
+        return all(
+            registry.is_entry_recently_seen(entry, clock.now() + next_s + liveness.PASS_SECS) for entry in entries
+        )
 
     async def _wait_until_registry_readable(self) -> None:
         """Wait until the registry is readable. An unreadable registry is never written to or replaced."""

@@ -16,7 +16,7 @@ from sot_tui.engine.client import (
     PreviewPushSetup,
     PushSetupPreview,
 )
-from sot_tui.engine.commands import CommandContext, handles
+from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.hooks import disabled_hooks, install_targets
 from sot_tui.notify import settings
 from sot_tui.setup import missing_steps, other_terminals
@@ -41,25 +41,25 @@ _CHANGE_SUMMARIES = {
 _SETTINGS_CHANGED = "The agents' settings have changed since you were asked, so nothing was set up. Please try again"
 
 
-@handles(PreviewHookSetup, rescan=False)
+@command_handler(PreviewHookSetup, rescan=False)
 async def _handle_hook_preview(context: CommandContext, command: PreviewHookSetup) -> HookSetupPreview:
     environ = await context.callers.get_environment(context.origin, command.asker)
     return await context.in_thread(partial(_preview_hook_setup, context.home, environ))
 
 
-@handles(ApplyHookSetup, rescan=False)
+@command_handler(ApplyHookSetup, rescan=False)
 async def _handle_hook_setup(context: CommandContext, command: ApplyHookSetup) -> CommandOutcome:
     environ = await context.callers.get_environment(context.origin, command.asker)
     return await context.in_thread(partial(_apply_hook_setup, context.home, environ, command))
 
 
-@handles(PreviewPushSetup, rescan=False)
+@command_handler(PreviewPushSetup, rescan=False)
 async def _handle_push_preview(context: CommandContext, command: PreviewPushSetup) -> PushSetupPreview:
     environ = await context.callers.get_environment(context.origin, command.asker)
     return await context.in_thread(partial(_preview_push_setup, context.home, environ))
 
 
-@handles(ApplyPushSetup, rescan=False)
+@command_handler(ApplyPushSetup, rescan=False)
 async def _handle_push_setup(context: CommandContext, command: ApplyPushSetup) -> CommandOutcome:
     environ = await context.callers.get_environment(context.origin, command.asker)
     return await context.in_thread(partial(_save_and_test_push, context.home, environ, command))
@@ -80,7 +80,7 @@ def _preview_hook_setup(home: CommHome, environ: Mapping[str, str]) -> HookSetup
     plan = _plan_hook_setup(home, environ)
     if not plan.is_empty:
         return HookSetupPreview(_summarize_setup_plan(plan, environ), has_agents=True)
-    has_agents = bool(install_targets.existing_install_targets(environ))
+    has_agents = bool(install_targets.list_existing_targets(environ))
     return HookSetupPreview((), has_agents, plan.notes, ". ".join(plan.problems))
 
 
@@ -122,7 +122,7 @@ def _find_targets_without_push_hooks(home: CommHome, environ: Mapping[str, str])
 
 
 def _preview_push_setup(home: CommHome, environ: Mapping[str, str]) -> PushSetupPreview:
-    if reason := missing_steps.why_push_setup_is_unavailable(environ):
+    if reason := missing_steps.explain_unavailable_push_setup(environ):
         return PushSetupPreview(unavailable=reason)
     return PushSetupPreview(
         settings.read_saved_topic(home, environ),
@@ -134,9 +134,9 @@ def _preview_push_setup(home: CommHome, environ: Mapping[str, str]) -> PushSetup
 def _save_and_test_push(home: CommHome, environ: Mapping[str, str], command: ApplyPushSetup) -> CommandOutcome:
     from sot_tui.notify import sample_push  # noqa: PLC0415  (most users do not use push notifications)
 
-    if reason := missing_steps.why_push_setup_is_unavailable(environ):
+    if reason := missing_steps.explain_unavailable_push_setup(environ):
         raise RefusedError(reason)
-    if not missing_steps.is_push_address(command.address):
+    if not missing_steps.is_ntfy_topic_url(command.address):
         raise RefusedError("That is not an address like https://server/topic")
     lacking = _find_targets_without_push_hooks(home, environ)
     if _format_agent_names(lacking) != command.confirmed_agents:
@@ -149,7 +149,7 @@ def _save_and_test_push(home: CommHome, environ: Mapping[str, str], command: App
     sent, _, _ = sample_push.send_test_push(
         home, environ, settings.read_push_target(home, environ) or settings.PushTarget(command.address, "")
     )
-    reason = sent.failure if sent.status or sent.cause else "the server did not answer"
+    reason = sent.failure_description if sent.status or sent.user_fixable_failure_cause else "the server did not answer"
     summary = (
         "Pushes are on, and a test was sent" if sent.delivered else f"Saved, but {reason}. Set it up again to retry"
     )
@@ -162,7 +162,7 @@ def _install_push_hooks(home: CommHome, targets: list[InstallTarget]) -> Command
     installed, errors = [], []
     for target in targets:
         try:
-            install_targets.install(home, target, notify=True)
+            install_targets.install_hooks_and_skills(home, target, notify=True)
         except SotError as error:
             errors.append(f"{target.table.name}: {error.message}")
         else:

@@ -16,7 +16,7 @@ from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.jsonline import get_str
 from sot_tui.comm import names, registry
-from sot_tui.comm.registry_lock import RegistryTimeout
+from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.engine.rows.store import TerminalRecordStore
 from sot_tui.fleet import former_names
 from sot_tui.session import identity, self_files
@@ -63,7 +63,7 @@ class _FolderMove:
 
     def __init__(self, home: CommHome, environ: Mapping[str, str], old: str, new: str) -> None:
         self._home, self._environ, self._old, self._new = home, environ, old, new
-        self._host = names.declared_host(environ, home.procs)
+        self._host = names.get_configured_host_name(environ, home.procs)
         self.found = False
 
     def _path_after_move(self, path: str) -> str:
@@ -82,20 +82,20 @@ class _FolderMove:
         def change(current: Registry) -> bool:
             for handle in current.agents:
                 entry = current.entry(handle) or {}
-                if registry.belongs_to_host(entry, self._host) and (
+                if registry.entry_belongs_to_host(entry, self._host) and (
                     root := self._path_after_move(get_str(entry, "root"))
                 ):
                     current.agents[handle] = {**entry, "root": root}
             return self.found
 
-        if self._home.disk.exists(self._home.registry):
-            written = registry.update(self._home, change, RegistryTimeout.RULED)
+        if self._home.disk.exists(self._home.registry_path):
+            written = registry.update_registry(self._home, change, RegistryLockTimeout.RULED)
             if isinstance(written, registry.RegistryWriteFailed):
                 raise RefusedError(written.message)
 
     def update_identity_files(self) -> None:
         home, state = self._home, paths.tui_state_folder(self._environ)
-        for folder, start in ((home.self_folder, f"{self._host}__"), (f"{state}/threads", "")):
+        for folder, start in ((home.identity_folder, f"{self._host}__"), (f"{state}/threads", "")):
             for path in (f"{folder}/{name}" for name in self._list_files(folder, ".txt") if name.startswith(start)):
                 claim = self_files.parse_self_file(home.disk.read_up_to(path, self_files.MAX_SELF_FILE_BYTES))
                 if root := self._path_after_move(claim.root):
@@ -114,7 +114,7 @@ class _FolderMove:
         """If the mail folder moved too, create a symlink so that the engine still finds the user's drafts and flags."""
         comm = self._home.disk.real_path(self._home.path)
         if f"{comm}/".startswith(f"{self._new}/"):
-            link = former_names.moved_home_link_path(
+            link = former_names.moved_home_symlink_path(
                 paths.tui_state_folder(self._environ), self._old + comm.removeprefix(self._new)
             )
             paths.make_tui_state_folder(self._home.disk, self._environ)

@@ -127,7 +127,7 @@ class NotificationServices:
     async def push_engine_events(self, mark_healthy: Callable[[], None]) -> None:
         """Send push notifications for the events that concern the user and that no agent hook reports."""
         pusher, changed = await self._wait_for_push_service(), asyncio.Event()
-        stop_listening = self._core.listen(changed.set)
+        stop_listening = self._core.subscribe_to_changes(changed.set)
         try:
             await pusher.push_engine_events(changed, mark_healthy)
         finally:

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
 from sot_tui.base.clock import format_timestamp
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.fleet_events import LogEvent
@@ -64,7 +64,7 @@ async def run_state_change_commands(
         error = await pool.run(work) if has_room else f"was skipped: {MAX_WAITING} commands are waiting"
         core.apply_event(LogEvent(EventTopic.DUTY, f"{key} for {variables['SOT_NAME']} {error or 'ran'}", not error))
 
-    stop_listening = core.listen(changed.set)
+    stop_listening = core.subscribe_to_changes(changed.set)
     try:
         while True:
             changed.clear()
@@ -110,7 +110,7 @@ def _build_command_environment(
         "SESSION_ID": session.id if session else "",
         "CRASHED": "1" if row and row.crashed else "",
     }
-    return {f"SOT_{name}": sanitize(value, MAX_VALUE_CHARS) for name, value in variables.items()}
+    return {f"SOT_{name}": sanitize_line(value, MAX_VALUE_CHARS) for name, value in variables.items()}
 
 
 def _run_command(

@@ -40,12 +40,12 @@ _SSH_VARIABLES = frozenset({"SSH_CLIENT", "SSH_CONNECTION", "SSH_ORIGINAL_COMMAN
 """They describe one ssh session, which the daemon outlives."""
 
 
-def start(
+def start_daemon(
     home: CommHome, environ: Mapping[str, str], command: str, args: Sequence[str], folder: str = "/"
 ) -> subprocess.Popen[bytes]:
     """Start a detached daemon that writes its errors to its log; raises OSError."""
-    paths.make_state_root(home.disk, environ)
-    log = home.disk.open(paths.daemon_log(environ), os.O_WRONLY | os.O_APPEND | os.O_CREAT)
+    paths.make_daemon_state_folder(home.disk, environ)
+    log = home.disk.open(paths.daemon_log_path(environ), os.O_WRONLY | os.O_APPEND | os.O_CREAT)
     try:
         return subprocess.Popen(
             [command, "run", *args],
@@ -60,22 +60,24 @@ def start(
         home.disk.close(log)
 
 
-def start_if_absent(home: CommHome, environ: Mapping[str, str]) -> None:
+def start_daemon_if_absent(home: CommHome, environ: Mapping[str, str]) -> None:
     """Start a daemon on behalf of a caller on another machine, unless one is listening. Raises SotError and OSError."""
     if _socket_listener_pid(home, environ) is not None:
         return
-    if reason := user_check.user_refusal_reason(home, environ, os.getpid()):
+    if reason := user_check.explain_why_caller_is_not_user(home, environ, os.getpid()):
         raise RefusedError(f"no daemon is running, and this process may not start one: {reason}")
     if daemon_lock.find_current_lock_holder(home, environ).pid and _wait_until(
         home, lambda: _socket_listener_pid(home, environ) is not None, _QUERY_SECS
     ):
         return  # one was starting
     login = environment_origin.resolve_environment(home, environ, 0)
-    daemon = start(home, {name: login[name] for name in login.keys() - _SSH_VARIABLES}, _find_daemon_command(), ())
+    daemon = start_daemon(
+        home, {name: login[name] for name in login.keys() - _SSH_VARIABLES}, _find_daemon_command(), ()
+    )
     _wait_for_new_engine(home, environ, daemon_lock.DaemonLockHolder(""), daemon)
 
 
-def stop(home: CommHome, environ: Mapping[str, str]) -> str:
+def stop_daemon(home: CommHome, environ: Mapping[str, str]) -> str:
     """Stop the daemon and return a message for the user. Raises RefusedError if there is none, or it does not exit."""
     pid, held = _socket_listener_pid(home, environ), daemon_lock.find_current_lock_holder(home, environ)
     if pid is None:
@@ -85,7 +87,7 @@ def stop(home: CommHome, environ: Mapping[str, str]) -> str:
         raise RefusedError(f"the process that listens at {path} is not this sot-tui's daemon; nothing was stopped")
     if held.process_kind != "daemon":
         raise RefusedError(f"there is no daemon to stop: the dashboard (pid {pid}) runs your agents. Close it with q")
-    rows = scan.fetch_terminals_from_daemon(home, environ, names.declared_host(environ, home.procs))
+    rows = scan.fetch_terminals_from_daemon(home, environ, names.get_configured_host_name(environ, home.procs))
     os.kill(pid, signal.SIGTERM)
     if not _wait_until(
         home, lambda: daemon_lock.find_current_lock_holder(home, environ).pid != held.pid, EXIT_TIMEOUT_SECS
@@ -97,7 +99,7 @@ def stop(home: CommHome, environ: Mapping[str, str]) -> str:
     return "Daemon stopped" + (f". {count} {'agents are' if count > 1 else 'agent is'} still running" if count else "")
 
 
-def restart(home: CommHome, environ: Mapping[str, str]) -> str:
+def restart_daemon(home: CommHome, environ: Mapping[str, str]) -> str:
     """Start a daemon with this process's environment, replacing any running one, and return a message for the user.
 
     Raises SotError and OSError.
@@ -108,26 +110,32 @@ def restart(home: CommHome, environ: Mapping[str, str]) -> str:
     if manager_command := _service_restart_command(old):
         _run_command_or_raise(manager_command)
         return "The daemon's service was restarted. Your agents keep running"
-    args = _daemon_options(home, environ, old)
+    args = _build_daemon_arguments(home, environ, old)
     if old.pid:
-        stop(home, environ)
-    new = _wait_for_new_engine(home, environ, old, start(home, {**environ, "SOT_COMM_HOME": home.path}, command, args))
+        stop_daemon(home, environ)
+    new = _wait_for_new_engine(
+        home, environ, old, start_daemon(home, {**environ, "SOT_COMM_HOME": home.path}, command, args)
+    )
     if new.process_kind == "dashboard":
         return f"The open dashboard (pid {new.pid}) has taken over; if you opened it before an upgrade, reopen it"
     return f"Daemon started (pid {new.pid}). Your agents keep running"
 
 
-def upgrade(home: CommHome, environ: Mapping[str, str]) -> str | None:
+def upgrade_daemon(home: CommHome, environ: Mapping[str, str]) -> str | None:
     """Replace a daemon of an older version, unless an agent rather than the user started this process.
 
     Return a message for the user, or None if no upgrade was attempted.
     """
-    if not versions.is_upgrade_due(home, environ) or user_check.user_refusal_reason(home, environ, os.getpid()):
+    if not versions.is_upgrade_due(home, environ) or user_check.explain_why_caller_is_not_user(
+        home, environ, os.getpid()
+    ):
         return None
     try:
         with _hold_upgrade_lock(home, environ):
             old = daemon_lock.find_current_lock_holder(home, environ)
-            is_ours = versions.is_older(old) and os.path.realpath(old.home) == os.path.realpath(home.path)
+            is_ours = versions.is_engine_older_than_client(old) and os.path.realpath(old.home) == os.path.realpath(
+                home.path
+            )
             # The daemon's own children, such as `on_done` commands, are not the user.
             if (
                 not is_ours
@@ -138,9 +146,9 @@ def upgrade(home: CommHome, environ: Mapping[str, str]) -> str | None:
             new = old if old.process_kind == "dashboard" else _replace_daemon(home, environ, old)
     except (SotError, OSError) as error:
         return f"The daemon was not upgraded: {error.message if isinstance(error, SotError) else describe_error(error)}"
-    if not versions.is_older(new):
+    if not versions.is_engine_older_than_client(new):
         return f"Upgraded the background daemon to {about.version()}. Your agents keep running"
-    return f"An older version is still running: {versions.upgrade_advice(home, environ)}"
+    return f"An older version is still running: {versions.format_upgrade_advice(home, environ)}"
 
 
 def _replace_daemon(home: CommHome, environ: Mapping[str, str], old: DaemonLockHolder) -> DaemonLockHolder:
@@ -168,8 +176,8 @@ def _replace_daemon(home: CommHome, environ: Mapping[str, str], old: DaemonLockH
         }
         overrides = {name: value for name, value in environ.items() if name.startswith("PYTHON") or not inherited}
         folder = processes.read_cwd(pid) or "/"
-        args = [*_daemon_options(home, environ, old), "--replace"]
-        daemon = start(home, inherited | overrides, command, args, folder if os.path.isdir(folder) else "/")
+        args = [*_build_daemon_arguments(home, environ, old), "--replace"]
+        daemon = start_daemon(home, inherited | overrides, command, args, folder if os.path.isdir(folder) else "/")
     new = _wait_for_new_engine(home, environ, old, daemon)
     # The user's command may concern a pending request, and those reappear only once their hooks have reconnected.
     home.clock.sleep(_RECONNECT_SECS)
@@ -182,7 +190,7 @@ def _count_open_requests(home: CommHome, environ: Mapping[str, str]) -> int:
     with suppress(SotError, KeyError):
         return sum(
             need["door"] in {"hook", "server"}
-            for need in LocalEngineClient(home, environ, _QUERY_SECS).fetch_needs()["needs"]
+            for need in LocalEngineClient(home, environ, _QUERY_SECS).fetch_attention_items()["needs"]
         )
     return 0
 
@@ -207,7 +215,7 @@ def _wait_for_new_engine(
         daemon.terminate()
         daemon.wait()
     if not has_changed():
-        raise RefusedError(f"the new daemon did not start; see {paths.daemon_log(environ)}")
+        raise RefusedError(f"the new daemon did not start; see {paths.daemon_log_path(environ)}")
     return new
 
 
@@ -217,7 +225,7 @@ def _find_daemon_command() -> str:
     raise RefusedError("there is no `sotd` beside this program or on the search path; nothing was stopped")
 
 
-def _daemon_options(home: CommHome, environ: Mapping[str, str], old: DaemonLockHolder) -> list[str]:
+def _build_daemon_arguments(home: CommHome, environ: Mapping[str, str], old: DaemonLockHolder) -> list[str]:
     chain = ancestry.read_process_and_ancestors(home, int(old.pid)).chain if old.pid else ()
     return [
         "--socket",
@@ -240,7 +248,7 @@ def _service_restart_command(old: DaemonLockHolder) -> tuple[str, ...]:
 
 
 def _run_command_or_raise(command: Sequence[str]) -> str:
-    result = runner.run(command, _START_SECS)
+    result = runner.run_program(command, _START_SECS)
     if result.code:
         raise RefusedError(f"`{' '.join(command)}` failed: {' '.join(os.fsdecode(result.stderr).split())}")
     return os.fsdecode(result.stdout)
@@ -262,7 +270,7 @@ def _socket_listener_pid(home: CommHome, environ: Mapping[str, str]) -> int | No
 @contextmanager
 def _hold_upgrade_lock(home: CommHome, environ: Mapping[str, str]) -> Iterator[None]:
     """Lock the file that marks an upgrade in progress. Other commands wait for this lock until the new daemon is up."""
-    path = paths.upgrade_marker(environ)
+    path = paths.upgrade_marker_path(environ)
 
     def has_lock() -> bool:
         with suppress(BlockingIOError):

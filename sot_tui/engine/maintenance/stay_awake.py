@@ -22,7 +22,7 @@ CHECK_SECS = 5.0
 async def prevent_sleep_while_away(core: EngineCore, mark_healthy: Callable[[], None]) -> None:
     """Run `caffeinate` whenever away mode is on. Raises RefusedError if it cannot be started, or exits."""
     changed = asyncio.Event()
-    unsubscribe = core.listen(changed.set)
+    unsubscribe = core.subscribe_to_changes(changed.set)
     try:
         while True:
             if not core.fleet.away:
@@ -30,12 +30,12 @@ async def prevent_sleep_while_away(core: EngineCore, mark_healthy: Callable[[], 
             while not core.fleet.away:
                 changed.clear()
                 await changed.wait()
-            await _run_caffeinate_until_back(core, changed, mark_healthy)
+            await _run_caffeinate_while_away(core, changed, mark_healthy)
     finally:
         unsubscribe()
 
 
-async def _run_caffeinate_until_back(
+async def _run_caffeinate_while_away(
     core: EngineCore, changed: asyncio.Event, mark_healthy: Callable[[], None]
 ) -> None:
     # -i lets the display sleep and lock. -w ends it with this process, even after a kill.

@@ -47,6 +47,6 @@ class FocusedTurnMarker:
         self._has_stored = self._has_stored or bool(sessions)
         with suppress(OSError):  # on failure the turns stay unseen
             if watched or is_first:
-                seen_turns.mark_seen(self._home, self._environ, watched)
+                seen_turns.mark_last_turns_seen(self._home, self._environ, watched)
             return watched
         return []

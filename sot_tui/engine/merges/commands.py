@@ -21,42 +21,42 @@ from sot_tui.engine.client import (
     ReadMergeOutput,
     UndoMerge,
 )
-from sot_tui.engine.commands import CommandContext, handles
+from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.merges.worker_process import run_worker
 from sot_tui.engine.ops import json_values
 from sot_tui.fleet import labels, state as rules
 from sot_tui.fleet.merges import MergeState
-from sot_tui.fleet.state import work_folder
+from sot_tui.fleet.state import get_agent_work_folder
 
 if TYPE_CHECKING:
     from sot_tui.fleet.values import Fleet
 
 
-async def _ask_worker(context: CommandContext, caller_pid: int, **task: object) -> Any:
+async def _run_task_in_worker(context: CommandContext, caller_pid: int, **task: object) -> Any:
     environ, handlers = (
         await context.merges.resolve_environment(caller_pid),
-        {"occupants": context.merges.list_occupants},
+        {"occupants": context.merges.list_folder_occupants},
     )
     return await run_worker(context.in_thread, environ, {"home": context.home.path, **task}, handlers)
 
 
-@handles(PlanMerges, rescan=False)
+@command_handler(PlanMerges, rescan=False)
 async def _plan_merges(context: CommandContext, command: PlanMerges) -> MergePreviews:
-    agents = [_locate_agent(context.core.fleet, key) for key in command.agents]
-    previews = await _ask_worker(context, command.asker, task="plan", agents=agents, into=command.into)
+    agents = [_get_agent_key_name_and_folder(context.core.fleet, key) for key in command.agents]
+    previews = await _run_task_in_worker(context, command.asker, task="plan", agents=agents, into=command.into)
     return MergePreviews(json_values.decode_value(tuple[MergePreview, ...], previews))
 
 
-def _locate_agent(fleet: Fleet, key: str) -> tuple[str, str, str]:
+def _get_agent_key_name_and_folder(fleet: Fleet, key: str) -> tuple[str, str, str]:
     """Return an agent's stable key, its name and its folder. The folder is "" if it has none on this machine."""
     agent = rules.find_agent(fleet, key)
     if agent is None:
         return key, key, ""
-    folder = work_folder(fleet, agent) if rules.is_local(fleet, agent) else ""
+    folder = get_agent_work_folder(fleet, agent) if rules.is_local(fleet, agent) else ""
     return labels.stable_agent_key(fleet, agent), labels.display_name(fleet, agent), folder
 
 
-@handles(QueueMerges, log=EventTopic.MERGE, rescan=False)
+@command_handler(QueueMerges, log=EventTopic.MERGE, rescan=False)
 async def _queue_merges(context: CommandContext, command: QueueMerges) -> CommandOutcome:
     if not command.batch or not command.requests:
         raise RefusedError("Name a batch and at least one merge")
@@ -66,7 +66,7 @@ async def _queue_merges(context: CommandContext, command: QueueMerges) -> Comman
     return CommandOutcome(good=True, sentence=f"Queued for merging: {merges}")
 
 
-@handles(CancelMerges, log=EventTopic.MERGE, rescan=False)
+@command_handler(CancelMerges, log=EventTopic.MERGE, rescan=False)
 async def _cancel_merges(context: CommandContext, command: CancelMerges) -> CommandOutcome:
     if not (cancelled := await context.merges.cancel(command.ids)):
         raise RefusedError("Too late to cancel: that merge has finished")
@@ -74,31 +74,31 @@ async def _cancel_merges(context: CommandContext, command: CancelMerges) -> Comm
     return CommandOutcome(good=True, sentence=f"{verb} the merge of {', '.join(merge.branch for merge in cancelled)}")
 
 
-@handles(DismissMerge, rescan=False)
+@command_handler(DismissMerge, rescan=False)
 async def _dismiss_merge(context: CommandContext, command: DismissMerge) -> CommandOutcome:
     await context.merges.dismiss(command.id, handed_back=command.handed_back)
     return CommandOutcome(good=True)
 
 
-@handles(ReadMergeOutput, rescan=False)
+@command_handler(ReadMergeOutput, rescan=False)
 async def _read_merge_output(context: CommandContext, command: ReadMergeOutput) -> MergeOutput:
     job = context.merges.get_job(command.id)
     return MergeOutput(job.output, job.fix_prompt)
 
 
-@handles(PlanMergeUndo, rescan=False)
+@command_handler(PlanMergeUndo, rescan=False)
 async def _plan_merge_undo(context: CommandContext, command: PlanMergeUndo) -> MergeUndoPreview:
     preview: MergeUndoPreview = json_values.decode_value(
-        MergeUndoPreview, await _ask_worker(context, command.asker, task="plan undo", folder=command.folder)
+        MergeUndoPreview, await _run_task_in_worker(context, command.asker, task="plan undo", folder=command.folder)
     )
     return preview
 
 
-@handles(UndoMerge, log=EventTopic.MERGE, rescan=False)
+@command_handler(UndoMerge, log=EventTopic.MERGE, rescan=False)
 async def _undo_merge(context: CommandContext, command: UndoMerge) -> CommandOutcome:
     queue = context.merges
     if queue.has_pending_merge(command.repository):
         raise RefusedError("Other merges are queued in this project. Wait for them, or cancel them first")
-    message = await _ask_worker(context, command.asker, task="undo", command=command)
+    message = await _run_task_in_worker(context, command.asker, task="undo", command=command)
     await queue.record_undo(command.commit, message)
     return CommandOutcome(good=True, sentence=message)

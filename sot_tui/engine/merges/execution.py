@@ -45,15 +45,15 @@ class ConfirmedMerge:
 
     def run(self) -> MergeResult:
         """Merge the branch and clean up. Raises SotError if the plan differs from the one that the user confirmed."""
-        if self._job.has_started and (earlier_result := self._finish_earlier_run()):
+        if self._job.has_started and (earlier_result := self._finish_interrupted_merge()):
             return earlier_result
         for _ in range(MAX_ATTEMPTS - 1):
-            result = steps.execute_plan(self._context, *self._plan_again())
+            result = steps.execute_plan(self._context, *self._replan_and_verify_unchanged())
             if result.failure is not MergeFailure.TARGET_MOVED:
                 return result
-        return steps.execute_plan(self._context, *self._plan_again())
+        return steps.execute_plan(self._context, *self._replan_and_verify_unchanged())
 
-    def _plan_within_consent(self) -> MergePlan:
+    def _plan_with_confirmed_cleanup(self) -> MergePlan:
         """Plan the merge against the target branch as it is now.
 
         The plan stops an agent or removes the worktree only if the confirmed plan said so too.
@@ -69,10 +69,10 @@ class ConfirmedMerge:
             keep_reason=plan.keep_reason or reason, keep_reason_if_committed=plan.keep_reason_if_committed or reason
         )
 
-    def _plan_again(self) -> tuple[MergePlan, plans.MergeOptions]:
+    def _replan_and_verify_unchanged(self) -> tuple[MergePlan, plans.MergeOptions]:
         shown, choices = self._shown, self._choices
-        own_commit = self._find_own_commit()
-        plan = self._plan_within_consent()
+        own_commit = self._find_commit_from_earlier_attempt()
+        plan = self._plan_with_confirmed_cleanup()
         current = summarize_plan(plan, shown.agent, shown.name)
         commit_message = "" if own_commit else choices.commit_message
         if (current.branch, current.head) != (shown.branch, own_commit or shown.head):
@@ -86,74 +86,76 @@ class ConfirmedMerge:
         options = plans.MergeOptions(
             choices.method, choices.clean, message=choices.message, commit_message=commit_message, merge_id=self._job.id
         )
-        if plan.will_commit(options):
-            self._remember_leftovers(plan)
+        if plan.will_commit_uncommitted_files(options):
+            self._save_uncommitted_tree_hash(plan)
         return plan, options
 
-    def _remember_leftovers(self, plan: MergePlan) -> None:
-        tree = _read_tree_with_leftovers(plan.source)
+    def _save_uncommitted_tree_hash(self, plan: MergePlan) -> None:
+        tree = _hash_tree_with_uncommitted_files(plan.source)
         if uncommitted.read_uncommitted_files(plan.source.path).fingerprint == self._shown.uncommitted:
             self._store_leftovers_tree(tree)
             self._leftovers_tree = tree
 
-    def _find_own_commit(self) -> str:
+    def _find_commit_from_earlier_attempt(self) -> str:
         """Return the branch's head if an earlier attempt created it by committing the uncommitted files, else ""."""
         if not self._leftovers_tree:
             return ""
         folder = self._shown.folder
-        head, *rest = git.output(folder, "rev-parse", "HEAD", "HEAD^{tree}", "HEAD^@").split()
+        head, *rest = git.read_output(folder, "rev-parse", "HEAD", "HEAD^{tree}", "HEAD^@").split()
         if rest != [self._leftovers_tree, self._shown.head]:
             return ""
-        if _read_tree_with_leftovers(Worktree(folder, head=head)) == self._leftovers_tree:
-            git.output(folder, "reset", "--quiet")  # that attempt may have been killed before it updated the index
+        if _hash_tree_with_uncommitted_files(Worktree(folder, head=head)) == self._leftovers_tree:
+            git.read_output(folder, "reset", "--quiet")  # that attempt may have been killed before it updated the index
         return head
 
-    def _finish_earlier_run(self) -> MergeResult | None:
+    def _finish_interrupted_merge(self) -> MergeResult | None:
         """If this merge was made before an engine restart, finish its clean-up and return the result, else None."""
         context, shown = self._context, self._shown
-        common = git.common_git_folder(shown.repository)
+        common = git.find_common_git_folder(shown.repository)
         with suppress(MergeStoppedError), locking.lock_repository(context, common):
             pass  # that worker may still be running
         record = records.find_landed_merge(context.home, shown.repository, self._job.id)
         if record is None:
-            self._refuse_if_taken_back(common)
+            self._refuse_if_merge_was_undone(common)
             return None
         summary = f"{_PAST_TENSE.get(record.method, 'Merged')} {shown.branch} into {shown.target}"
-        message = f"{summary}. {self._clean_up_after(record)}" if self._choices.clean else summary
+        message = f"{summary}. {self._clean_up_merged_worktree(record)}" if self._choices.clean else summary
         return MergeResult(ok=True, message=message, commit=record.new)
 
-    def _refuse_if_taken_back(self, common: str) -> None:
+    def _refuse_if_merge_was_undone(self, common: str) -> None:
         shown = self._shown
         if commits := {
             item.new for item in records.read_records(self._context.home, common) if item.id == self._job.id
         }:
-            reflog = git.output(shown.repository, "rev-list", "--walk-reflogs", git.as_ref(shown.target), "--")
+            reflog = git.read_output(
+                shown.repository, "rev-list", "--walk-reflogs", git.to_full_ref_name(shown.target), "--"
+            )
             if commits.intersection(reflog.split()):
                 raise RefusedError(f"{shown.branch} was merged, but {shown.target} has been moved back since")
 
-    def _clean_up_after(self, record: records.MergeRecord) -> str:
+    def _clean_up_merged_worktree(self, record: records.MergeRecord) -> str:
         shown = self._shown
         if not os.path.lexists(shown.folder):
             has_branch = plans.read_branch_tip(shown.repository, shown.branch)
             return "Removed its worktree; the branch stays" if has_branch else "Removed its worktree and branch"
         try:
-            plan = self._plan_within_consent()
+            plan = self._plan_with_confirmed_cleanup()
         except SotError as error:
             return f"Its folder stays: {error.message}"
-        if plan.subjects or plan.source.head != record.tip:
+        if plan.commit_subjects or plan.source.head != record.tip:
             return f"Its folder stays: {shown.branch} has changed since"
         options = plans.MergeOptions(record.method)
         result = steps.execute_plan(self._context._replace(is_cancelled=lambda: False), plan, options)
         if not result.ok:
             return f"Its folder stays: {plan.keep_reason or result.message}"
-        return result.message.removeprefix(f"{wording.format_title(plan, options)}. ")
+        return result.message.removeprefix(f"{wording.format_merge_title(plan, options)}. ")
 
 
-def _read_tree_with_leftovers(worktree: Worktree) -> str:
-    return git.output(worktree.path, "rev-parse", f"{uncommitted.preview_commit(worktree, 'Leftovers')}^{{tree}}")
+def _hash_tree_with_uncommitted_files(worktree: Worktree) -> str:
+    return git.read_output(worktree.path, "rev-parse", f"{uncommitted.preview_commit(worktree, 'Leftovers')}^{{tree}}")
 
 
-def undo_shown_merge(context: MergeContext, command: UndoMerge) -> str:
+def undo_confirmed_merge(context: MergeContext, command: UndoMerge) -> str:
     """Undo the merge that the user confirmed, and return the message for them. Raises SotError."""
     plan = undo.plan_undo(context.home, command.repository, context.list_occupants())
     if plan.record.new != command.commit:

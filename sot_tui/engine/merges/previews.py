@@ -55,7 +55,7 @@ def preview_merges(
     with ThreadPoolExecutor(_PLANNING_THREADS) as pool:
         for agent, plan in zip(agents, pool.map(get_plan_or_error, agents), strict=True):
             if isinstance(plan, str):
-                unplanned.append(_preview_without_plan(agent, plan))
+                unplanned.append(_build_error_preview(agent, plan))
             elif twins := [other for other, item in planned.items() if item.source.path == plan.source.path]:
                 unplanned.append(MergePreview(*agent, error=f"It works on the same branch as {twins[0].name}"))
             else:
@@ -113,7 +113,7 @@ def _predict_conflicts_in_queue(planned: dict[AgentFolder, MergePlan], *, commit
     warnings: dict[str, str] = {}
     for agent, plan in planned.items():
         commits = commits_first and bool(plan.uncommitted_files)
-        will_run = not plan.working_agent if commits else plan.subjects and plan.result.tree
+        will_run = not plan.working_agent if commits else plan.commit_subjects and plan.result.tree
         if not will_run:
             continue
         target = (plan.common, plan.target)
@@ -128,7 +128,7 @@ def _predict_conflicts_in_queue(planned: dict[AgentFolder, MergePlan], *, commit
                 warnings[agent.key] = f"Will conflict {cause}: {join_truncated(result.conflicts, 3)}"
                 continue
             commit = ("commit-tree", "-m", "Trial merge", "-p", onto, "-p", head, result.tree)
-            tips[target] = git.output(plan.checkout, *_TRIAL_IDENTITY, *commit)
+            tips[target] = git.read_output(plan.checkout, *_TRIAL_IDENTITY, *commit)
             paths = [change.name for change in plan.changes] + list(plan.uncommitted_files if commits else ())
             changed_by |= {(plan.common, path): agent.name for path in paths}
         except SotError as error:
@@ -144,7 +144,7 @@ def _make_trial_commit(plan: MergePlan) -> str:
     if not snapshot.tree or snapshot.omitted:
         raise UnreadableError("some of its uncommitted files are too large or cannot be read")
     commit = ("commit-tree", "-m", "Trial commit", "-p", plan.source.head, snapshot.tree)
-    return git.output(plan.checkout, *_TRIAL_IDENTITY, *commit)
+    return git.read_output(plan.checkout, *_TRIAL_IDENTITY, *commit)
 
 
 def summarize_plan(plan: MergePlan, agent: str, name: str) -> ShownMerge:
@@ -152,7 +152,7 @@ def summarize_plan(plan: MergePlan, agent: str, name: str) -> ShownMerge:
     source, settings = plan.source, plan.settings
     return ShownMerge(
         agent, name, source.path, plan.repo.main.path, source.branch, source.head, plan.target,
-        commit_count=len(plan.subjects), check=settings.check, setup=settings.setup,
+        commit_count=len(plan.commit_subjects), check=settings.check, setup=settings.setup,
         uncommitted=plan.uncommitted_fingerprint if plan.uncommitted_files else "",
         rows=tuple(occupant.row for occupant in plan.rows),
     )  # fmt: skip
@@ -173,18 +173,18 @@ def _build_preview(agent: AgentFolder, plan: MergePlan) -> MergePreview:
             descriptions=tuple(_describe_merge(plan, options) for options in all_options),
             default_method=plan.default_method,
             commit_message=commit_message,
-            branches=tuple(plans.list_targets(plan)),
-            can_open_pull_request=gh.is_installed() and bool(git.output_or_empty(plan.source.path, "remote")),
+            branches=tuple(plans.list_target_branches(plan)),
+            can_open_pull_request=gh.is_installed() and bool(git.read_output_or_empty(plan.source.path, "remote")),
             unsent_comments=ReviewStore(os.environ, agent.folder).count_unsent_comments(),
         )
     except SotError as error:
         return MergePreview(*agent, error=error.message)
 
 
-def _preview_without_plan(agent: AgentFolder, error: str) -> MergePreview:
+def _build_error_preview(agent: AgentFolder, error: str) -> MergePreview:
     """Build a preview that says why a merge cannot be planned. It lists the branches, as another target may work."""
     command = ("for-each-ref", "--sort=-committerdate", "--count=200", "--format=%(refname:lstrip=2)", "refs/heads")
-    branches = git.output_or_empty(agent.folder, *command).split() if agent.folder else []
+    branches = git.read_output_or_empty(agent.folder, *command).split() if agent.folder else []
     return MergePreview(*agent, error=error, branches=tuple(branches) if branches[1:] else ())
 
 
@@ -192,13 +192,13 @@ def _describe_merge(plan: MergePlan, options: plans.MergeOptions) -> MergeDescri
     return MergeDescription(
         options.method,
         options.clean,
-        plan.will_commit(options),
-        wording.format_title(plan, options),
+        plan.will_commit_uncommitted_files(options),
+        wording.format_merge_title(plan, options),
         tuple(wording.describe_plan(plan, options)),
-        has_commits=wording.has_work(plan, options),
+        has_commits=wording.has_work_to_merge(plan, options),
         removes_worktree=wording.will_remove_worktree(plan, options),
-        blocker=wording.merge_blocked_reason(plan, options),
-        fix_prompt=wording.prompt_to_unblock_merge(plan, options),
+        blocker=wording.describe_merge_blocker(plan, options),
+        fix_prompt=wording.build_unblock_merge_prompt(plan, options),
         has_conflicts=not plan.result.tree or any(plan.defects),
     )
 

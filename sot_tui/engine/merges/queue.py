@@ -53,7 +53,7 @@ class MergeQueue:
 
     async def add(self, batch: str, requests: Sequence[MergeRequest], asked_by: str, caller_pid: int) -> None:
         """Store merges at the end of the queue, all or none. Raises SotError."""
-        await self._load_once()
+        await self._load_jobs_once()
         environ, now = await self.resolve_environment(caller_pid), self._core.home.clock.now()
         async with self._saving:
             if any(job.progress.batch == batch for job in self._jobs.values()):
@@ -72,11 +72,11 @@ class MergeQueue:
             settled = [key for key, job in jobs.items() if not job.progress.is_unresolved]
             for key in settled[:-MAX_FINISHED_MERGES]:
                 del jobs[key]
-            await self._write_file(jobs.values())
+            await self._write_jobs_file(jobs.values())
             # Running merges have made progress during the write, so their entries are taken afresh.
             self._jobs = {key: self._jobs.get(key, job) for key, job in jobs.items()}
         self._environments[batch] = environ
-        self._publish()
+        self._publish_progress()
         self._has_work.set()
 
     async def cancel(self, ids: Iterable[str]) -> list[MergeProgress]:
@@ -84,13 +84,13 @@ class MergeQueue:
 
         A running merge stops within moments.
         """
-        await self._load_once()
+        await self._load_jobs_once()
         jobs = [self._jobs[key] for key in ids if key in self._jobs and self._jobs[key].progress.is_pending]
         for job in jobs:
             self._update_job(job.id, cancel_requested=True)
             if job.progress.state is MergeState.WAITING and not job.has_started:
                 self._set_state(job.id, MergeState.CANCELLED, CANCELLED)
-        await self._save()
+        await self._save_jobs()
         return [job.progress for job in jobs]
 
     async def dismiss(self, job_id: str, *, handed_back: bool) -> None:
@@ -100,20 +100,20 @@ class MergeQueue:
             raise RefusedError(f"{progress.branch} is still in the merge queue")
         if not handed_back:
             del self._jobs[job_id]
-            self._publish()
+            self._publish_progress()
         elif progress.state is MergeState.FAILED:
             self._set_state(job_id, MergeState.HANDED_BACK, progress.text)
-        await self._save()
+        await self._save_jobs()
 
     async def record_undo(self, commit: str, message: str) -> None:
         """Mark the merge that created `commit` as undone, and later failed merges into its target as worth retrying."""
         for job in list(self._jobs.values()):
             if job.progress.commit == commit and job.progress.state is MergeState.MERGED:
                 self._set_state(job.id, MergeState.UNDONE, message)
-                self._withdraw_failures_after(job.progress)
-                await self._save()
+                self._mark_failures_outdated_by_undo(job.progress)
+                await self._save_jobs()
 
-    def _withdraw_failures_after(self, undone: MergeProgress) -> None:
+    def _mark_failures_outdated_by_undo(self, undone: MergeProgress) -> None:
         """Mark the merges into the same target that failed after the undone merge as "Try again".
 
         Their prompts that ask the agent for a fix are dropped, since the undo may have removed the cause.
@@ -142,22 +142,24 @@ class MergeQueue:
             partial(environment_origin.resolve_environment, core.home, core.environ, caller_pid)
         )
 
-    async def list_occupants(self, _: object = None) -> list[FolderOccupant]:
+    async def list_folder_occupants(self, _: object = None) -> list[FolderOccupant]:
         """Return the agents and the folders they work in. Raises RefusedError if the registry is unreadable."""
         fleet = self._core.fleet
         if fleet.registry.reading is not RegistryReadStatus.PRESENT:
             raise RefusedError("The address book could not be read, so it is not known who is working")
-        return occupants.list_occupants(fleet, self._core.home.clock.now(), labels.display_names(fleet))
+        return occupants.list_agent_folders_and_activity(
+            fleet, self._core.home.clock.now(), labels.display_names(fleet)
+        )
 
     # -- the service ---------------------------------------------------------------------------------------------------
 
     async def load(self) -> None:
         """Load and publish the stored queue, resetting running merges to waiting. Raises RefusedError."""
-        await self._load_once()
+        await self._load_jobs_once()
         for job in list(self._jobs.values()):
             if job.progress.state is MergeState.RUNNING:
                 self._set_state(job.id, MergeState.WAITING, "")
-        self._publish()
+        self._publish_progress()
 
     async def run(self, mark_healthy: Callable[[], None]) -> None:
         """Run the queued merges until cancelled, with one task for each repository that has any."""
@@ -209,11 +211,11 @@ class MergeQueue:
 
         async def store_leftovers_tree(tree: str) -> None:
             self._update_job(job_id, leftovers_tree=tree)
-            await self._save()
+            await self._save_jobs()
 
         job = self._jobs[job_id]
         self._update_job(job_id, has_started=True)
-        await self._save()
+        await self._save_jobs()
         return await run_worker(
             self._in_thread,
             self._environments.get(job.progress.batch) or await self.resolve_environment(0),
@@ -222,7 +224,7 @@ class MergeQueue:
                 "progress": show_progress,
                 "leftovers": store_leftovers_tree,
                 "end": end_agent,
-                "occupants": self.list_occupants,
+                "occupants": self.list_folder_occupants,
             },
         )
 
@@ -236,7 +238,7 @@ class MergeQueue:
         self._core.apply_event(LogEvent(EventTopic.MERGE, line, ok))
         self._update_job(job.id, progress=progress, fix_prompt=fix_prompt)
         self._set_state(job.id, state, CANCELLED if state is MergeState.CANCELLED else message)
-        await self._save()
+        await self._save_jobs()
         if ok:
             await self._mark_turn_seen(job)
 
@@ -251,7 +253,7 @@ class MergeQueue:
 
     # -- state ---------------------------------------------------------------------------------------------------------
 
-    async def _load_once(self) -> None:
+    async def _load_jobs_once(self) -> None:
         async with self._saving:
             if not self._is_loaded:
                 self._jobs = {job.id: job for job in await self._in_thread(self._file.load)}
@@ -263,15 +265,15 @@ class MergeQueue:
     def _set_state(self, job_id: str, state: MergeState, text: str) -> None:
         progress = self._jobs[job_id].progress
         self._update_job(job_id, progress=progress._replace(state=state, text=text, since=self._core.home.clock.now()))
-        self._publish()
+        self._publish_progress()
 
-    def _publish(self) -> None:
-        self._core.update(merges={key: job.progress for key, job in self._jobs.items()})
+    def _publish_progress(self) -> None:
+        self._core.update_fleet(merges={key: job.progress for key, job in self._jobs.items()})
 
-    async def _save(self) -> None:
+    async def _save_jobs(self) -> None:
         async with self._saving:
-            await self._write_file(self._jobs.values())
+            await self._write_jobs_file(self._jobs.values())
 
-    async def _write_file(self, jobs: Iterable[MergeJob]) -> None:
+    async def _write_jobs_file(self, jobs: Iterable[MergeJob]) -> None:
         # One thread, which a stopping engine waits for: a late write must not overwrite the next engine's.
         await self._core.run_in_thread("desk", partial(self._file.save, tuple(jobs)))

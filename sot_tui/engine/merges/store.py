@@ -49,17 +49,17 @@ class MergeJobFile:
         self._file = JsonFile(disk, f"{paths.tui_state_folder(environ)}/merges.json", _MAX_FILE_BYTES)
 
     def load(self) -> tuple[MergeJob, ...]:
-        with _as_refusal():
+        with _convert_disk_errors_to_refusals():
             return self._file.load(_parse_jobs, ())
 
     def save(self, jobs: Iterable[MergeJob]) -> None:
         # Each entry is ASCII JSON text, because a path or branch name that is not UTF-8 has no form in strict JSON.
-        with _as_refusal():
+        with _convert_disk_errors_to_refusals():
             self._file.save({"merges": [json.dumps(json_values.encode_value(job)) for job in jobs]})
 
 
 @contextmanager
-def _as_refusal() -> Iterator[None]:
+def _convert_disk_errors_to_refusals() -> Iterator[None]:
     """Convert disk errors to RefusedError, so that the current command returns a failed result."""
     try:
         yield

@@ -60,10 +60,10 @@ class EngineLink:
             raise RefusedError(reply["error"])
         return reply["value"]
 
-    def list_occupants(self) -> tuple[FolderOccupant, ...]:
+    def list_folder_occupants(self) -> tuple[FolderOccupant, ...]:
         return tuple(decode_value(FolderOccupant, item, lenient=True) for item in self.call("occupants"))
 
-    def hang_up(self, *_: object) -> None:
+    def disconnect(self, *_: object) -> None:
         """Disconnect from the engine, so that the worker reacts as it does when the engine exits."""
         with suppress(OSError):
             self._connection.shutdown(socket.SHUT_RDWR)
@@ -92,7 +92,7 @@ class ProgressReporter:
         return self._is_cancelled
 
     def report(self) -> None:
-        lines = project.output_lines(self._output)[-OUTPUT_LINES:] if self._is_output_new else None
+        lines = project.split_output_into_lines(self._output)[-OUTPUT_LINES:] if self._is_output_new else None
         self._is_output_new, self._reported_at = False, time.monotonic()
         try:
             self._engine.call("progress", {"step": self._step, "output": lines})
@@ -100,20 +100,20 @@ class ProgressReporter:
             self._is_cancelled = True
 
 
-def _run_task(engine: EngineLink, task: dict[str, Any]) -> object:
+def _run_merge_task(engine: EngineLink, task: dict[str, Any]) -> object:
     home = CommHome(task["home"])
     # The engine logs the result, with who asked for it.
     context = MergeContext(
-        home, engine.list_occupants, partial(engine.call, "end"), lambda _: None, log=lambda *_: None
+        home, engine.list_folder_occupants, partial(engine.call, "end"), lambda _: None, log=lambda *_: None
     )
     match task["task"]:
         case "plan":
             agents = [previews.AgentFolder(*agent) for agent in task["agents"]]
-            return previews.preview_merges(home, agents, engine.list_occupants(), task["into"])
+            return previews.preview_merges(home, agents, engine.list_folder_occupants(), task["into"])
         case "plan undo":
-            return previews.preview_undo(home, task["folder"], engine.list_occupants())
+            return previews.preview_undo(home, task["folder"], engine.list_folder_occupants())
         case "undo":
-            return execution.undo_shown_merge(context, decode_value(UndoMerge, task["command"], lenient=True))
+            return execution.undo_confirmed_merge(context, decode_value(UndoMerge, task["command"], lenient=True))
     job, reporter = decode_value(MergeJob, task["job"], lenient=True), ProgressReporter(engine)
     context = context._replace(
         on_output=reporter.add_output,
@@ -131,7 +131,7 @@ def serve_one_task(run_task: Callable[[EngineLink, dict[str, Any]], object]) -> 
     engine = EngineLink(socket.socket(fileno=os.dup(0)))
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)  # git and the check must not inherit the socket
     # A service manager stops the check together with us, and that must not be reported as the branch's failure.
-    signal.signal(signal.SIGTERM, engine.hang_up)
+    signal.signal(signal.SIGTERM, engine.disconnect)
     try:
         engine.send({"value": run_task(engine, engine.receive())})
     except Exception as error:  # noqa: BLE001  (any error is shown to the user)
@@ -139,4 +139,4 @@ def serve_one_task(run_task: Callable[[EngineLink, dict[str, Any]], object]) -> 
 
 
 if __name__ == "__main__":
-    serve_one_task(_run_task)
+    serve_one_task(_run_merge_task)

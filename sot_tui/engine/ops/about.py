@@ -32,7 +32,7 @@ async def handle_ping(_context: OpContext, _request: OpRequest) -> OpReply:
     return OpReply({"ok": True})
 
 
-async def query_version(context: OpContext, _request: OpRequest) -> OpReply:
+async def describe_daemon(context: OpContext, _request: OpRequest) -> OpReply:
     """Return the daemon's version and uptime, its connected clients, and its links to other machines."""
     now = context.home.clock.monotonic()
     about = {
@@ -48,7 +48,8 @@ async def query_version(context: OpContext, _request: OpRequest) -> OpReply:
         "row_arguments": True,
     }
     disconnected = [
-        {"identity": identity, "since_s": int(seconds)} for identity, seconds in context.roster.list_disconnected()
+        {"identity": identity, "since_s": int(seconds)}
+        for identity, seconds in context.roster.list_disconnected_clients()
     ]
     return OpReply(
         {
@@ -78,7 +79,7 @@ def _describe_client(peer: ConnectedClient) -> dict[str, object]:
 def hash_hosts_file(home: CommHome, environ: Mapping[str, str]) -> str:
     """Return the SHA-256 of hosts.toml, or "" if it is missing or unreadable."""
     try:
-        return hashlib.sha256(home.disk.read_up_to(paths.topology_file(environ), TOPOLOGY_BYTES)).hexdigest()
+        return hashlib.sha256(home.disk.read_up_to(paths.hosts_file_path(environ), TOPOLOGY_BYTES)).hexdigest()
     except OSError:
         return ""
 
@@ -102,20 +103,20 @@ async def send_frontend_command(context: OpContext, request: OpRequest) -> OpRep
     frontends = [peer for peer in context.roster.list_clients() if peer.hello.role is ClientRole.FE]
     targeted = [peer for peer in frontends if target in {"", peer.hello.name, peer.hello.instance}]
     target_field = {"target": target} if target else {}
-    context.roster.publish(
+    context.roster.broadcast_event(
         "fe.command", {"v": 1, "cmd": request.get_string("cmd"), "args": payload.get("args"), **target_field}
     )
     resolved = {"resolved_target": targeted[0].hello.name} if target and targeted else {}
     return OpReply({"ok": True, **resolved, "delivered_to": len(targeted)})
 
 
-async def record_presence(_context: OpContext, request: OpRequest) -> OpReply:
+async def record_user_presence(_context: OpContext, request: OpRequest) -> OpReply:
     """Record that the user is active in the calling client, a user interface (frontend)."""
     request.peer.active = True
     return OpReply({"ok": True})
 
 
-async def record_sessions(_context: OpContext, request: OpRequest) -> OpReply:
+async def record_displayed_sessions(_context: OpContext, request: OpRequest) -> OpReply:
     """Record which agent sessions the calling user interface (frontend) displays."""
     request.peer.sessions = _parse_sessions(request.as_dict().get("sessions"))
     return OpReply({"ok": True})

@@ -14,7 +14,7 @@ RECEIPTS_LIMIT = 2000
 """How many commands are remembered."""
 
 
-class CommandFate(StrEnum):
+class CommandRunStatus(StrEnum):
     """What became of a command whose reply was lost."""
 
     RAN = "ran"
@@ -25,7 +25,7 @@ class CommandFate(StrEnum):
 class CommandReceipt(NamedTuple):
     """Whether a command ran and, if it did, its result as JSON text."""
 
-    fate: CommandFate
+    fate: CommandRunStatus
     result: str = ""
 
 
@@ -36,7 +36,7 @@ class CommandReceipts:
         self._receipts: dict[str, tuple[float, asyncio.Future[CommandReceipt]]] = {}
         self._forgotten_until = float("-inf")
 
-    def claim(self, command_id: str, now: float) -> asyncio.Future[CommandReceipt] | None:
+    def reserve_command_id(self, command_id: str, now: float) -> asyncio.Future[CommandReceipt] | None:
         """Reserve a command id and return a future for its outcome, or None if that id already ran or was cancelled."""
         if command_id in self._receipts:
             return None
@@ -52,6 +52,6 @@ class CommandReceipts:
         An id that has not arrived yet is cancelled, so that the command cannot run later.
         """
         is_certain = sent_at > self._forgotten_until
-        if cancelled := self.claim(command_id, now):
-            cancelled.set_result(CommandReceipt(CommandFate.NOT_RUN if is_certain else CommandFate.UNKNOWN))
+        if cancelled := self.reserve_command_id(command_id, now):
+            cancelled.set_result(CommandReceipt(CommandRunStatus.NOT_RUN if is_certain else CommandRunStatus.UNKNOWN))
         return await asyncio.shield(self._receipts[command_id][1])

@@ -10,7 +10,7 @@ import re
 from typing import TYPE_CHECKING
 
 from sot_tui.base.clock import format_timestamp
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.engine.mail.filer import DeliveryRequest, InboxDeliveryFailure
 from sot_tui.engine.ops.request import (
     OpContext,
@@ -46,7 +46,7 @@ async def refuse_impersonation(context: OpContext, request: OpRequest, name: str
     resembles_operator = handle.startswith(operators.PREFIX) or handle == context.client.fleet.operator.lower()
     if not (handle and resembles_operator) or pid in {0, context.home.procs.pid()}:
         return None
-    reason = await context.in_thread(lambda: operators.operator_refusal_reason(context.home, handle, pid))
+    reason = await context.in_thread(lambda: operators.explain_operator_handle_refusal(context.home, handle, pid))
     if reason:
         context.client.log_refusal(f"acting as @{handle}", get_peer_origin(request.peer), reason)
     return build_error_reply("not_a_person", reason) if reason else None
@@ -81,15 +81,15 @@ async def broadcast_notice(context: OpContext, request: OpRequest) -> OpReply:
     if denied := await refuse_impersonation(context, request, sender):
         return denied
     id_field = {} if notice_id is None else {"id": notice_id}
-    context.roster.publish(
+    context.roster.broadcast_event(
         "agent.message",
         {"from": sender, "to": "", "text": text, "ts": format_timestamp(context.home.clock.now()), **id_field},
     )
-    context.show_notice(f"@{sanitize(sender, NOTICE_CHARS)}: {sanitize(text, NOTICE_CHARS)}")
-    return OpReply({"ok": True, "receivers": _list_receivers(context, request), **id_field})
+    context.show_notice(f"@{sanitize_line(sender, NOTICE_CHARS)}: {sanitize_line(text, NOTICE_CHARS)}")
+    return OpReply({"ok": True, "receivers": _list_notice_recipients(context, request), **id_field})
 
 
-def _list_receivers(context: OpContext, request: OpRequest) -> Sequence[str]:
+def _list_notice_recipients(context: OpContext, request: OpRequest) -> Sequence[str]:
     """Return the names of the other connections and of this daemon's own window, without duplicates."""
     named = (peer.hello.name for peer in context.roster.list_clients() if peer is not request.peer and peer.hello.name)
     return list(dict.fromkeys([*([context.own_window] if context.own_window else []), *named]))

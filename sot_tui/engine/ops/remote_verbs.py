@@ -37,7 +37,9 @@ async def describe_agent(context: OpContext, request: OpRequest) -> OpReply:
             is_unknown = isinstance(error, agent_names.UnknownAgentError)
             return build_error_reply("unknown_agent" if is_unknown else "ambiguous_agent", error.message)
     turn_is_due = bool(fleet.get_mail(agent.handle).unread) and turn_progress.is_woken_by_mail(fleet, agent)
-    progress = turn_progress.check_turn(fleet, agent, context.client.now(), turn_is_due=turn_is_due, awaits_reply=False)
+    progress = turn_progress.get_turn_progress(
+        fleet, agent, context.client.now(), turn_is_due=turn_is_due, awaits_reply=False
+    )
     handle = None if agent.label else agent.handle
     return OpReply({"key": labels.stable_agent_key(fleet, agent), "handle": handle, **progress._asdict()})
 
@@ -49,15 +51,15 @@ async def describe_project(context: OpContext, request: OpRequest) -> OpReply:
 
 def _read_project(context: OpContext, typed: str) -> OpReply:
     folder = expand_home(typed, context.environ)
-    if refusal := start_checks.check_folder(folder):
+    if refusal := start_checks.check_folder_path_valid(folder):
         return build_error_reply(refusal.code, f"{context.host}: {refusal.sentence}")
     project = identity.find_project(context.home, {}, folder)
     return OpReply(
         {
             "root": project.root,
             "repo": project.repo,
-            "subfolder": spawning.subfolder_or_empty(project, folder),
+            "subfolder": spawning.resolve_folder_unless_project_root(project, folder),
             "comm_home": context.home.path,
-            "arguments": dict(start_defaults.read(context.home, context.environ, project.root).arguments),
+            "arguments": dict(start_defaults.read_defaults(context.home, context.environ, project.root).arguments),
         }
     )

@@ -12,7 +12,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.engine.ops import fleet_deltas, window_ops
-from sot_tui.engine.ops.command_receipts import CommandFate
+from sot_tui.engine.ops.command_receipts import CommandRunStatus
 from sot_tui.engine.ops.request import InvalidRequestPayload, OpReply
 from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.fleet.values import Fleet
@@ -29,27 +29,27 @@ _DELAY_SECS = 60.0
 """The longest that a request can have been on its way, by which the age that it states may be too low."""
 
 
-async def follow_fleet(context: OpContext, request: OpRequest) -> OpReply:
+async def start_pushing_fleet_changes(context: OpContext, request: OpRequest) -> OpReply:
     """Start pushing the agents' state to the caller: all of it first, then each change."""
     request.peer.start_task("follow", partial(_push_fleet_changes, context, request.peer))
     return OpReply({"ok": True})
 
 
-async def get_command_fate(context: OpContext, request: OpRequest) -> OpReply:
+async def get_command_run_status(context: OpContext, request: OpRequest) -> OpReply:
     """Report whether a command whose reply was lost has run. If it has not, cancel it so that it cannot run later."""
-    if refusal := await window_ops.refuse_unless_own_process(context, request.peer, request.op):
+    if refusal := await window_ops.refuse_if_run_by_agent(context, request.peer, request.op):
         return refusal
     age, now = request.as_dict().get("age"), context.client.now()
     if not isinstance(age, int | float):
         raise InvalidRequestPayload("`age` is not a number")
     receipt = await context.receipts.look_up_or_cancel(window_ops.get_command_id(request), now - age - _DELAY_SECS, now)
-    result = window_ops.split_long_reply(request.peer, receipt.result) if receipt.fate is CommandFate.RAN else {}
+    result = window_ops.split_long_reply(request.peer, receipt.result) if receipt.fate is CommandRunStatus.RAN else {}
     return OpReply({"fate": receipt.fate.value, **result})
 
 
 async def _push_fleet_changes(context: OpContext, peer: ConnectedClient) -> None:
     changed, sent = asyncio.Event(), Fleet()
-    unsubscribe = context.client.listen(changed.set)
+    unsubscribe = context.client.subscribe_to_changes(changed.set)
     try:
         while True:
             changed.clear()
@@ -58,7 +58,7 @@ async def _push_fleet_changes(context: OpContext, peer: ConnectedClient) -> None
             for start in range(0, len(text), window_ops.PART_CHARS):
                 end = start + window_ops.PART_CHARS
                 last = {"now": round(context.client.now(), 3)} if end >= len(text) else {}
-                await peer.send(wire.encode(0, "evt", "tui.delta", {"json": text[start:end], **last}))
+                await peer.send(wire.encode_frame(0, "evt", "tui.delta", {"json": text[start:end], **last}))
             sent = newest
             await asyncio.sleep(PUSH_PAUSE_SECS)
             await wait_for_event(changed, HEARTBEAT_SECS)

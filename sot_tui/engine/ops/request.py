@@ -74,7 +74,7 @@ class RowOperations(Protocol):
     def row_handle(self, row: Row) -> str:
         """Return the address (handle) of an agent terminal (docs/reference/socket.md)."""
 
-    def find_handle_holder(self, handle: str) -> str:
+    def find_row_id_by_handle(self, handle: str) -> str:
         """Return the id of the agent terminal that has this address (handle), or "" if none does."""
 
     async def create(self, wanted: NewTerminalSpec) -> Row | TerminalRequestRefused:
@@ -92,13 +92,13 @@ class RowOperations(Protocol):
     async def resume(self, key: str) -> Row | TerminalRequestRefused:
         """Restart the agent in a terminal (row)."""
 
-    async def type(self, key: str, data: bytes, *, enter: bool) -> TypedInputResult | TerminalRequestRefused:
+    async def type_input(self, key: str, data: bytes, *, enter: bool) -> TypedInputResult | TerminalRequestRefused:
         """Type bytes into an agent's terminal and, with `enter`, press Enter once the screen stops changing."""
 
-    async def screen(self, key: str) -> TerminalSnapshot | TerminalRequestRefused:
+    async def read_screen(self, key: str) -> TerminalSnapshot | TerminalRequestRefused:
         """Return a snapshot of an agent's terminal screen."""
 
-    def listen(self, changed: Callable[[str, Row], None]) -> Callable[[], None]:
+    def subscribe_to_changes(self, changed: Callable[[str, Row], None]) -> Callable[[], None]:
         """Call `changed` with the action and the agent terminal after each change. Return an unsubscribe function."""
 
 
@@ -157,7 +157,7 @@ class ConnectedClientRegistry(Protocol):
     def list_clients(self) -> Sequence[ConnectedClient]:
         """Return every admitted connection, oldest first."""
 
-    def list_disconnected(self) -> Sequence[tuple[str, float]]:
+    def list_disconnected_clients(self) -> Sequence[tuple[str, float]]:
         """Return the names of recently disconnected clients, each with the seconds since it left."""
 
     def notify_fleet_changed(self) -> None:
@@ -166,7 +166,7 @@ class ConnectedClientRegistry(Protocol):
     def report_window_count(self) -> None:
         """Report the current number of connected windows to the engine."""
 
-    def publish(self, op: str, payload: Mapping[str, object]) -> None:
+    def broadcast_event(self, op: str, payload: Mapping[str, object]) -> None:
         """Send an event to every connection."""
 
     async def get_link_status(self) -> LinkStatus:

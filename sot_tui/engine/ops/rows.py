@@ -52,21 +52,24 @@ async def assign_terminal_address(context: OpContext, request: OpRequest) -> OpR
     if row:
         if denied := await refuse_impersonation(context, request, handle):
             return denied
-        previous_holder = context.rows.find(context.rows.find_handle_holder(handle))
+        previous_holder = context.rows.find(context.rows.find_row_id_by_handle(handle))
         error = await context.rows.declare_handle(row, handle)
         if error is None and previous_holder and previous_holder.id != row:
             _log_session_action(
                 context, await _describe_calling_session(context, request), f"took @{handle} from", previous_holder
             )
         new_holder = context.rows.find(row) if error is None else None
-        if new_holder and await context.in_thread(lambda: processes.find_row_id(request.peer.pid)) != new_holder.id:
+        if (
+            new_holder
+            and await context.in_thread(lambda: processes.find_row_id_of_process(request.peer.pid)) != new_holder.id
+        ):
             _log_session_action(
                 context, await _describe_calling_session(context, request), f"gave @{handle} to", new_holder
             )
         return build_row_error_reply(error) if error is not None else OpReply({"ok": True})
     if not names.is_file_safe_handle(handle):
         return build_error_reply("bad_handle", f'invalid handle: "{handle}"')
-    holder = context.rows.find_handle_holder(handle)
+    holder = context.rows.find_row_id_by_handle(handle)
     if not holder:
         return OpReply({"ok": True})
     return build_error_reply("held_by_row", f"@{handle} is held by a row", held_by_row=holder, row=holder)
@@ -74,7 +77,7 @@ async def assign_terminal_address(context: OpContext, request: OpRequest) -> OpR
 
 async def list_rows(context: OpContext, _request: OpRequest) -> OpReply:
     """Return every agent terminal (row) with its registry state, but no plain shells (docs/reference/socket.md)."""
-    read_result = await context.in_thread(lambda: registry.read(context.home))
+    read_result = await context.in_thread(lambda: registry.read_registry(context.home))
     parsed = None if isinstance(read_result, registry.RegistryReadFailed) else read_result
     return OpReply(
         {"workspaces": [_describe_terminal(context, row, parsed) for row in context.rows.list_rows() if not row.beside]}
@@ -143,7 +146,7 @@ async def destroy_row(context: OpContext, request: OpRequest) -> OpReply:
     return OpReply({**removed, "tmux_killed": False, "toml_removed": True}, context.roster.revision)
 
 
-async def activate_row(context: OpContext, request: OpRequest) -> OpReply:
+async def record_row_viewed(context: OpContext, request: OpRequest) -> OpReply:
     """Record that the user is viewing an agent's terminal.
 
     Its finished turn is marked as seen (`done` is cleared) only if the request sets `read`. See
@@ -190,14 +193,14 @@ class TypeIntoTerminalOp:
     async def _type_input(
         context: OpContext, request: OpRequest, row: Row, data: bytes, *, by_session: bool
     ) -> OpReply:
-        if await _is_stopped(context, row.id):
+        if await _is_terminal_stopped(context, row.id):
             resumed = await context.rows.resume(row.id)
             if isinstance(resumed, TerminalRequestRefused):
                 return build_error_reply("capsule_not_ready", resumed.sentence, phase=row.phase.value)
             await _wait_until_ready(context, row.id)
         fleet_row = context.client.fleet.rows.get(row.id)
         if fleet_row and by_session:  # the fleet learns of a dialog a moment after it is drawn
-            snapshot = await context.rows.screen(row.id)
+            snapshot = await context.rows.read_screen(row.id)
             if not isinstance(snapshot, TerminalRequestRefused) and dialog.detect_dialog(snapshot.screen):
                 fleet_row = fleet_row._replace(screen=fleet_row.screen._replace(state=BLOCKED))
         # In an agent's terminal a key answers a dialog or becomes a prompt.
@@ -211,7 +214,7 @@ class TypeIntoTerminalOp:
                 f"typing into '{row.slug}'", get_peer_origin(request.peer), str(denied.payload["error"])
             )
             return denied
-        result = await context.rows.type(row.id, data, enter=request.get_bool("enter"))
+        result = await context.rows.type_input(row.id, data, enter=request.get_bool("enter"))
         if isinstance(result, TerminalRequestRefused):
             return build_row_error_reply(result)
         return OpReply({"ok": True, "runtime": "capsule", "bytes": result.count, "enter": result.enter})
@@ -219,7 +222,7 @@ class TypeIntoTerminalOp:
 
 async def read_row_screen(context: OpContext, request: OpRequest) -> OpReply:
     """Return the text and cursor position of an agent terminal (docs/reference/socket.md)."""
-    snapshot = await context.rows.screen(request.get_string("workspace_id"))
+    snapshot = await context.rows.read_screen(request.get_string("workspace_id"))
     if isinstance(snapshot, TerminalRequestRefused):
         return build_row_error_reply(snapshot)
     terminal = snapshot.screen
@@ -239,7 +242,10 @@ async def _describe_calling_session(context: OpContext, request: OpRequest) -> s
     """Describe the calling agent for the log, by its pid rather than the name it claims. Return "" for the user."""
     pid = request.peer.pid
     row_id, reason = await context.in_thread(
-        lambda: (processes.find_row_id(pid), user_check.user_refusal_reason(context.home, context.environ, pid))
+        lambda: (
+            processes.find_row_id_of_process(pid),
+            user_check.explain_why_caller_is_not_user(context.home, context.environ, pid),
+        )
     )
     if row_id and (row := context.rows.find(row_id)):
         return f"process {pid} of agent '{row.slug}'"
@@ -251,7 +257,7 @@ def _log_session_action(context: OpContext, author: str, action: str, row: Row) 
         context.log(f"{author} {action} agent '{row.slug}'", True)
 
 
-async def _is_stopped(context: OpContext, row_id: str) -> bool:
+async def _is_terminal_stopped(context: OpContext, row_id: str) -> bool:
     """Return whether an agent terminal is stopped. Waits up to `READY_SECS` for the checks at daemon startup."""
     deadline = context.home.clock.monotonic() + READY_SECS
     while True:
@@ -282,7 +288,7 @@ def _build_unknown_terminal_reply(key: str) -> OpReply:
 def _describe_terminal(context: OpContext, row: Row, parsed_registry: Registry | None) -> dict[str, object]:
     handle = context.rows.row_handle(row)
     entry = (parsed_registry.entry(handle) if parsed_registry is not None and handle else None) or {}
-    if not registry.belongs_to_host(entry, context.host):
+    if not registry.entry_belongs_to_host(entry, context.host):
         entry = {}
     return {
         "workspace_id": row.id,

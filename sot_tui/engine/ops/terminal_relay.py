@@ -94,7 +94,7 @@ class TerminalRelay:
             await self._send_event({"data": decoder.decode(line[start : start + _CHUNK_BYTES])})
 
     async def _send_event(self, fields: dict[str, object]) -> None:
-        await self._peer.send(wire.encode(0, "evt", "tui.terminal", {"channel": self._channel, **fields}))
+        await self._peer.send(wire.encode_frame(0, "evt", "tui.terminal", {"channel": self._channel, **fields}))
 
     async def _request_changed_screens(self) -> None:
         clock = asyncio.get_running_loop().time
@@ -160,7 +160,7 @@ async def _connect_to_terminal(
     except (OSError, ValueError):
         return None
     try:
-        peers.require_same_user(writer.get_extra_info("socket"))
+        peers.require_peer_is_same_user(writer.get_extra_info("socket"))
     except OSError:
         writer.close()
         return None

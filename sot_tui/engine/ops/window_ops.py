@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, cast
 
 from sot_tui.agents.doors.request_form import list_or_empty
 from sot_tui.base import processes
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.engine.client import (
     COMMANDS,
     Command,
@@ -29,7 +29,7 @@ from sot_tui.engine.client import (
     UsesCallerEnvironment,
 )
 from sot_tui.engine.ops import fleet_deltas, json_values
-from sot_tui.engine.ops.command_receipts import CommandFate, CommandReceipt
+from sot_tui.engine.ops.command_receipts import CommandReceipt, CommandRunStatus
 from sot_tui.engine.ops.request import InvalidRequestPayload, OpContext, OpReply, OpRequest, build_error_reply
 from sot_tui.fleet import as_json, state as rules
 from sot_tui.fleet.needs import list_items_needing_user as listed_needs
@@ -63,7 +63,7 @@ async def get_rows(context: OpContext, _request: OpRequest) -> OpReply:
     return OpReply({"rows": list(context.client.fleet.rows.values())})
 
 
-async def get_needs(context: OpContext, request: OpRequest) -> OpReply:
+async def get_pending_requests(context: OpContext, request: OpRequest) -> OpReply:
     """Return the agents' requests that await the user, as many as fit in one reply.
 
     Those whose ids the caller lists in `have` are left out.
@@ -88,7 +88,7 @@ async def get_user_reachability(context: OpContext, _request: OpRequest) -> OpRe
     is_open = bool(context.own_window) or any(peer.window for peer in context.roster.list_clients())
     is_live = fleet.operator in fleet.agents and rules.is_live(fleet, fleet.agents[fleet.operator], home.clock.now())
     works = phone and not any(fault.duty == "answers" for fault in fleet.faults)
-    pushes = unhooked_needs.sessions_with_phone_buttons(fleet) if works else []
+    pushes = unhooked_needs.list_sessions_answerable_by_phone(fleet) if works else []
     return OpReply({"window": is_open, "phone": bool(phone), "live": is_live, "pushes": pushes})
 
 
@@ -97,14 +97,16 @@ def get_peer_origin(peer: ConnectedClient) -> CommandOrigin:
     return CommandOrigin(
         CommandChannel.WINDOW if peer.window else CommandChannel.SOCKET,
         peer.pid,
-        processes.controlling_terminal(peer.pid),
-        sanitize(peer.hello.host, _ID_CHARS) if peer.hello.remote else "",
+        processes.read_controlling_terminal(peer.pid),
+        sanitize_line(peer.hello.host, _ID_CHARS) if peer.hello.remote else "",
     )
 
 
 async def refuse_unless_user(context: OpContext, peer: ConnectedClient) -> OpReply | None:
     """Return a refusal if the peer is not allowed to answer agents on the user's behalf."""
-    reason = await context.in_thread(partial(user_check.user_refusal_reason, context.home, context.environ, peer.pid))
+    reason = await context.in_thread(
+        partial(user_check.explain_why_caller_is_not_user, context.home, context.environ, peer.pid)
+    )
     return (
         build_error_reply("not_a_person", f"only a person may do this, and not this process: {reason}")
         if reason
@@ -124,7 +126,7 @@ def _subscribe_to_fleet(context: OpContext, peer: ConnectedClient, newest: Fleet
 
 async def register_window(context: OpContext, request: OpRequest) -> OpReply:
     """Register the connection as a window. The user counts as present while it is open."""
-    reason = await _why_not_user(context, request.peer)
+    reason = await _find_non_user_reason(context, request.peer)
     if reason:
         context.client.log_refusal("opening a window", get_peer_origin(request.peer), reason)
         return build_error_reply("not_a_person", reason)
@@ -163,7 +165,7 @@ async def run_command(context: OpContext, request: OpRequest) -> OpReply:
         return build_error_reply("bad_command", f"{name}: {error}")
     origin = get_peer_origin(request.peer)
     denied = await refuse_unless_user(context, request.peer) if command.is_user_only() else None
-    denied = denied or await refuse_unless_own_process(context, request.peer, name)
+    denied = denied or await refuse_if_run_by_agent(context, request.peer, name)
     if denied:
         context.client.log_refusal(name, origin, str(denied.payload["error"]))
         return denied
@@ -171,7 +173,7 @@ async def run_command(context: OpContext, request: OpRequest) -> OpReply:
         command = cast("Any", replace(command, asker=request.peer.pid))
     if "once" in request.as_dict():
         return await _run_at_most_once(context, request, command, origin)
-    outcome = await _run_for_peer(context, request.peer, command, origin)
+    outcome = await _run_command_for_peer(context, request.peer, command, origin)
     if not text:
         return OpReply({"ok": True, "outcome": json_values.encode_value(outcome)})
     return OpReply({"ok": True, **split_long_reply(request.peer, await _encode_result(context, outcome))})
@@ -185,28 +187,28 @@ def get_command_id(request: OpRequest) -> str:
     return command_id
 
 
-async def refuse_unless_own_process(context: OpContext, peer: ConnectedClient, action: str) -> OpReply | None:
+async def refuse_if_run_by_agent(context: OpContext, peer: ConnectedClient, action: str) -> OpReply | None:
     """Return a refusal if the peer runs under an agent or in an agent's terminal."""
-    reason = await _why_not_user(context, peer)
+    reason = await _find_non_user_reason(context, peer)
     return build_error_reply("not_a_person", f"{action} is not done for {reason}") if reason else None
 
 
 async def _run_at_most_once(
     context: OpContext, request: OpRequest, command: Command[Any], origin: CommandOrigin
 ) -> OpReply:
-    pending = context.receipts.claim(get_command_id(request), context.client.now())
+    pending = context.receipts.reserve_command_id(get_command_id(request), context.client.now())
     if pending is None:
         return build_error_reply("repeated_command", "a command with this id has already run or been cancelled")
-    receipt = CommandReceipt(CommandFate.UNKNOWN)
+    receipt = CommandReceipt(CommandRunStatus.UNKNOWN)
     try:
-        outcome = await _run_for_peer(context, request.peer, command, origin)
-        receipt = CommandReceipt(CommandFate.RAN, await _encode_result(context, outcome))
+        outcome = await _run_command_for_peer(context, request.peer, command, origin)
+        receipt = CommandReceipt(CommandRunStatus.RAN, await _encode_result(context, outcome))
     finally:
         pending.set_result(receipt)
     return OpReply({"ok": True, **split_long_reply(request.peer, receipt.result)})
 
 
-async def _run_for_peer(
+async def _run_command_for_peer(
     context: OpContext, peer: ConnectedClient, command: Command[Any], origin: CommandOrigin
 ) -> object:
     if isinstance(command, PauseRegistryWrites):
@@ -255,7 +257,7 @@ def split_long_reply(peer: ConnectedClient, text: str, ticket: int = 0) -> dict[
     return {"json": text[:PART_CHARS], "more": ticket}
 
 
-async def _why_not_user(context: OpContext, peer: ConnectedClient) -> str:
+async def _find_non_user_reason(context: OpContext, peer: ConnectedClient) -> str:
     """Return why the peer is not one of the user's own processes; empty if it is."""
     pid = peer.pid
     reason = (

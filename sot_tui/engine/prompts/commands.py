@@ -12,37 +12,37 @@ from sot_tui.engine.client import (
     RemovePrompt,
     SendPrompt,
 )
-from sot_tui.engine.commands import CommandContext, handles
+from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.prompts.dispatcher import validate_prompt_text
 
 
-@handles(SendPrompt, log=EventTopic.ROW)
+@command_handler(SendPrompt, log=EventTopic.ROW)
 async def _send_prompt(context: CommandContext, command: SendPrompt) -> PromptOutcome:
     return await (context.first_tasks.send_task if command.first_task else context.running.prompts().send)(command)
 
 
-@handles(EditPrompt, log=EventTopic.ROW)
+@command_handler(EditPrompt, log=EventTopic.ROW)
 async def _edit_prompt(context: CommandContext, command: EditPrompt) -> CommandOutcome:
     async with context.running.prompts().open_queues_for_editing() as queues:
         await queues.edit_prompt(command.id, text=validate_prompt_text(command.text))
     return CommandOutcome(good=True, sentence="Changed the queued prompt")
 
 
-@handles(MovePrompt)
+@command_handler(MovePrompt)
 async def _move_prompt(context: CommandContext, command: MovePrompt) -> CommandOutcome:
     async with context.running.prompts().open_queues_for_editing() as queues:
         await queues.edit_prompt(command.id, position=command.position)
     return CommandOutcome(good=True)
 
 
-@handles(RemovePrompt, log=EventTopic.ROW)
+@command_handler(RemovePrompt, log=EventTopic.ROW)
 async def _remove_prompt(context: CommandContext, command: RemovePrompt) -> CommandOutcome:
     async with context.running.prompts().open_queues_for_editing() as queues:
         await queues.edit_prompt(command.id)
     return CommandOutcome(good=True, sentence="Removed the queued prompt")
 
 
-@handles(PauseQueue, log=EventTopic.ROW)
+@command_handler(PauseQueue, log=EventTopic.ROW)
 async def _pause_queue(context: CommandContext, command: PauseQueue) -> CommandOutcome:
     dispatcher = context.running.prompts()
     async with dispatcher.open_queues_for_editing():

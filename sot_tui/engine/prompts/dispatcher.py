@@ -97,7 +97,7 @@ class PromptDispatcher:
         """Deliver queued prompts until cancelled."""
         await self._queues.load()
         self._rows, self._routes = rows, PromptRouter(self._core, rows, self._sessions, self.plugins, self._work)
-        stop_listening = self._core.listen(self._changed.set)
+        stop_listening = self._core.subscribe_to_changes(self._changed.set)
         try:
             self._running.set()
             while True:
@@ -120,7 +120,7 @@ class PromptDispatcher:
             await self._require_queues_available()
             return await self._enqueue_prompt(command, wait=wait, first=first)
         except RefusedError as refused:
-            return command.refused(refused.message)
+            return command.build_refusal(refused.message)
 
     @asynccontextmanager
     async def open_queues_for_editing(self) -> AsyncIterator[PromptQueueStore]:
@@ -140,11 +140,11 @@ class PromptDispatcher:
         if not re.fullmatch(r"[\w-]{0,64}", command.id, re.ASCII):
             raise RefusedError("a prompt's id has up to 64 letters, digits, dashes and underscores")
         text, (agent, key) = validate_prompt_text(command.text), await self._find_agent_and_queue(command.to)
-        name, owner = labels.display_name(self._core.fleet, agent), await self._agent_identity(agent)
+        name, owner = labels.display_name(self._core.fleet, agent), await self._read_agent_instance_id(agent)
         if rules.describe_how_program_ended(rules.find_terminal(self._core.fleet, agent)):
             raise RefusedError(f"{name} has ended; run it again first")
         await self._discard_replaced_agent_queue(key, owner)
-        runner, before = self._get_or_create_runner(key), self._queues.all.get(key, StoredQueue())
+        runner, before = self._get_or_create_runner(key), self._queues.queues.get(key, StoredQueue())
         skips_pause = first or (bool(before.paused) and not await self._is_agent_busy(runner))
         prompt = StoredPrompt(
             command.id or os.urandom(16).hex(), text, self._clock.now(), "", skips_pause, command.first_task
@@ -178,7 +178,7 @@ class PromptDispatcher:
         deadline = self._clock.monotonic() + REPLY_SECS
         runner.wake.set()
         while await wait_for_event(runner.stepped, deadline - self._clock.monotonic()):
-            queue, readiness = self._queues.all.get(key), runner.worker.readiness
+            queue, readiness = self._queues.queues.get(key), runner.worker.readiness
             if queue is None or queue.prompts[0].id != prompt_id or readiness.busy:
                 return
             if queue.paused and not queue.prompts[0].skips_pause:
@@ -196,7 +196,7 @@ class PromptDispatcher:
         """Pause or resume an agent's prompt queue. Call this inside `open_queues_for_editing`. Raises RefusedError."""
         agent, key = await self._find_agent_and_queue(to)
         name = labels.display_name(self._core.fleet, agent)
-        if key not in self._queues.all:
+        if key not in self._queues.queues:
             raise RefusedError(f"nothing is queued for {name}")
         if not paused and rules.describe_how_program_ended(rules.find_terminal(self._core.fleet, agent)):
             raise RefusedError(f"{name} has ended; run it again first")
@@ -207,7 +207,7 @@ class PromptDispatcher:
             waiting = tuple(prompt._replace(skips_pause=False) for prompt in queue.prompts)
             return queue._replace(prompts=waiting, hold=BY_USER, paused="you paused it")
 
-        await self._queues.update(key, change)
+        await self._queues.update_queue(key, change)
         self._get_or_create_runner(key).wake.set()
         return CommandOutcome(good=True, sentence=f"{'Paused' if paused else 'Resumed'} the queue of {name}")
 
@@ -219,7 +219,7 @@ class PromptDispatcher:
             agent = rules.find_agent(self._core.fleet, to)
         if agent is None:
             raise RefusedError("that agent is no longer listed")
-        if key := prompts.queue_key(self._core.fleet, agent):
+        if key := prompts.get_prompt_queue_key(self._core.fleet, agent):
             return agent, key
         raise RefusedError(
             f"{labels.display_name(self._core.fleet, agent)} cannot be prompted from here; send it a message instead"
@@ -237,13 +237,15 @@ class PromptDispatcher:
         """Start a task for each queue that lacks one, and wake the workers whose agent or queue has changed."""
         fleet = self._core.fleet
         agents = (
-            {prompts.queue_key(fleet, entry): entry for entry in rules.list_agents(fleet)} if self._queues.all else {}
+            {prompts.get_prompt_queue_key(fleet, entry): entry for entry in rules.list_agents(fleet)}
+            if self._queues.queues
+            else {}
         )
-        if self._queues.all:
+        if self._queues.queues:
             self._runners = {
-                key: runner for key, runner in self._runners.items() if key in agents or key in self._queues.all
+                key: runner for key, runner in self._runners.items() if key in agents or key in self._queues.queues
             }
-        for key, queue in self._queues.all.items():
+        for key, queue in self._queues.queues.items():
             runner, agent = self._get_or_create_runner(key), agents.get(key)
             session = agent and rules.find_session(fleet, agent)
             plugin = self.plugins.route_for_pid(session.pid) if session else None
@@ -262,13 +264,13 @@ class PromptDispatcher:
 
     async def _run_worker(self, key: str, runner: _QueueRunner) -> None:
         last_seen = self._clock.monotonic()
-        while key in self._queues.all:
+        while key in self._queues.queues:
             runner.wake.clear()
             stepped, runner.stepped, pause = runner.stepped, asyncio.Event(), RETRY_SECS
             try:
                 if runner.agent and self._rows.has_started:
                     last_seen = self._clock.monotonic()
-                    await self._discard_replaced_agent_queue(key, await self._agent_identity(runner.agent))
+                    await self._discard_replaced_agent_queue(key, await self._read_agent_instance_id(runner.agent))
                     pause = await runner.worker.deliver_next_if_ready(runner.agent)
                 elif self._rows.has_started and (
                     self._is_terminal_removed(key) or self._clock.monotonic() > last_seen + GONE_SECS
@@ -291,7 +293,7 @@ class PromptDispatcher:
             and self._rows.find(key.removeprefix(rules.terminal_list_key(""))) is None
         )
 
-    async def _agent_identity(self, agent: Agent) -> str:
+    async def _read_agent_instance_id(self, agent: Agent) -> str:
         """Return a value that changes when an agent is replaced: its terminal's creation time, or else its process."""
         row_view, session = rules.find_terminal(self._core.fleet, agent), rules.find_session(self._core.fleet, agent)
         if row_view and row_view.is_agent:
@@ -303,12 +305,12 @@ class PromptDispatcher:
         return f"{session.pid} {start}" if start else ""
 
     async def _discard_replaced_agent_queue(self, key: str, owner: str) -> None:
-        if owner and self._queues.all.get(key, StoredQueue()).owner not in {"", owner}:
+        if owner and self._queues.queues.get(key, StoredQueue()).owner not in {"", owner}:
             await self._convert_queue_to_drafts(key)
 
     async def _convert_queue_to_drafts(self, key: str, conversation: str = "") -> None:
         """Turn a queue into drafts. The drafts are saved first, under the prompts' ids, so a crash loses nothing."""
-        queue = self._queues.all[key]
+        queue = self._queues.queues[key]
         for prompt in queue.prompts:
             reason = "It may have been sent" if prompt.attempt else "Not sent"
             if error := await self._save_as_draft(
@@ -316,7 +318,7 @@ class PromptDispatcher:
             ):
                 raise RefusedError(error)
         saved = {prompt.id for prompt in queue.prompts}
-        await self._queues.update(
+        await self._queues.update_queue(
             key, lambda current: StoredQueue(tuple(queued for queued in current.prompts if queued.id not in saved))
         )
         count = "queued prompt is now a draft" if len(saved) == 1 else f"{len(saved)} queued prompts are now drafts"

@@ -76,7 +76,9 @@ class FirstTaskSender:
         clock = self._core.home.clock
         began, handle = clock.monotonic(), ""
         while not self._accepts_prompts(prompt.to) and (waited := clock.monotonic() - began) < JOIN_SECS:
-            if waited > SESSION_SECS and (handle := rules.live_address_in_terminal(self._core.fleet, row, clock.now())):
+            if waited > SESSION_SECS and (
+                handle := rules.find_live_address_in_terminal(self._core.fleet, row, clock.now())
+            ):
                 break
             await asyncio.sleep(POLL_SECS)
         outcome = await self._do(SendMessage(handle, prompt.text) if handle else replace(prompt, first_task=False))

@@ -17,7 +17,7 @@ from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
 from sot_tui.engine.rows import keys
 from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable
 from sot_tui.engine.rows.capsule_protocol import QUEUE_LIMIT
-from sot_tui.engine.rows.emulation import input_modes
+from sot_tui.engine.rows.emulation import extract_input_modes
 from sot_tui.engine.rows.row import TerminalRequestRefused
 from sot_tui.engine.rows.terminal_values import InputModes
 from sot_tui.wake import dialog, input_box, pastes
@@ -73,10 +73,10 @@ async def check_ready_for_prompt(rows: RowManager, row_id: str, agent: str) -> s
     The result is also "" if the agent's kind of input box is unknown, as waiting would not help. `type_prompt` then
     fails.
     """
-    snapshot = await rows.screen(row_id)
+    snapshot = await rows.read_screen(row_id)
     if isinstance(snapshot, TerminalRequestRefused):
         return NOT_RUNNING
-    obstacle = _find_typing_obstacle(snapshot, agent)
+    obstacle = _find_reason_not_to_type(snapshot, agent)
     return "" if obstacle == UNKNOWN_BOX else obstacle
 
 
@@ -116,10 +116,10 @@ async def _detect_input_box_style(rows: RowManager, row_id: str, agent: str) -> 
     raise _TypingAborted(DeliveryStatus.FAILED, UNKNOWN_BOX)
 
 
-def _find_typing_obstacle(snapshot: TerminalSnapshot, agent: str) -> str:
+def _find_reason_not_to_type(snapshot: TerminalSnapshot, agent: str) -> str:
     """Return why nothing may be typed on this screen, or ""."""
     style = input_boxes.get_input_box_style(agent, snapshot.signs.program)
-    state = _agent_reported_state(snapshot, agent)
+    state = _get_state_reported_by_agent(snapshot, agent)
     checks = (
         (snapshot.phase == "starting", input_box.STARTING),
         (snapshot.phase != "ready" or snapshot.signs.at_prompt, NOT_RUNNING),
@@ -132,13 +132,13 @@ def _find_typing_obstacle(snapshot: TerminalSnapshot, agent: str) -> str:
         return UNKNOWN_BOX
     if reason := input_box.why_not_ready_for_prompt(snapshot.screen, style):
         return reason
-    if not input_modes(snapshot.screen).bracketed_paste:
+    if not extract_input_modes(snapshot.screen).bracketed_paste:
         return input_box.STARTING
     return USER_TYPES if _is_user_typing(snapshot) else ""
 
 
-def _agent_reported_state(snapshot: TerminalSnapshot, agent: str) -> str:
-    return terminal_status.interpret_terminal_status(snapshot.signs, catalog.get_agent_definition(agent)).state
+def _get_state_reported_by_agent(snapshot: TerminalSnapshot, agent: str) -> str:
+    return terminal_status.derive_report_from_terminal_status(snapshot.signs, catalog.get_agent_definition(agent)).state
 
 
 def _is_user_typing(snapshot: TerminalSnapshot) -> bool:
@@ -152,7 +152,7 @@ async def _poll_screens(
     now = asyncio.get_running_loop().time
     began = changed = now()
     last = None
-    while not isinstance(snapshot := await rows.screen(row_id), TerminalRequestRefused):
+    while not isinstance(snapshot := await rows.read_screen(row_id), TerminalRequestRefused):
         if last != (snapshot.screen.revision, snapshot.queued):
             last, changed = (snapshot.screen.revision, snapshot.queued), now()
         if not (snapshot.lag or snapshot.synchronizing or snapshot.queued):
@@ -178,7 +178,7 @@ class _TypingAttempt:
         await self._paste_into_empty_box(first)
         for data in more:
             await self._write_when_screen_matches(data, lambda _: True)
-        if names := pastes.menu_command_names(self._text, self._style):
+        if names := pastes.list_menu_names_for_command(self._text, self._style):
             await self._submit_slash_command(names)
         else:
             await self._write_when_screen_matches(_ENTER, self._input_box_has_prompt)
@@ -201,7 +201,7 @@ class _TypingAttempt:
         if client is None:
             raise _TypingAborted(DeliveryStatus.NOT_NOW, NOT_RUNNING)
         async for snapshot in _poll_screens(self._rows, self._row_id, longest, longest):
-            if reason := _find_typing_obstacle(snapshot, self._agent):
+            if reason := _find_reason_not_to_type(snapshot, self._agent):
                 raise _TypingAborted(DeliveryStatus.NOT_NOW, reason)
             if now() - began < (SETTLE_SECS if client in _started or snapshot.signs.report.state else START_SECS):
                 continue
@@ -268,7 +268,7 @@ class _TypingAttempt:
         return choice
 
     def _current_menu_choice(self, snapshot: TerminalSnapshot) -> str:
-        return input_box.selected_menu_entry(snapshot.screen, self._style, self._before)
+        return input_box.read_selected_menu_entry(snapshot.screen, self._style, self._before)
 
     def _input_box_has_prompt(self, snapshot: TerminalSnapshot) -> bool:
         return input_box.input_box_contains_only(snapshot.screen, self._style, self._text)
@@ -298,11 +298,11 @@ class _TypingAttempt:
 
     async def _wait_until_submitted(self) -> None:
         async for snapshot in _poll_screens(self._rows, self._row_id, STALLED_SECS):
-            if _agent_reported_state(snapshot, self._agent) in {WORKING, BLOCKED}:
+            if _get_state_reported_by_agent(snapshot, self._agent) in {WORKING, BLOCKED}:
                 return
             if input_box.is_text_gone_from_input_box(snapshot.screen, self._style, self._text):
                 return
-        if isinstance(await self._rows.screen(self._row_id), TerminalRequestRefused):
+        if isinstance(await self._rows.read_screen(self._row_id), TerminalRequestRefused):
             if not self._text.startswith("/"):  # /exit closes the terminal, which is expected
                 raise _TypingAborted(DeliveryStatus.UNKNOWN, "its terminal closed as the prompt was sent")
             return

@@ -42,7 +42,7 @@ class PluginRoute:
         self._results: dict[str, asyncio.Future[DeliveryResult]] = {}
 
     @property
-    def attempt(self) -> str:
+    def route_id(self) -> str:
         """The id of this plugin instance. Only the same instance can later say whether it accepted a prompt."""
         return ATTEMPT_PREFIX + get_nested_text(self.state, "instance")
 
@@ -58,7 +58,7 @@ class PluginRoute:
             return PromptReadiness(status != "waiting", "a dialog is open in its terminal" * (status == "waiting"))
         turns = (
             (
-                f"{self.attempt}:{get_nested_value(turn, 'number')}",
+                f"{self.route_id}:{get_nested_value(turn, 'number')}",
                 _STOPS.get(get_nested_text(turn, "reason"), ""),
                 get_nested_text(turn, "ending"),
             )
@@ -68,13 +68,13 @@ class PluginRoute:
 
     async def deliver(self, prompt: StoredPrompt) -> DeliveryResult:
         """Submit a prompt, or run a slash command."""
-        return await self._request({"type": "prompt", "id": prompt.id, "text": prompt.text})
+        return await self._send_and_await_result({"type": "prompt", "id": prompt.id, "text": prompt.text})
 
     async def recover_delivery_result(self, prompt: StoredPrompt) -> DeliveryResult:
         """Ask the plugin for the result of an earlier delivery attempt."""
-        return await self._request({"type": "result", "id": prompt.id})
+        return await self._send_and_await_result({"type": "result", "id": prompt.id})
 
-    async def _request(self, message: dict[str, str]) -> DeliveryResult:
+    async def _send_and_await_result(self, message: dict[str, str]) -> DeliveryResult:
         result = self._results[message["id"]] = asyncio.get_running_loop().create_future()
         try:
             self._writer.write(json.dumps(message).encode() + b"\n")
@@ -84,7 +84,7 @@ class PluginRoute:
         finally:
             del self._results[message["id"]]
 
-    async def listen(self, reader: asyncio.StreamReader, changed: Callable[[], None]) -> None:
+    async def read_plugin_messages(self, reader: asyncio.StreamReader, changed: Callable[[], None]) -> None:
         """Read the plugin's messages until the connection ends."""
         try:
             with suppress(OSError, ValueError):
@@ -134,7 +134,7 @@ class PluginConnections:
             return
         self._routes[parent] = PluginRoute(writer)
         try:
-            await self._routes[parent].listen(reader, self._changed)
+            await self._routes[parent].read_plugin_messages(reader, self._changed)
         finally:
             del self._routes[parent]
             self._changed()

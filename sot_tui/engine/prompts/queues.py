@@ -26,7 +26,7 @@ REMEMBERED_IDS = 200
 
 
 class PromptQueueStore:
-    """All prompt queues, keyed by `fleet.prompts.queue_key`.
+    """All prompt queues, keyed by `fleet.prompts.get_prompt_queue_key`.
 
     Methods that change a queue raise RefusedError on failure.
     """
@@ -38,7 +38,7 @@ class PromptQueueStore:
         self._notes: dict[str, tuple[str, str, bool]] = {}
 
     @property
-    def all(self) -> Mapping[str, StoredQueue]:
+    def queues(self) -> Mapping[str, StoredQueue]:
         """The non-empty queues."""
         return self._stored.queues
 
@@ -66,7 +66,7 @@ class PromptQueueStore:
     def find_queue_key(self, prompt_id: str) -> str:
         """Return the key of the queue that holds a prompt, or an empty string."""
         return next(
-            (key for key, queue in self.all.items() if any(queued.id == prompt_id for queued in queue.prompts)), ""
+            (key for key, queue in self.queues.items() if any(queued.id == prompt_id for queued in queue.prompts)), ""
         )
 
     def set_waiting_reason(self, key: str, waiting: str, handle: str, *, stuck: bool = False) -> None:
@@ -75,10 +75,10 @@ class PromptQueueStore:
             self._notes[key] = (waiting, handle, stuck)
             self._publish_queues()
 
-    async def update(self, key: str, change: Callable[[StoredQueue], StoredQueue], delivered: str = "") -> None:
+    async def update_queue(self, key: str, change: Callable[[StoredQueue], StoredQueue], delivered: str = "") -> None:
         """Apply `change`, which may raise RefusedError, to a queue and save the result. An empty queue is removed."""
         async with self._changing:
-            queues = {**self.all, key: change(self.all.get(key, StoredQueue()))}
+            queues = {**self.queues, key: change(self.queues.get(key, StoredQueue()))}
             ids = (*self._stored.delivered, delivered)[-REMEMBERED_IDS:] if delivered else self._stored.delivered
             updated = QueueFileContents({name: queue for name, queue in queues.items() if queue.prompts}, ids)
             if updated == self._stored:
@@ -101,7 +101,9 @@ class PromptQueueStore:
         def change(queue: StoredQueue) -> StoredQueue:
             if self.find_queue_key(prompt.id) or self.was_delivered(prompt.id):
                 return queue
-            size = sum(len(queued.text) for other in self.all.values() for queued in other.prompts) + len(prompt.text)
+            size = sum(len(queued.text) for other in self.queues.values() for queued in other.prompts) + len(
+                prompt.text
+            )
             if len(queue.prompts) >= MAX_PROMPTS or size > MAX_CHARS:
                 raise RefusedError("the queue is full; remove some queued prompts first")
             position = len(queue.prompts)
@@ -112,7 +114,7 @@ class PromptQueueStore:
             prompts = (*queue.prompts[:position], prompt, *queue.prompts[position:])
             return queue._replace(prompts=prompts, name=name, owner=queue.owner or owner)
 
-        await self.update(key, change)
+        await self.update_queue(key, change)
 
     async def edit_prompt(self, prompt_id: str, *, text: str = "", position: int | None = None) -> None:
         """Change a queued prompt's text or position. If neither is given, remove the prompt."""
@@ -133,10 +135,10 @@ class PromptQueueStore:
                 queue = queue._replace(hold=queue_file.BY_USER, paused="a prompt could not be delivered")
             return queue._replace(prompts=tuple(prompts))
 
-        await self.update(self.find_queue_key(prompt_id), change)
+        await self.update_queue(self.find_queue_key(prompt_id), change)
 
     def _publish_queues(self) -> None:
-        self._notes = {key: note for key, note in self._notes.items() if key in self.all}
-        self._core.update(
-            queues={key: queue.to_prompt_queue(*self._notes.get(key, ())) for key, queue in self.all.items()}
+        self._notes = {key: note for key, note in self._notes.items() if key in self.queues}
+        self._core.update_fleet(
+            queues={key: queue.to_prompt_queue(*self._notes.get(key, ())) for key, queue in self.queues.items()}
         )

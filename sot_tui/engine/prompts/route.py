@@ -36,7 +36,7 @@ class PromptRoute(Protocol):
     """A way to deliver prompts to one agent, such as its plugin, its server or its terminal."""
 
     @property
-    def attempt(self) -> str:
+    def route_id(self) -> str:
         """The route's id, saved with a prompt before delivery so that an interrupted attempt can be recovered."""
         ...
 

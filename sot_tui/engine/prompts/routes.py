@@ -34,7 +34,7 @@ RECOVER_SECS = 30.0
 """How long to wait for an interrupted delivery's route to reconnect, before its result counts as unknown."""
 BY_KEYS = "keys"
 SETTLE_SECS = {BY_KEYS: 2.0, "command": 8.0, "server": 0.3}
-"""How long an agent may still appear idle after a delivery, by the prefix of `PromptRoute.attempt`."""
+"""How long an agent may still appear idle after a delivery, by the prefix of `PromptRoute.route_id`."""
 
 _NO_PLUGIN = "this Claude Code runs without the sot-tui plugin: run sot-tui setup, then restart it"
 _PLUGIN_NOT_LOADED = "this Claude Code has not loaded the installed sot-tui plugin: restart it"
@@ -51,7 +51,7 @@ class TypingRoute:
     """The agent's reported state, from the best available source."""
     plugin: PluginRoute | None = None
     """If present, a more reliable source for the session's state than the screen."""
-    attempt: str = BY_KEYS
+    route_id: str = BY_KEYS
 
     async def check_readiness(self) -> PromptReadiness:
         """Return whether the agent can accept a prompt, judging by its reported state and its screen."""
@@ -60,7 +60,7 @@ class TypingRoute:
         obstacle = await keyboard.check_ready_for_prompt(self.rows, self.row, self.agent)
         if self.plugin:
             return replace(await self.plugin.check_readiness(), obstacle=obstacle)
-        snapshot = await self.rows.screen(self.row)
+        snapshot = await self.rows.read_screen(self.row)
         stop = (
             ""
             if isinstance(snapshot, TerminalRequestRefused)
@@ -79,7 +79,7 @@ class UnavailableRoute:
     """A placeholder for an agent that cannot receive prompts for now."""
 
     obstacle: str
-    attempt: str = "none"
+    route_id: str = "none"
 
     async def check_readiness(self) -> PromptReadiness:
         return PromptReadiness(obstacle=self.obstacle)
@@ -97,7 +97,7 @@ class MissingPluginRoute:
 
     config_folder: str
     work: ThreadRunner
-    attempt: str = "none"
+    route_id: str = "none"
 
     async def check_readiness(self) -> PromptReadiness:
         return PromptReadiness()
@@ -134,7 +134,7 @@ class PromptRouter:
             )
         if session and channel == prompts.SERVER and (direct := self._choose_codex_route(session, row, prompt)):
             return direct
-        report = rules.collect_state_evidence(fleet, agent).best_report
+        report = rules.collect_state_evidence(fleet, agent).best_status_report
         is_expected = channel == prompts.PLUGIN or (channel == prompts.SERVER and session is None)
         in_container = session is not None and session.elsewhere  # no plugin of ours runs in a container
         if (
@@ -175,7 +175,7 @@ class PromptRouter:
             result = await server_route.CodexServerRoute(self._sessions, thread).recover_delivery_result(prompt)
         elif plugin := session and self._plugins.route_for_pid(session.pid):
             result, may_reconnect = (
-                await plugin.recover_delivery_result(prompt) if plugin.attempt == prompt.attempt else None,
+                await plugin.recover_delivery_result(prompt) if plugin.route_id == prompt.attempt else None,
                 False,
             )
         return result or (None if may_reconnect else DeliveryResult(DeliveryStatus.UNKNOWN, "its delivery was cut off"))

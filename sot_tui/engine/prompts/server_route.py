@@ -15,7 +15,7 @@ from sot_tui.engine.answers.mail_notices import queue_via_codex_cli
 from sot_tui.engine.prompts import route
 from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
 from sot_tui.engine.prompts.route import PromptReadiness
-from sot_tui.hooks.hook_events import prompt_origin
+from sot_tui.hooks.hook_events import classify_prompt_sender
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -39,7 +39,7 @@ class CodexServerRoute:
 
     def __init__(self, sessions: SessionWatcher, thread: str) -> None:
         self._sessions, self._thread = sessions, thread
-        self.attempt = ATTEMPT_PREFIX + thread
+        self.route_id = ATTEMPT_PREFIX + thread
 
     async def check_readiness(self) -> PromptReadiness:
         """Ask the Codex server whether it can accept a prompt. It is more up to date than the engine's own state."""
@@ -51,7 +51,7 @@ class CodexServerRoute:
             return PromptReadiness(obstacle=refused.message)
         if turns is None:
             return PromptReadiness(busy=True)
-        by_user = [turn for turn in turns if prompt_origin(turn.prompt) == USER]
+        by_user = [turn for turn in turns if classify_prompt_sender(turn.prompt) == USER]
         return route.check_idle_agent_readiness(
             (turn.id, _STOPS.get(turn.status, ""), turn.answer) for turn in turns[:1] + by_user[:1]
         )
@@ -99,7 +99,7 @@ class CodexServerRoute:
 class CodexQueueRoute:
     """Delivers prompts with `codex queue`, to a session started with `--no-daemon` in another terminal."""
 
-    attempt = "command"
+    route_id = "command"
 
     def __init__(self, session: Session, blocking: ThreadRunner) -> None:
         self._session, self._blocking = session, blocking

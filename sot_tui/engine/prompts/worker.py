@@ -62,7 +62,7 @@ class PromptQueueWorker:
 
     async def deliver_next_if_ready(self, agent: Agent) -> float:
         """Deliver the next prompt if the agent is ready. Return the seconds to wait before calling this again."""
-        queue = self._queues.all.get(self._key)
+        queue = self._queues.queues.get(self._key)
         if queue is None:
             return TICK_SECS
         prompt = queue.prompts[0]
@@ -71,14 +71,14 @@ class PromptQueueWorker:
         if rules.describe_how_program_ended(rules.find_terminal(self._core.fleet, agent)):
             self.readiness = PromptReadiness(busy=True)
             if not prompt.first_task:  # a first task waits for the agent's restart
-                await self._queues.update(self._key, _pause_for_ended_agent)
+                await self._queues.update_queue(self._key, _pause_for_ended_agent)
             return TICK_SECS
         prompt_route = self._routes.choose_route(agent, prompt)
         was_busy, self.readiness = self.readiness.busy, await self._check_readiness(agent, prompt_route)
         if was_busy and not self.readiness.busy and queue.acknowledged is not None:
             self._not_before = max(self._not_before, self._clock.monotonic() + TURN_END_SECS)
-        await self._queues.update(self._key, lambda queue: self._apply_pause_rules(queue, prompt_route.attempt))
-        queue = self._queues.all.get(self._key, queue)
+        await self._queues.update_queue(self._key, lambda queue: self._apply_pause_rules(queue, prompt_route.route_id))
+        queue = self._queues.queues.get(self._key, queue)
         is_paused = queue.paused and not prompt.skips_pause
         self._publish_waiting_reason("" if is_paused else self.readiness.obstacle, agent)
         if self.readiness.busy or is_paused:
@@ -102,7 +102,7 @@ class PromptQueueWorker:
         verdict = rules.get_state_with_source(self._core.fleet, agent, self._clock.now())
         is_text_question = verdict.fact == "question" or verdict.source == MAIL
         # Outside our terminals, rejecting Codex's plan leaves no trace. Only the next prompt clears the request.
-        requests = rules.pending_requests(self._core.fleet, agent)
+        requests = rules.pending_requests_without_dialogs(self._core.fleet, agent)
         is_text_question |= bool(requests) and all(request.door == KEYS and not request.options for request in requests)
         if verdict.state is State.BLOCKED and not is_text_question:
             return PromptReadiness(busy=True, obstacle="a question is open")
@@ -139,17 +139,17 @@ class PromptQueueWorker:
         return queue._replace(paused=stop, hold=AGENT_ENDED if stop == route.CUT_OFF else "")
 
     async def _deliver_prompt(self, prompt_route: PromptRoute, prompt: StoredPrompt) -> float:
-        begun = prompt._replace(attempt=prompt_route.attempt)
+        begun = prompt._replace(attempt=prompt_route.route_id)
 
         def begin(queue: StoredQueue) -> StoredQueue:
             is_next = queue.prompts[:1] == (prompt,) and (prompt.skips_pause or not queue.paused)
             return queue._replace(prompts=(begun, *queue.prompts[1:])) if is_next else queue
 
-        await self._queues.update(self._key, begin)
-        if self._key not in self._queues.all or self._queues.all[self._key].prompts[0] != begun:
+        await self._queues.update_queue(self._key, begin)
+        if self._key not in self._queues.queues or self._queues.queues[self._key].prompts[0] != begun:
             return 0.0  # the user changed the queue in the meantime
         delivery = await prompt_route.deliver(begun)
-        if delivery.status is DeliveryStatus.UNKNOWN and ":" in prompt_route.attempt:
+        if delivery.status is DeliveryStatus.UNKNOWN and ":" in prompt_route.route_id:
             return 0.0  # the next step asks the plugin or the server for the result
         await self._record_delivery(begun, delivery)
         return RETRY_SECS if delivery.status is DeliveryStatus.NOT_NOW else 0.0
@@ -164,7 +164,7 @@ class PromptQueueWorker:
 
     async def _record_delivery(self, prompt: StoredPrompt, delivery: DeliveryResult) -> None:
         """Update the queue with the result of a delivery attempt, and log it."""
-        status, name = delivery.status, self._queues.all[self._key].name
+        status, name = delivery.status, self._queues.queues[self._key].name
         self._recovering_since = None
         handed_back = status is DeliveryStatus.FAILED and prompt.id in self.refusals
 
@@ -188,7 +188,7 @@ class PromptQueueWorker:
             self._resumed_through = None
             self._not_before = self._clock.monotonic() + SETTLE_SECS.get(prompt.attempt.partition(":")[0], 0.0)
         await asyncio.shield(
-            self._queues.update(self._key, change, prompt.id if status is DeliveryStatus.DELIVERED else "")
+            self._queues.update_queue(self._key, change, prompt.id if status is DeliveryStatus.DELIVERED else "")
         )
         if status is DeliveryStatus.DELIVERED:
             self.readiness = replace(self.readiness, stop="")

@@ -18,7 +18,7 @@ from sot_tui.engine.client import (
     RunPullRequestStep,
     WaitForPullRequestJob,
 )
-from sot_tui.engine.commands import CommandContext, handles
+from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.fleet_events import LogEvent
 from sot_tui.fleet import state as rules
 from sot_tui.github.cache import PullRequestCache
@@ -34,64 +34,64 @@ def _find_local_agent(context: CommandContext, key: str) -> Agent:
     return agent
 
 
-def _find_folder(context: CommandContext, key: str) -> str:
-    return rules.work_folder(context.core.fleet, _find_local_agent(context, key))
+def _find_agent_folder(context: CommandContext, key: str) -> str:
+    return rules.get_agent_work_folder(context.core.fleet, _find_local_agent(context, key))
 
 
-async def _show_new_status(context: CommandContext, _: PullRequestJob | None = None) -> None:
+async def _publish_pull_request_statuses(context: CommandContext, _: PullRequestJob | None = None) -> None:
     await context.running.pull_requests.publish_cache()
 
 
-@handles(PlanPullRequest, rescan=False)
+@command_handler(PlanPullRequest, rescan=False)
 async def _plan_pull_request(context: CommandContext, command: PlanPullRequest) -> PullRequestJob:
     agent = _find_local_agent(context, command.agent)
     session = rules.find_session(context.core.fleet, agent)
     request = {
         "task": "plan",
         "home": context.home.path,
-        "folder": _find_folder(context, command.agent),
+        "folder": _find_agent_folder(context, command.agent),
         "into": command.into,
         "session": session,
     }
-    return context.pull_request_jobs.start(command.asker, request, partial(_show_new_status, context))
+    return context.pull_request_jobs.start(command.asker, request, partial(_publish_pull_request_statuses, context))
 
 
-@handles(RunPullRequestStep, rescan=False)
+@command_handler(RunPullRequestStep, rescan=False)
 async def _run_pull_request_step(context: CommandContext, command: RunPullRequestStep) -> PullRequestJob:
-    folder = _find_folder(context, command.agent)
+    folder = _find_agent_folder(context, command.agent)
 
     async def log_result(job: PullRequestJob) -> None:
         line = f"{event_log.describe_command_origin(context.origin)}: {folder}: {job.sentence}"
         context.core.apply_event(LogEvent(EventTopic.MERGE, line, job.good))
-        await _show_new_status(context)
+        await _publish_pull_request_statuses(context)
 
     request = {"task": "run", "home": context.home.path, "folder": folder, "command": command}
     return context.pull_request_jobs.start(command.asker, request, log_result, exclusive_folder=folder)
 
 
-@handles(ReadPullRequestFeedback, rescan=False)
+@command_handler(ReadPullRequestFeedback, rescan=False)
 async def _read_pull_request_feedback(context: CommandContext, command: ReadPullRequestFeedback) -> PullRequestJob:
-    request = {"task": "feedback", "home": context.home.path, "folder": _find_folder(context, command.agent)}
-    return context.pull_request_jobs.start(command.asker, request, partial(_show_new_status, context))
+    request = {"task": "feedback", "home": context.home.path, "folder": _find_agent_folder(context, command.agent)}
+    return context.pull_request_jobs.start(command.asker, request, partial(_publish_pull_request_statuses, context))
 
 
-@handles(WaitForPullRequestJob, rescan=False)
+@command_handler(WaitForPullRequestJob, rescan=False)
 async def _wait_for_pull_request_job(context: CommandContext, command: WaitForPullRequestJob) -> PullRequestJob:
     return await context.pull_request_jobs.wait_for_change(command.id)
 
 
-@handles(CancelPullRequestJob, rescan=False)
+@command_handler(CancelPullRequestJob, rescan=False)
 async def _cancel_pull_request_job(context: CommandContext, command: CancelPullRequestJob) -> CommandOutcome:
     context.pull_request_jobs.cancel(command.id)
     return CommandOutcome(good=True)
 
 
-@handles(MarkFeedbackHandled, rescan=False)
+@command_handler(MarkFeedbackHandled, rescan=False)
 async def _mark_feedback_handled(context: CommandContext, command: MarkFeedbackHandled) -> CommandOutcome:
-    cache, folder = PullRequestCache(context.home, context.environ), _find_folder(context, command.agent)
+    cache, folder = PullRequestCache(context.home, context.environ), _find_agent_folder(context, command.agent)
     try:
         await context.in_thread(partial(cache.mark_feedback_handled, folder, command.feedback_ids))
     except OSError as error:
         raise RefusedError(f"The feedback could not be marked as handled: {describe_error(error)}") from error
-    await _show_new_status(context)
+    await _publish_pull_request_statuses(context)
     return CommandOutcome(good=True)

@@ -110,7 +110,7 @@ class PullRequestJobs:
 
         handlers: dict[str, Callable[[Any], Awaitable[object]]] = {
             "progress": partial(self._record_progress, job_id),
-            "occupants": self._merges.list_occupants,
+            "occupants": self._merges.list_folder_occupants,
             "end": end_agent,
         }
         result = PullRequestJob.failure("That did not work, because of an error in sot-tui")

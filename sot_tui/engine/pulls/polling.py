@@ -17,7 +17,7 @@ from sot_tui.base.errors import SotError
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.state import work_folder
+from sot_tui.fleet.state import get_agent_work_folder
 from sot_tui.fleet.values import EngineRole
 from sot_tui.github.cache import CacheContents, CachedRepository
 from sot_tui.github.values import CLOSED
@@ -58,7 +58,7 @@ class PullRequestPoller:
 
     async def run(self, mark_healthy: Callable[[], None]) -> None:
         """Follow pull requests until cancelled."""
-        stop_listening = self._git_status.listen(self._queue_folder)
+        stop_listening = self._git_status.subscribe_to_snapshots(self._queue_folder)
         try:
             async with asyncio.TaskGroup() as group:
                 request: asyncio.Task[None] | None = None
@@ -66,9 +66,9 @@ class PullRequestPoller:
                     self._wake.clear()
                     if not self._has_gh and (self._to_examine or self._core.fleet.pull_requests):
                         self._has_gh = await self._pool.run(gh.is_installed)
-                    await self._examine_folders()
+                    await self._match_folders_to_pull_requests()
                     await self.publish_cache()
-                    if (request is None or request.done()) and (git_dir := self._find_due_clone()):
+                    if (request is None or request.done()) and (git_dir := self._find_clone_due_for_poll()):
                         request = group.create_task(self._poll_clone(git_dir))
                     mark_healthy()
                     await wait_for_event(self._wake, CHECK_SECS)
@@ -82,14 +82,14 @@ class PullRequestPoller:
         async with self._publishing:
             if (version := await self._pool.run(cache.file_version)) != self._file_version:
                 self._contents, self._file_version = await self._pool.run(cache.read), version
-                self._core.update(pull_requests=self._contents.status_by_folder())
+                self._core.update_fleet(pull_requests=self._contents.status_by_folder())
 
     def _queue_folder(self, folder: str, snapshot: GitSnapshot) -> None:
         if self._core.fleet.stance is EngineRole.HOST and snapshot.work_tree.top:
             self._to_examine[folder] = snapshot.work_tree
             self._wake.set()
 
-    async def _examine_folders(self) -> None:
+    async def _match_folders_to_pull_requests(self) -> None:
         """Match each folder whose git status was just read to a cached pull request.
 
         If its branch was pushed but has no known pull request, queue a lookup on GitHub.
@@ -98,35 +98,37 @@ class PullRequestPoller:
             self._to_examine.clear()
         while self._to_examine:
             folder, checkout = self._to_examine.popitem()
-            pushes = await self._pool.run(partial(self._link_and_describe_pushes, folder, checkout))
-            cause = (checkout.branch, pushes, self._last_mention_of_pull_request(folder))
+            pushes = await self._pool.run(partial(self._link_folder_and_fingerprint_pushes, folder, checkout))
+            cause = (checkout.branch, pushes, self._get_last_pull_request_mention_time(folder))
             if not pushes:
                 self._to_look_up.pop(folder, None)
             elif self._looked_up.get(folder) != cause:
                 self._to_look_up[folder], self._looked_up[folder] = checkout, cause
 
-    def _link_and_describe_pushes(self, folder: str, checkout: Checkout) -> str:
+    def _link_folder_and_fingerprint_pushes(self, folder: str, checkout: Checkout) -> str:
         """Match a folder to its cached pull request, and return a fingerprint of its branch's pushes.
 
         The result is "" if no lookup is needed: the branch was never pushed, or its pull request is known and not
         closed.
         """
-        pull = self._tracker.link_folder(folder, checkout).pull
+        pull = self._tracker.link_folder_to_pull_request(folder, checkout).pull
         # An entry that an earlier version cached has no base, and its repository has no address to poll.
-        return "" if pull and pull.base and pull.state != CLOSED else matching.describe_pushes(checkout)
+        return "" if pull and pull.base and pull.state != CLOSED else matching.fingerprint_branch_pushes(checkout)
 
-    def _last_mention_of_pull_request(self, folder: str) -> float:
+    def _get_last_pull_request_mention_time(self, folder: str) -> float:
         """Return when an agent in this folder ended a turn by mentioning a pull request, which it may have opened."""
         sessions = (session for session in self._core.fleet.sessions.values() if session.folder == folder)
         return max((item.finished for item in sessions if _MENTIONS_PULL_REQUEST.search(item.answer)), default=0.0)
 
-    def _find_due_clone(self) -> str:
+    def _find_clone_due_for_poll(self) -> str:
         """Return the git folder of the clone whose GitHub poll is most overdue, or "" if none is due."""
         fleet, contents, now = self._core.fleet, self._contents, self._core.home.clock.now()
         followed = {folder for folder, status in fleet.pull_requests.items() if status.pull and status.pull.is_open}
         if fleet.stance is not EngineRole.HOST or not (followed or self._to_look_up) or not self._has_gh:
             return ""
-        folders = {work_folder(fleet, agent) for agent in rules.list_agents(fleet) if rules.is_local(fleet, agent)}
+        folders = {
+            get_agent_work_folder(fleet, agent) for agent in rules.list_agents(fleet) if rules.is_local(fleet, agent)
+        }
         self._to_look_up = {folder: checkout for folder, checkout in self._to_look_up.items() if folder in folders}
         wanted = {contents.links[folder].git_dir for folder in followed & folders & contents.links.keys()}
         wanted = {key for key in wanted if key in contents.repositories and contents.repositories[key].address.host}
@@ -139,7 +141,7 @@ class PullRequestPoller:
         unlinked = {folder: checkout for folder, checkout in self._to_look_up.items() if checkout.common == git_dir}
         was_asked = True
         with suppress(SotError, OSError):  # the clone is not on GitHub, or the cache cannot be written
-            was_asked = await self._pool.run(partial(self._poll_and_link, git_dir, unlinked))
+            was_asked = await self._pool.run(partial(self._poll_github_and_link_folders, git_dir, unlinked))
         await self.publish_cache()
         cached = self._contents.repositories.get(git_dir)
         for folder in unlinked if was_asked else ():
@@ -147,8 +149,8 @@ class PullRequestPoller:
             if cached and cached.error and cached.fetched_at < cached.polled_at:
                 self._looked_up.pop(folder, None)  # try again after the agent's next turn
 
-    def _poll_and_link(self, git_dir: str, unlinked: dict[str, Checkout]) -> bool:
-        was_asked = self._tracker.poll(git_dir, unlinked.values())
+    def _poll_github_and_link_folders(self, git_dir: str, unlinked: dict[str, Checkout]) -> bool:
+        was_asked = self._tracker.poll_repository(git_dir, unlinked.values())
         for folder, checkout in unlinked.items() if was_asked else ():
-            self._tracker.link_folder(folder, checkout)
+            self._tracker.link_folder_to_pull_request(folder, checkout)
         return was_asked

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.command_types.pulls import (
     MAX_PLAN_LINES,
@@ -40,7 +40,7 @@ def build_preview(plan: PullRequestPlan) -> PullRequestPreview:
 
     def describe(*, clean: bool) -> tuple[tuple[str, str], ...]:
         details = wording.describe_plan(plan, clean=clean)
-        return tuple((label, text if label else sanitize(text, _MAX_SUBJECT_CHARS)) for label, text in details)
+        return tuple((label, text if label else sanitize_line(text, _MAX_SUBJECT_CHARS)) for label, text in details)
 
     if len(details := describe(clean=True)) > MAX_PLAN_LINES:
         raise RefusedError("That is too many commits to show here. Use sot-tui merge --pr")
@@ -50,7 +50,7 @@ def build_preview(plan: PullRequestPlan) -> PullRequestPreview:
     stays = f"Its folder stays: {plan.removal.keep_reason}" if plan.removal and plan.removal.keep_reason else ""
     return PullRequestPreview(
         steps.fingerprint_plan(plan),
-        wording.format_title(plan),
+        wording.format_plan_title(plan),
         wording.format_button_label(plan),
         details,
         details_if_kept=describe(clean=False) if can_keep else (),
@@ -64,15 +64,13 @@ def build_preview(plan: PullRequestPlan) -> PullRequestPreview:
     )
 
 
-def _take_confirmed_step(
-    engine: EngineLink, home: CommHome, folder: str, command: RunPullRequestStep
-) -> PullRequestJob:
-    plan = plan_pull_request(home, folder, engine.list_occupants(), command.into)
+def _run_confirmed_step(engine: EngineLink, home: CommHome, folder: str, command: RunPullRequestStep) -> PullRequestJob:
+    plan = plan_pull_request(home, folder, engine.list_folder_occupants(), command.into)
     if steps.fingerprint_plan(plan) != command.fingerprint:
         raise RefusedError(steps.describe_outdated_plan(plan))
     reporter = ProgressReporter(engine)
     context = MergeContext(
-        home, engine.list_occupants, partial(engine.call, "end"), reporter.add_output,
+        home, engine.list_folder_occupants, partial(engine.call, "end"), reporter.add_output,
         on_stage=reporter.set_stage, is_cancelled=reporter.is_cancelled,
         log=lambda *_: None,  # the engine logs the result, with who asked for it
     )  # fmt: skip
@@ -86,19 +84,19 @@ def _take_confirmed_step(
     )
 
 
-def _run_task(engine: EngineLink, task: dict[str, Any]) -> PullRequestJob:
+def _run_pull_request_task(engine: EngineLink, task: dict[str, Any]) -> PullRequestJob:
     home, folder = CommHome(task["home"]), task["folder"]
     if task["task"] == "run":
-        return _take_confirmed_step(
+        return _run_confirmed_step(
             engine, home, folder, decode_value(RunPullRequestStep, task["command"], lenient=True)
         )
     if task["task"] == "feedback":
         prompt = feedback.build_feedback_prompt(PullRequestTracker(home), folder, checkout.find_checkout(folder))
         return PullRequestJob(done=True, feedback=FeedbackPreview(*prompt))
     conversation = description.summarize_conversation(decode_value(Session | None, task["session"], lenient=True))
-    plan = plan_pull_request(home, folder, engine.list_occupants(), task["into"], conversation)
+    plan = plan_pull_request(home, folder, engine.list_folder_occupants(), task["into"], conversation)
     return PullRequestJob(done=True, plan=build_preview(plan))
 
 
 if __name__ == "__main__":
-    serve_one_task(_run_task)
+    serve_one_task(_run_pull_request_task)

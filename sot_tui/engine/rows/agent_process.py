@@ -71,7 +71,7 @@ class AgentProcess:
         self.pid = self._process.pid
         if processes.has_procfs():
             with suppress(OSError):
-                procfs.set_own_name(f"{processes.SUBREAPER_NAME_PREFIX}{self.pid}")
+                procfs.set_own_process_name(f"{processes.SUBREAPER_NAME_PREFIX}{self.pid}")
         self._device_name = ""
         self.fd = self._process.fd
         self.exit_status: AgentExitStatus | None = None
@@ -98,7 +98,7 @@ class AgentProcess:
         return b"".join(chunks)
 
     @property
-    def unread_bytes(self) -> int:
+    def unread_input_byte_count(self) -> int:
         """The number of input bytes that the agent has not read, including the kernel's buffer where measurable.
 
         The kernel buffer matters because it accepts a few thousand bytes even when the agent hangs.
@@ -106,19 +106,19 @@ class AgentProcess:
         count_bytes = bytes(4)
         if self.exit_status is None:
             with suppress(OSError):
-                peer_fd = self._open_agent_end()
+                peer_fd = self._open_agent_side_of_pty()
                 try:
                     count_bytes = fcntl.ioctl(peer_fd, termios.FIONREAD, count_bytes)
                 finally:
                     os.close(peer_fd)
         return len(self.pending_input) + int.from_bytes(count_bytes, sys.byteorder)
 
-    def _open_agent_end(self) -> int:
+    def _open_agent_side_of_pty(self) -> int:
         """Open the agent's end of the terminal and return the descriptor. Raises OSError."""
         flags = os.O_RDONLY | os.O_NOCTTY | os.O_NONBLOCK
         if processes.has_procfs():
             return fcntl.ioctl(self.fd, _TIOCGPTPEER, flags)
-        self._device_name = self._device_name or processes.controlling_terminal(self.pid)
+        self._device_name = self._device_name or processes.read_controlling_terminal(self.pid)
         if not self._device_name:
             raise FileNotFoundError("the agent has no terminal")
         return os.open(f"/dev/{self._device_name}", flags)

@@ -111,10 +111,10 @@ def read_initial_environment() -> dict[str, str]:
 def main() -> None:
     """Start an agent in a new terminal and print the result. The forked child runs until the agent exits."""
     args = parse_args(sys.argv[1:])
-    _report_and_exit(args if isinstance(args, CapsuleStartReport) else start(args))
+    _report_and_exit(args if isinstance(args, CapsuleStartReport) else start_capsule(args))
 
 
-def start(args: CapsuleArgs) -> CapsuleStartReport:
+def start_capsule(args: CapsuleArgs) -> CapsuleStartReport:
     """Take the terminal's lock file and fork the process that runs the agent. Returns only in the parent."""
     disk = Disk()
     environ = read_initial_environment()
@@ -227,7 +227,7 @@ def _start_agent(
         run_writer.write_record(record)
     except OSError as error:
         return None, "", build_refusal_report(f"the run cannot be recorded in {args.row}: {error.strerror}")
-    opened = capsule_server.listen(disk, args.row)
+    opened = capsule_server.create_listening_socket(disk, args.row)
     if isinstance(opened, capsule_server.CapsuleListenFailure):
         run_writer.discard()
         return None, "", build_refusal_report(opened.reason)

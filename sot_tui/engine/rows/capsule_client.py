@@ -133,7 +133,7 @@ class CapsuleClient:
         except (OSError, TimeoutError, ValueError) as error:
             raise CapsuleUnreachable(f"no capsule answers at {path}: {str(error) or 'it does not accept'}") from error
         try:
-            peers.require_same_user(writer.get_extra_info("socket"))
+            peers.require_peer_is_same_user(writer.get_extra_info("socket"))
         except OSError as error:
             writer.close()
             raise CapsuleUnreachable(f"{path}: {error.strerror}") from error
@@ -183,7 +183,7 @@ class CapsuleClient:
         except (LookupError, TypeError, ValueError, MalformedCapsuleMessage) as error:
             raise self._abort_connection(f"a screen that cannot be read: {error}") from error
 
-    async def history(self, start: int, count: int) -> ScrollbackPage:
+    async def read_scrollback(self, start: int, count: int) -> ScrollbackPage:
         """Return scrollback lines from index `start`: those that are still stored and fit in one response."""
         parts = await self._request_or_disconnect(
             "history", start=start, count=min(count, capsule_protocol.HISTORY_ROWS)
@@ -235,11 +235,11 @@ class CapsuleClient:
 
     # -- input and control ---------------------------------------------------------------------------------------------
 
-    async def keys(self, pressed: Iterable[KeyPress]) -> str:
+    async def send_keys(self, pressed: Iterable[KeyPress]) -> str:
         """Send key presses. Return an error message, or "" on success."""
         return await self._send_command("keys", keys=[capsule_protocol.encode_key(key) for key in pressed])
 
-    async def mouse(self, mouse: MouseInput) -> str:
+    async def send_mouse_event(self, mouse: MouseInput) -> str:
         """Send a mouse event. Return an error message, or "" on success."""
         return await self._send_command("mouse", **capsule_protocol.encode_mouse(mouse))
 

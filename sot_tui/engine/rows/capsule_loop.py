@@ -134,7 +134,7 @@ class AgentRun:
         self.foreground.record_activity()
         self._typed_at = self.clock.monotonic()
 
-    def matches_snapshot(self, revision: int, inputs: int) -> bool:
+    def is_unchanged_since_snapshot(self, revision: int, inputs: int) -> bool:
         """Return whether the terminal has had no output or input since a client took its snapshot of the screen.
 
         Pending output is read first, because it may be the echo of a key that the user pressed.
@@ -143,7 +143,12 @@ class AgentRun:
             self.read_output()
         if self.emulation.has_queued_output:
             self.child.send_reply(self.emulation.feed(self.clock.monotonic()))
-        if self.emulation.has_queued_output or self.is_mid_frame() or self.child.unread_bytes or inputs != self.inputs:
+        if (
+            self.emulation.has_queued_output
+            or self.is_mid_frame()
+            or self.child.unread_input_byte_count
+            or inputs != self.inputs
+        ):
             return False
         return self.screen().revision == revision
 
@@ -187,7 +192,7 @@ class AgentRun:
             self.emulation.enqueue_output(data)
         return False
 
-    def tick(self) -> None:
+    def run_due_work(self) -> None:
         """Do the work that is due: feed the emulator, send stop signals, and detect and record the agent's exit."""
         now = self.clock.monotonic()
         if self.emulation.has_queued_output:
@@ -196,10 +201,10 @@ class AgentRun:
             self._emulator_errors = self.emulation.error_count
             self.child.request_redraw()
         is_poll_due = self.foreground.due is not None and now >= self.foreground.due
-        self.foreground.tick(self.emulation.take_reports())
+        self.foreground.update_foreground_status(self.emulation.take_title_and_status_reports())
         if is_poll_due:
             self._modes.record_from_screen(self.foreground.signs.program, self.screen)
-        self.suspend_guard.tick(now)
+        self.suspend_guard.send_sigcont_if_due(now)
         if self._reopen_poll_at is not None and now >= self._reopen_poll_at and self.child.exit_status is None:
             self._hung_up, self._reopen_poll_at = False, None
             self.read_output()
@@ -247,7 +252,7 @@ class AgentRun:
             self._write_at,
             self._reopen_poll_at,
             self.foreground.due,
-            self.suspend_guard.next_check_time,
+            self.suspend_guard.next_sigcont_time,
         ]
         if self._ended_at is not None and not self._is_drained:
             deadlines += [min(self._quiet_since + DRAIN_SECS, self._ended_at + DRAIN_LIMIT_SECS)]
@@ -276,10 +281,10 @@ class CapsuleLoop:
     def serve_until_exit(self) -> None:
         """Serve until the agent run is over, then send clients the `ended` event."""
         run = self._run
-        run.tick()  # the agent may have exited before the SIGCHLD handler was installed
+        run.run_due_work()  # the agent may have exited before the SIGCHLD handler was installed
         while not run.is_over:
             try:
-                self._run_once()
+                self._wait_and_handle_events()
             except Exception as error:  # noqa: BLE001  (top level: a bug in the capsule must not stop the agent)
                 run.last_error = f"{type(error).__name__}: {error}"[:_ERROR_CHARS]
                 run.clock.sleep(_ERROR_PAUSE_SECS)
@@ -288,7 +293,7 @@ class CapsuleLoop:
         ended = run.record
         self._server.shut_down({"event": "ended", "exit": ended.exit, "signal": ended.signal, "reason": ended.reason})
 
-    def _run_once(self) -> None:
+    def _wait_and_handle_events(self) -> None:
         run = self._run
         reads = selectors.EVENT_READ if run.should_read_output else 0
         self._set_terminal_selector_events(reads | (selectors.EVENT_WRITE if run.child.pending_input else 0))
@@ -296,10 +301,10 @@ class CapsuleLoop:
             key.data(events)
         if self._got_sigterm:
             run.request_stop("its capsule was told to stop (SIGTERM)")
-        run.tick()
+        run.run_due_work()
         if copy := run.emulation.take_clipboard_copy():
             self._server.broadcast_clipboard(copy)
-        self._server.tick(run.clock.monotonic())
+        self._server.run_due_work(run.clock.monotonic())
         self._server.broadcast_status(run.foreground.signs)
         if self._server.has_waiting_viewers:
             self._server.broadcast_screen_change(run.screen().revision)

@@ -138,7 +138,7 @@ class CapsuleManager:
             started = capsule_start.CapsuleStartFailure(str(unavailable))
         except OSError as error:
             started = capsule_start.CapsuleStartFailure(
-                f"{error.filename or paths.state_root(self._environ)} cannot be used: {error.strerror}"
+                f"{error.filename or paths.daemon_state_folder(self._environ)} cannot be used: {error.strerror}"
             )
         if isinstance(started, capsule_start.CapsuleStartFailure):
             phase = TerminalPhase.UNREACHABLE if started.row_locked else TerminalPhase.TERMINAL
@@ -178,7 +178,7 @@ class CapsuleManager:
                         partial(environment_origin.read_capsule_environment, self._environ, managed.status.pid)
                     )
                 return
-            if await self._apply_run_record(managed):
+            if await self._update_phase_from_run_record(managed):
                 return
             if managed.client is None and managed.row.phase is not TerminalPhase.FOREIGN:
                 self._log(f"agent '{managed.row.slug}' stopped responding and was resumed", True)
@@ -190,14 +190,14 @@ class CapsuleManager:
             self._update_terminal_record(managed, activation_error=message)
             self._log(f"agent '{managed.row.slug}': {message}", False)
 
-    async def _check_capsule(self, managed: ManagedTerminal) -> float | None:
+    async def _poll_capsule_health(self, managed: ManagedTerminal) -> float | None:
         """Check a terminal host process once. If it has crashed, return the delay before its restart, else None."""
         async with managed.lock:
             if not managed.row.run or (managed.row.phase in FINAL_PHASES and managed.client is None):
                 return None
             if await self._ensure_connected(managed) and await self._refresh_status(managed):
                 return None
-            if await self._apply_run_record(managed):
+            if await self._update_phase_from_run_record(managed):
                 return None
             managed.failures += 1
             if managed.failures < 2:
@@ -245,7 +245,7 @@ class CapsuleManager:
             if (
                 managed.row.phase is TerminalPhase.UNREACHABLE
                 and managed.row.id in self._rows
-                and not await self._apply_run_record(managed)
+                and not await self._update_phase_from_run_record(managed)
             ):
                 await self._start_capsule(managed, resumes=True)
 
@@ -289,7 +289,7 @@ class CapsuleManager:
         )
         return True
 
-    async def _apply_run_record(self, managed: ManagedTerminal) -> bool:
+    async def _update_phase_from_run_record(self, managed: ManagedTerminal) -> bool:
         """Update an agent terminal's state from its `run.json`. Return True if the agent must not be restarted.
 
         That is the case if the agent has ended, another implementation started it, or the file is unreadable.
@@ -387,7 +387,7 @@ class CapsuleManager:
         folder = self._terminal_folder(managed)
         if await self._blocking(lambda: capsule_start.is_row_locked(self._home.disk, folder)):
             return False
-        await self._apply_run_record(managed)
+        await self._update_phase_from_run_record(managed)
         return True
 
     async def _disconnect(self, managed: ManagedTerminal) -> None:

@@ -106,7 +106,7 @@ class CellStyleTable:
         self.link_bytes = 0
         self._indexes: dict[tuple[object, ...], int] = {}
 
-    def style_index(self, cell: Cell) -> int:
+    def get_or_add_style_index(self, cell: Cell) -> int:
         """Return the index of a cell's style, adding the style to the table if it is new."""
         style = cell[1:]
         index = self._indexes.get(style)
@@ -119,7 +119,7 @@ class CellStyleTable:
                 self.link_bytes += len(cell.link) + 12
         return index
 
-    def build_part(self, rows: dict[str, list[list[object]]]) -> dict[str, object]:
+    def build_screen_message_part(self, rows: dict[str, list[list[object]]]) -> dict[str, object]:
         """Return one part of a screen message: the encoded lines, with their style and hyperlink tables."""
         return {"looks": self.table, "rows": rows, **({"links": self.links} if self.links else {})}
 
@@ -129,7 +129,7 @@ def encode_row(row: Sequence[Cell], styles: CellStyleTable) -> list[list[object]
     encoded: list[list[object]] = []
     for _, run in groupby(row, itemgetter(slice(1, None))):
         cells = list(run)
-        index, texts = styles.style_index(cells[0]), [cell[0] for cell in cells]
+        index, texts = styles.get_or_add_style_index(cells[0]), [cell[0] for cell in cells]
         joined = "".join(texts)
         if len(joined) != len(texts) or "" in texts:
             encoded.append([index, texts])
@@ -146,9 +146,9 @@ def encode_rows(rows: Iterable[tuple[int, Sequence[Cell]]]) -> Iterator[dict[str
         # Upper bounds: 80 bytes per style, 20 for a run's brackets, index and quotes, and 6 per escaped character.
         length += sum(20 + 6 * _count_characters(run[1]) for run in encoded)
         if length + 80 * len(styles.table) > PART_BYTES or styles.link_bytes > _LINK_BYTES:
-            yield styles.build_part(changed)
+            yield styles.build_screen_message_part(changed)
             styles, changed, length = CellStyleTable(), {}, 0
-    yield styles.build_part(changed)
+    yield styles.build_screen_message_part(changed)
 
 
 def _count_characters(cells: object) -> int:

@@ -15,7 +15,7 @@ from sot_tui.agents.terminal_status import NO_TERMINAL_STATUS
 from sot_tui.base import processes
 from sot_tui.engine.rows import capsule_protocol, keys
 from sot_tui.engine.rows.capsule_protocol import MalformedCapsuleMessage
-from sot_tui.engine.rows.emulation import input_modes
+from sot_tui.engine.rows.emulation import extract_input_modes
 from sot_tui.engine.rows.last_screen import encode_screen_fields
 
 if TYPE_CHECKING:
@@ -135,7 +135,7 @@ class CapsuleRequestHandler:
         with suppress(OSError), open(f"{self._identity.row}/../../daemon.lock", "rb") as lock:
             if lock.readline(32) == b"%d\n" % pid:
                 return True
-        return processes.find_row_id(pid) == ""
+        return processes.find_row_id_of_process(pid) == ""
 
     # -- status --------------------------------------------------------------------------------------------------------
 
@@ -214,17 +214,17 @@ class CapsuleRequestHandler:
             "phase": run.phase,
             "lag": run.emulation.lag,
             "synchronizing": run.is_mid_frame(),
-            "queued": run.child.unread_bytes,
+            "queued": run.child.unread_input_byte_count,
             "inputs": run.inputs,
             "person_s": run.seconds_since_user_input,
             "signs": run.foreground.signs,
         }
-        yield from _split_response(response, run.emulation.changed_rows(screen, since))
+        yield from _split_response_into_messages(response, run.emulation.rows_changed_since(screen, since))
 
     def _handle_history(self, _viewer: CapsuleViewer, message: dict[str, Any]) -> Iterator[dict[str, object]]:
         start = capsule_protocol.get_int(message, "start", 0, 1 << 53)
         count = capsule_protocol.get_int(message, "count", 0, capsule_protocol.HISTORY_ROWS)
-        first, total, rows, wrapped = self._run.emulation.history(start, count)
+        first, total, rows, wrapped = self._run.emulation.read_scrollback_page(start, count)
         begin = max(start, first)
         response: dict[str, object] = {
             "first": first,
@@ -232,13 +232,13 @@ class CapsuleRequestHandler:
             "cols": self._run.screen().columns,
             **capsule_protocol.encode_line_wraps(enumerate(wrapped, begin)),
         }
-        yield from _split_response(response, list(enumerate(rows, begin)))
+        yield from _split_response_into_messages(response, list(enumerate(rows, begin)))
 
     # -- input and control ---------------------------------------------------------------------------------------------
 
     def _handle_keys(self, _viewer: CapsuleViewer, message: dict[str, Any]) -> Iterator[dict[str, object]]:
         pressed = capsule_protocol.decode_keys(message)
-        modes = input_modes(self._run.screen())
+        modes = extract_input_modes(self._run.screen())
         data = [keys.encode_key(key, modes) for key in pressed]
         if None in data:
             raise MalformedCapsuleMessage("there is no such key")
@@ -247,7 +247,7 @@ class CapsuleRequestHandler:
     def _handle_mouse(self, _viewer: CapsuleViewer, message: dict[str, Any]) -> Iterator[dict[str, object]]:
         mouse = capsule_protocol.decode_mouse(message)
         yield self._queue_agent_input(
-            keys.encode_mouse(mouse, input_modes(self._run.screen())), by_user=mouse.what == "press"
+            keys.encode_mouse(mouse, extract_input_modes(self._run.screen())), by_user=mouse.what == "press"
         )
 
     def _handle_paste(self, viewer: CapsuleViewer, message: dict[str, Any]) -> Iterator[dict[str, object]]:
@@ -256,7 +256,7 @@ class CapsuleRequestHandler:
             raise MalformedCapsuleMessage(
                 "a paste is whole, or the first, the next or the last part of one, or dropped"
             )
-        modes = input_modes(self._run.screen())
+        modes = extract_input_modes(self._run.screen())
         if part == "whole":
             yield self._queue_agent_input(keys.encode_paste(text, modes))
         elif part == "first":
@@ -295,7 +295,11 @@ class CapsuleRequestHandler:
             return
         # Conditional input, used to wake an agent: type only if the screen still matches the client's snapshot.
         revision, inputs = (capsule_protocol.get_int(message, name, 0, 1 << 53) for name in ("revision", "inputs"))
-        if self._pasting is not None or self._pending_paste_end or not self._run.matches_snapshot(revision, inputs):
+        if (
+            self._pasting is not None
+            or self._pending_paste_end
+            or not self._run.is_unchanged_since_snapshot(revision, inputs)
+        ):
             raise CapsuleRequestRefused("moved", "its screen is another one now; nothing was typed")
         yield self._queue_agent_input(data, by_user=False)
 
@@ -310,7 +314,7 @@ class CapsuleRequestHandler:
             self._pasting, self._pending_paste_end = None, self._pending_paste_end + pasting.end
         if run.child.queue_input(self._pending_paste_end + data):
             self._pending_paste_end = b""
-            run.suspend_guard.check_input(data, run.clock.monotonic())
+            run.suspend_guard.schedule_sigcont_on_ctrl_z(data, run.clock.monotonic())
             if by_user and data:
                 run.record_user_input()
         else:
@@ -331,7 +335,7 @@ class CapsuleRequestHandler:
         yield {"phase": self._run.phase}
 
 
-def _split_response(
+def _split_response_into_messages(
     response: dict[str, object], rows: list[tuple[int, capsule_protocol.CellRow]]
 ) -> Iterator[dict[str, object]]:
     """Split a response with screen rows into several messages. All but the last have `more` set."""

@@ -49,7 +49,7 @@ class CapsuleListenFailure(NamedTuple):
     reason: str
 
 
-def listen(disk: Disk, row: str) -> tuple[socket.socket, str] | CapsuleListenFailure:
+def create_listening_socket(disk: Disk, row: str) -> tuple[socket.socket, str] | CapsuleListenFailure:
     """Create a terminal host process's listening socket, and return it with its path.
 
     The caller must hold the terminal's lock. An existing socket file is replaced: since the caller got the lock, the
@@ -58,7 +58,7 @@ def listen(disk: Disk, row: str) -> tuple[socket.socket, str] | CapsuleListenFai
     path = paths.capsule_socket_path(row)
     folder = os.path.dirname(path)
     try:
-        if folder == paths.short_socket_folder():
+        if folder == paths.fallback_socket_folder():
             paths.make_folder(disk, folder)
             for path_part in (os.path.dirname(folder), folder):
                 info = disk.stat(path_part)
@@ -156,7 +156,7 @@ class CapsuleServer:
         stalls = [viewer.stalled_at for viewer in self._viewers.values() if viewer.stalled_at is not None]
         return min([*stalls, *(at for at in (self._accepts_at, self._signs_at) if at is not None)], default=None)
 
-    def tick(self, now: float) -> None:
+    def run_due_work(self, now: float) -> None:
         """Resume accepting connections if that is due, drop stalled clients and handle buffered requests."""
         if self._accepts_at is not None and now >= self._accepts_at:
             self._start_accepting_clients()
@@ -239,7 +239,7 @@ class CapsuleServer:
             self._accepts_at = self._monotonic() + _FULL_PAUSE_SECS
             return
         try:
-            is_own, pid = peers.is_same_user(connection), peers.get_peer_pid(connection)
+            is_own, pid = peers.is_peer_same_user(connection), peers.get_peer_pid(connection)
         except OSError:
             is_own, pid = False, 0
         if not is_own or not self._make_room_for_client(pid):
@@ -262,9 +262,9 @@ class CapsuleServer:
         if events & selectors.EVENT_WRITE:
             self._flush(viewer)
         if events & selectors.EVENT_READ and viewer.connection.fileno() in self._viewers:
-            self._read(viewer)
+            self._read_from_client(viewer)
 
-    def _read(self, viewer: CapsuleViewer) -> None:
+    def _read_from_client(self, viewer: CapsuleViewer) -> None:
         try:
             data = viewer.connection.recv(_READ_BYTES)
         except BlockingIOError:

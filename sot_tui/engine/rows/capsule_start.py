@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING
 from sot_tui.agents import conversations
 from sot_tui.base import paths, processes
 from sot_tui.base.errors import describe_error
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.engine.rows import capsule_protocol
 
 if TYPE_CHECKING:
@@ -111,7 +111,7 @@ def _parse_start_report(stdout: bytes, stderr: bytes, status: int) -> CapsuleSta
             return CapsuleStarted(report["pid"])
     last_error_line = stderr.decode(errors="replace").strip().rpartition("\n")[2]
     reason = line.removeprefix("refused: ") or last_error_line or f"its capsule ended with {status}"
-    return CapsuleStartFailure(sanitize(reason)[:_MESSAGE_LIMIT], row_locked=status == EXIT_ROW_LOCKED)
+    return CapsuleStartFailure(sanitize_line(reason)[:_MESSAGE_LIMIT], row_locked=status == EXIT_ROW_LOCKED)
 
 
 def is_row_locked(disk: Disk, folder: str) -> bool:

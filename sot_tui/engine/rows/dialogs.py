@@ -58,7 +58,12 @@ class TerminalDialogs:
         if isinstance(dialog, str):
             return RowDialog(fault=dialog)
         return RowDialog(
-            dialog.lines, dialog.keys, "", () if dialog.numbered else dialog.labels, dialog.is_truncated, dialog.effects
+            dialog.lines,
+            dialog.option_number_keys,
+            "",
+            () if dialog.numbered else dialog.labels,
+            dialog.is_truncated,
+            dialog.option_effects,
         )
 
     async def read_options(self, rows: RowManager, key: str, *, enlarge: bool) -> ParsedDialog | str:
@@ -103,7 +108,7 @@ class TerminalDialogs:
                 raise RefusedError(f"{DIALOG_CHANGED} ({offer})")
             if offer.is_truncated or offer.lines != command.seen:
                 raise RefusedError(DIALOG_CUT_OFF if offer.is_truncated else DIALOG_CHANGED)
-            if command.key not in {*offer.keys, _REFUSE_KEY}:
+            if command.key not in {*offer.option_number_keys, _REFUSE_KEY}:
                 raise RefusedError(f"its dialog has no option {command.key}; nothing was typed")
             await self._select_option(client, offer, _find_option_index(offer, command.key))
             return offer
@@ -115,8 +120,8 @@ class TerminalDialogs:
         """
         current = offer
         for _ in offer.labels:
-            key, is_last = ("escape", True) if choice is None else current.next_key(choice)
-            if reason := await client.keys([KeyPress(key.removeprefix("shift+"), shift=key.startswith("shift+"))]):
+            key, is_last = ("escape", True) if choice is None else current.next_key_to_select_option(choice)
+            if reason := await client.send_keys([KeyPress(key.removeprefix("shift+"), shift=key.startswith("shift+"))]):
                 raise RefusedError(reason)
             await self._wait_for_dialog(client, partial(ne, current))
             if is_last:

@@ -32,7 +32,7 @@ _MOUSE_MODES = (1003, 1002, 1000, 9)
 _MOUSE_FORMATS = (1006, 1015, 1005)
 
 
-def input_modes(screen: ScreenSnapshot) -> InputModes:
+def extract_input_modes(screen: ScreenSnapshot) -> InputModes:
     """Extract the terminal modes that affect how input is encoded."""
     enabled = screen.modes
     return InputModes(
@@ -81,7 +81,7 @@ class QueuedEmulator:
 
         Only output that does nothing but draw on the screen is held back, and at most `BATCH_BYTES` of it.
         """
-        if self._queue or self.lag + len(data) > BATCH_BYTES or not self._model.is_output_drawing_only(data):
+        if self._queue or self.lag + len(data) > BATCH_BYTES or not self._model.would_output_only_draw(data):
             return False
         self._deferred.append((data, now))
         self.lag += len(data)
@@ -127,9 +127,9 @@ class QueuedEmulator:
         self._model.feed(data, now)
         return self._model.take_replies()
 
-    def take_reports(self) -> list[tuple[str, str]]:
+    def take_title_and_status_reports(self) -> list[tuple[str, str]]:
         """Return and clear the titles and status reports that the agent has emitted."""
-        return self._model.take_reports()
+        return self._model.take_title_and_status_reports()
 
     def take_clipboard_copy(self) -> str:
         """Return and clear the base64 payload of the agent's latest clipboard copy."""
@@ -161,13 +161,13 @@ class QueuedEmulator:
             self._rows = screen.rows
         return screen
 
-    def changed_rows(self, screen: ScreenSnapshot, since: int) -> list[tuple[int, CellRow]]:
+    def rows_changed_since(self, screen: ScreenSnapshot, since: int) -> list[tuple[int, CellRow]]:
         """Return the index and cells of each screen row that has changed after revision `since`."""
         if not 0 <= since <= screen.revision:
             since = -1
         return [(index, row) for index, row in enumerate(screen.rows) if self._row_revisions[index] > since]
 
-    def history(self, start: int, count: int) -> tuple[int, int, list[CellRow], list[int]]:
+    def read_scrollback_page(self, start: int, count: int) -> tuple[int, int, list[CellRow], list[int]]:
         """Return a page of scrollback as (oldest stored index, total row count, rows, wrap widths).
 
         Rows are numbered from the start of the agent run, so indexes stay valid when old rows are discarded.
@@ -177,11 +177,11 @@ class QueuedEmulator:
 
     def _read_scrollback(self, start: int, count: int) -> tuple[int, int, list[CellRow], list[int]]:
         model = self._model
-        total = model.history_total
+        total = model.total_rows_scrolled_off
         first = total - model.history_length
         begin = max(0, start - first)
         end = min(begin + count, model.history_length)
-        return first, total, model.history_rows(begin, end), model.history_wrap_counts(begin, end)
+        return first, total, model.get_history_rows(begin, end), model.count_wrapped_cells_per_history_row(begin, end)
 
     def _reset_emulator_on_error(self, work: Callable[[], T], fallback: T) -> T:
         try:

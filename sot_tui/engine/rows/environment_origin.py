@@ -128,7 +128,7 @@ def _run_login_shell(home: CommHome, environ: Mapping[str, str], deadline: float
             if b"\0" + marker in output:
                 process.kill()
                 return output.partition(b"\0" + marker)[0].partition(marker)[2]
-        runner.signal_group(process.pid, signal.SIGKILL)
+        runner.signal_process_group(process.pid, signal.SIGKILL)
     return b""
 
 

@@ -72,7 +72,7 @@ class ForegroundTracker:
         self._job_status[self._job] = self._job_status[self._job]._replace(viewed=True)
         self._publish_status()
 
-    def tick(self, reports: Sequence[tuple[str, str]]) -> None:
+    def update_foreground_status(self, reports: Sequence[tuple[str, str]]) -> None:
         """Apply the titles and statuses that programs have reported, and check the foreground job if that is due."""
         is_due = self.due is not None and self._clock.monotonic() >= self.due
         if not reports and not is_due:

@@ -82,7 +82,7 @@ def decode_screen(fields: Mapping[str, Any], rows: tuple[capsule_protocol.CellRo
 def serialize_screen(screen: ScreenSnapshot) -> str:
     """Return the contents of `screen.json`, or "" if the screen is too large to save."""
     parts = list(capsule_protocol.encode_rows(enumerate(screen.rows)))
-    fields = stored_format.with_format_number(
+    fields = stored_format.add_format_version(
         {"lane": PROTOCOL_VERSION, **encode_screen_fields(screen), "parts": parts}
     )
     text = json.dumps(fields, ensure_ascii=True, separators=(",", ":"))

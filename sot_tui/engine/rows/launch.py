@@ -158,8 +158,8 @@ def plan_launch(
     row_folder = paths.row_folder(environ, row.id)
     old_conversation = _select_conversation(home, row, table, agent_env, row_folder) if resumes or row.past else ""
     forks = bool(row.past and row.past.fork)
-    extra = arguments.arguments_for_restart(table, row.arguments) if resumes or row.past else row.arguments
-    selector = _conversation_arguments(table, extra, is_old=bool(old_conversation), resumes=resumes, forks=forks)
+    extra = arguments.select_arguments_for_restart(table, row.arguments) if resumes or row.past else row.arguments
+    selector = _build_conversation_arguments(table, extra, is_old=bool(old_conversation), resumes=resumes, forks=forks)
     conversation = old_conversation or (
         str(uuid.uuid4()) if any("{id}" in word for word in (*table.start, *selector)) else ""
     )
@@ -171,12 +171,12 @@ def plan_launch(
     options = (*filled(table.start), *extra)
     if old_conversation:
         mode = resuming.last_permission_mode(home, table, agent_env, old_conversation, "" if row.past else row_folder)
-        options = permission_modes.arguments_for_resume(table, options, mode)
+        options = permission_modes.build_resume_arguments(table, options, mode)
     program = _find_program(row.program or table.program, environ, *table.search)
-    head = (program, *_private_server_option(table, program, options, agent_env), *options, *filled(selector))
+    head = (program, *_get_private_server_option(table, program, options, agent_env), *options, *filled(selector))
     tail = (*filter(None, [table.first_prompt]), *positional)
-    agent_env |= row_setup.launch_variables(home, table, agent_env)
-    setup = row_setup.launch_arguments(home, table._replace(start=options), agent_env, row.cwd, conversation)
+    agent_env |= row_setup.build_launch_env_variables(home, table, agent_env)
+    setup = row_setup.build_launch_arguments(home, table._replace(start=options), agent_env, row.cwd, conversation)
     agent_argv, argv = (*head, *tail), (*head, *setup, *tail)
     if table.server and not arguments.has_option_or_subcommand(
         table, agent_argv[1:], " ".join((*table.serverless, table.client[0]))
@@ -184,14 +184,19 @@ def plan_launch(
         if _must_run_without_server(table, agent_argv[1:]):
             argv = (program, *table.serverless, *argv[1:])
         else:
-            argv = (*own_server.private_server_command_prefix(table.key, paths.answer_socket_path(row_folder)), *argv)
+            argv = (
+                *own_server.build_private_server_argv_prefix(table.key, paths.answer_socket_path(row_folder)),
+                *argv,
+            )
     if table.joins_as:
         name = row.agent_name or default_agent_address(row, table.joins_as, engine_info)
         argv = ("/bin/sh", "-c", _JOIN_FIRST, "sh", f"{engine_info.program}/sot-tui", name, *argv)
     return LaunchPlan(argv, agent_env, "" if forks else conversation, agent_argv)
 
 
-def _conversation_arguments(table: AgentDefinition, extra: Argv, *, is_old: bool, resumes: bool, forks: bool) -> Argv:
+def _build_conversation_arguments(
+    table: AgentDefinition, extra: Argv, *, is_old: bool, resumes: bool, forks: bool
+) -> Argv:
     """Return the command-line arguments that select a conversation; empty if the user's arguments select one."""
     needs_no_id = resumes and table.resume and not any("{id}" in word for word in (*table.start, *table.resume))
     if is_old or needs_no_id:
@@ -215,7 +220,7 @@ def _must_run_without_server(table: AgentDefinition, argv: Argv) -> bool:
     return changes_mode or arguments.has_option_or_subcommand(table, argv, options.local)
 
 
-def _private_server_option(table: AgentDefinition, program: str, options: Argv, environ: Mapping[str, str]) -> Argv:
+def _get_private_server_option(table: AgentDefinition, program: str, options: Argv, environ: Mapping[str, str]) -> Argv:
     """Return the command-line option that gives the agent a server of its own (`private_server`).
 
     Empty if the installed version lacks the option, or the user has chosen a server.
@@ -223,7 +228,7 @@ def _private_server_option(table: AgentDefinition, program: str, options: Argv, 
     option = table.private_server
     if not option or arguments.has_option_or_subcommand(table, options, f"{option} {table.options.local}"):
         return ()
-    return (option,) if program_help.supports_option(program, option, environ) else ()
+    return (option,) if program_help.program_supports_option(program, option, environ) else ()
 
 
 def default_agent_address(row: Row, joins_as: str, engine_info: EnginePaths) -> str:
@@ -233,7 +238,7 @@ def default_agent_address(row: Row, joins_as: str, engine_info: EnginePaths) -> 
     """
     return (
         f"{names.sanitize_name(os.path.basename(row.root), names.BASE_LIMIT)}-"
-        f"{joins_as}-{names.host_suffix(engine_info.host)}"
+        f"{joins_as}-{names.build_handle_host_suffix(engine_info.host)}"
     )
 
 
@@ -245,21 +250,23 @@ def prepare_launch(
     scripts.write_private_scripts(home, _scripts_folder(environ))
     row_setup.write_launch_files(home, catalog.get_agent_definition(row.agent), launch.environ)
     if row.account:
-        install_targets.install_for_new_account(home, catalog.get_agent_definition(row.agent), environ, row.account)
+        install_targets.install_hooks_for_new_account(
+            home, catalog.get_agent_definition(row.agent), environ, row.account
+        )
     if row.agent != catalog.SHELL.key:
-        extra = arguments.arguments_for_restart(catalog.get_agent_definition(row.agent), row.arguments)
+        extra = arguments.select_arguments_for_restart(catalog.get_agent_definition(row.agent), row.arguments)
         conversations.store_extra_arguments(
             home, paths.row_folder(environ, row.id), row.agent, launch.conversation, extra
         )
         conversations.store_conversation_id(home, paths.row_folder(environ, row.id), row.agent, launch.conversation)
     if row.past:
-        conversations.record_reported_conversation(
+        conversations.store_reported_conversation_id(
             home, paths.row_folder(environ, row.id), row.agent, launch.conversation, row.past.folder
         )
-    return launch if row.beside else replace(launch, argv=(*project.setup_command_prefix(row.root), *launch.argv))
+    return launch if row.beside else replace(launch, argv=(*project.build_setup_command_prefix(row.root), *launch.argv))
 
 
-def available_agents(known: custom_agents.LoadedAgents, environ: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
+def list_available_agents(known: custom_agents.LoadedAgents, environ: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
     """Return the key and name of each agent that is installed or defined by the user."""
     agents = {key: key for key in known.errors if names.is_file_safe_handle(key)}
     for key, table in known.tables.items():
@@ -279,7 +286,7 @@ def _select_conversation(
     if row.past:
         if not any("{id}" in word for word in (table.fork if row.past.fork else table.resume)):
             raise AgentUnavailable(f"your {table.key}.toml has no {{id}} in {'fork' if row.past.fork else 'resume'}")
-        conversations.set_config_folder(table, agent_env, row.past.folder)
+        conversations.set_config_folder_variable(table, agent_env, row.past.folder)
         return row.past.id
     try:
         return resuming.find_terminal_conversation(home, row, table, agent_env, row_folder)
@@ -338,7 +345,7 @@ def list_accounts(environ: Mapping[str, str]) -> list[tuple[str, str]]:
     """Return the name and folder of each Claude Code account on this machine, the default account first."""
     return [
         (DEFAULT_ACCOUNT, catalog.DEFAULT.config_folder(environ)),
-        *catalog.list_accounts(catalog.DEFAULT, environ).items(),
+        *catalog.list_account_folders(catalog.DEFAULT, environ).items(),
     ]
 
 

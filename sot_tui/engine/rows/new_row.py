@@ -59,16 +59,18 @@ def plan_new_terminal(
 ) -> spawning.SpawnPlan | TerminalRequestRefused:
     """Choose the project, label and mail address for a new agent terminal, or return the first reason to refuse it."""
     folder = expand_home(request.root.strip(), environ)
-    if refused := start_checks.check_folder(folder):
+    if refused := start_checks.check_folder_path_valid(folder):
         return refused
     project = identity.find_project(home, {}, folder)
-    if error := spawning.terminal_label_error(request.label, project.repo):
+    if error := spawning.explain_invalid_terminal_label(request.label, project.repo):
         return TerminalRequestRefused("task_named_label", f"{error}; say the task as the first task")
     label = request.label or project.repo
-    host = names.declared_host(environ, home.procs)
+    host = names.get_configured_host_name(environ, home.procs)
     if request.agent == "none" and not request.agent_name:
-        return spawning.SpawnPlan(project, host, label, "", spawning.subfolder_or_empty(project, folder))
-    entries = registry.read(home)
+        return spawning.SpawnPlan(
+            project, host, label, "", spawning.resolve_folder_unless_project_root(project, folder)
+        )
+    entries = registry.read_registry(home)
     if isinstance(entries, registry.RegistryReadFailed):
         return TerminalRequestRefused("registry_unread", "FAILED: the registry could not be read; nothing was spawned")
     if ended := start_checks.find_ended_terminal(present, project.root):
@@ -78,11 +80,13 @@ def plan_new_terminal(
     ended_handles = spawning.addresses_of_ended_agents(home, environ, entries, project)
     owners = AddressOwnership(home, environ, project)
     handle = request.agent_name or owners.first_free_handle(
-        entries, names.raw_host_name(environ, home.procs), ended_handles
+        entries, names.get_case_preserved_host_name(environ, home.procs), ended_handles
     )
-    if error := spawning.handle_reuse_error(entries, owners, handle):
+    if error := spawning.explain_unavailable_handle(entries, owners, handle):
         return TerminalRequestRefused("handle_in_use", f"{error}. If it is an orphan: remove it in the dashboard")
-    return spawning.SpawnPlan(project, host, label, handle, spawning.subfolder_or_empty(project, folder))
+    return spawning.SpawnPlan(
+        project, host, label, handle, spawning.resolve_folder_unless_project_root(project, folder)
+    )
 
 
 def create_worktree(
@@ -90,9 +94,11 @@ def create_worktree(
 ) -> new_worktree.NewWorktree | TerminalRequestRefused:
     """Create the requested git worktree. The returned path includes the requested subfolder, if it exists there."""
     folder = expand_home(request.root.strip(), environ)
-    if refused := start_checks.check_folder(folder):
+    if refused := start_checks.check_folder_path_valid(folder):
         return refused
-    subfolder = real_paths.resolve_as_stored(folder).removeprefix(identity.find_project(home, {}, folder).folder)
+    subfolder = real_paths.realpath_with_on_disk_case(folder).removeprefix(
+        identity.find_project(home, {}, folder).folder
+    )
     try:
         added = new_worktree.create_worktree(folder, request.worktree, request.base)
     except SotError as error:
@@ -103,7 +109,7 @@ def create_worktree(
 def list_branches(environ: Mapping[str, str], typed_folder: str) -> BranchSuggestions:
     """Return the base branches to offer for a new worktree of the project in a folder."""
     folder = expand_home(typed_folder.strip(), environ)
-    if refused := start_checks.check_folder(folder):
+    if refused := start_checks.check_folder_path_valid(folder):
         return BranchSuggestions(fault=refused.sentence)
     try:
         return BranchSuggestions(*start_point.list_base_choices(folder))
@@ -139,7 +145,7 @@ def list_folder_completions(environ: Mapping[str, str], fleet: Fleet, prefix: st
         (), tuple(_recent_projects(fleet)), tuple(name for name, _ in launch.list_accounts(environ))
     )
     result = replace(
-        result, agents=launch.available_agents(custom_agents.load_agent_definitions(Disk(), environ), environ)
+        result, agents=launch.list_available_agents(custom_agents.load_agent_definitions(Disk(), environ), environ)
     )
     if not typed.startswith("/"):
         return replace(result, fault="a folder is named by its whole path: it begins with / or ~" if typed else "")
@@ -151,7 +157,7 @@ def list_folder_completions(environ: Mapping[str, str], fleet: Fleet, prefix: st
     return replace(result, names=tuple(f"{parent}/{name}" for name in matches[:FOLDERS_LIMIT]))
 
 
-def add_project_info(
+def add_project_to_suggestions(
     home: CommHome, environ: Mapping[str, str], fleet: Fleet, result: FolderSuggestions, prefix: str
 ) -> FolderSuggestions:
     """Add the typed folder's project, and its worktrees that have no agent, to the folder completions.
@@ -159,7 +165,7 @@ def add_project_info(
     Runs on each key press, so it never calls git.
     """
     folder = expand_home(prefix.strip(), environ)
-    if start_checks.check_folder(folder):
+    if start_checks.check_folder_path_valid(folder):
         return result
     project = identity.find_project(home, {}, folder)
     result = replace(result, project=project.root, in_git=os.path.lexists(f"{project.folder}/.git"))
@@ -171,7 +177,7 @@ def add_project_info(
     ]
     result = replace(result, recent=tuple(dict.fromkeys((*result.recent, *unused[:FOLDERS_LIMIT]))))
     try:
-        defaults = start_defaults.read(home, environ, project.root)
+        defaults = start_defaults.read_defaults(home, environ, project.root)
     except SotError as error:
         return replace(result, fault=error.message)
     return replace(result, last_agent=defaults.agent, arguments=tuple(defaults.arguments.items()))

@@ -49,7 +49,7 @@ def _read_last_screen_and_exit(disk: Disk, folder: str, reason: str) -> Terminal
         record = run_folder.read_record(disk, folder, run)
         if record is None or record.ended is None:
             return TerminalUnavailable("its terminal process is gone and left no exit status or last screen")
-        screen = last_screen.read_last_screen(disk, run_folder.run_path(folder, run))
+        screen = last_screen.read_last_screen(disk, run_folder.run_folder_path(folder, run))
     except SotError as unreadable:
         return TerminalUnavailable(unreadable.message)
     except OSError as error:  # the row's lock could not be checked

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.rows.row_manager import RowManager
 
 
-def complete_resume_request(
+def validate_and_fill_resume_request(
     home: CommHome,
     environ: Mapping[str, str],
     engine_info: launch.EnginePaths,
@@ -40,7 +40,7 @@ def complete_resume_request(
         return TerminalRequestRefused("no_conversation", "That is no conversation's id")
     if not conversations.can_resume_conversation(table, past.folder, past.id):
         return TerminalRequestRefused("no_conversation", f"{table.name} has deleted or archived this conversation")
-    if refused := start_checks.check_folder(request.root):
+    if refused := start_checks.check_folder_path_valid(request.root):
         return refused
     try:
         row = Row("", "", "", request.root, 0, request.agent, past=past)
@@ -49,8 +49,8 @@ def complete_resume_request(
         )
     except launch.AgentUnavailable as unavailable:
         return TerminalRequestRefused("unsupported_agent_on_this_host", str(unavailable))
-    accounts = {os.path.realpath(folder): name for name, folder in catalog.list_accounts(table, environ).items()}
-    project, entries, handle = identity.find_project(home, {}, request.root), registry.read(home), ""
+    accounts = {os.path.realpath(folder): name for name, folder in catalog.list_account_folders(table, environ).items()}
+    project, entries, handle = identity.find_project(home, {}, request.root), registry.read_registry(home), ""
     if not request.worktree and not isinstance(entries, registry.RegistryReadFailed):
         if ended := start_checks.find_ended_terminal(present, project.root):
             registry.remove_row_entries(
@@ -58,9 +58,9 @@ def complete_resume_request(
             )  # in memory only, to free its handle
         # The session that began the conversation may have joined, and keeps its handle.
         handle = AddressOwnership(home, environ, project).first_free_handle(
-            entries, names.raw_host_name(environ, home.procs), entries.agents
+            entries, names.get_case_preserved_host_name(environ, home.procs), entries.agents
         )
-    root = spawning.subfolder_or_empty(project, request.root) or project.root
+    root = spawning.resolve_folder_unless_project_root(project, request.root) or project.root
     try:
         extra = conversations.read_last_extra_arguments(
             home, os.path.dirname(paths.row_folder(environ, "x")), request.agent, past.id
@@ -75,7 +75,7 @@ def complete_resume_request(
 
 async def switch_conversation(rows: RowManager, request: CreateRow) -> StartRowResult:
     """Stop the agent in the terminal that `request.instead_of` names, and restart it in the requested conversation."""
-    row = await rows.end(request.instead_of, "another conversation was taken up")
+    row = await rows.stop_agent(request.instead_of, "another conversation was taken up")
     if not isinstance(row, TerminalRequestRefused):
         folder = "" if request.root == row.root else request.root
         changes = {"agent": request.agent, "account": request.account, "folder": folder, "command": (), "task": ""}

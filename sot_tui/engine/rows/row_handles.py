@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from sot_tui.base.errors import SotError
 from sot_tui.comm import names, registry
 from sot_tui.comm.registry_json import Registry
-from sot_tui.comm.registry_lock import RegistryTimeout
+from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.engine.rows import launch
 from sot_tui.session import identity
 
@@ -39,20 +39,22 @@ def read_registered_terminal_ids(home: CommHome, host: str, rows: Iterable[Row])
 
     Registry entries of other hosts are left out.
     """
-    current = registry.read(home)
+    current = registry.read_registry(home)
     if not isinstance(current, Registry):
         return {}
     entries = {row.agent_handle: current.entry(row.agent_handle) or {} for row in rows if row.agent_handle}
     return {
         handle: str(entry.get("workspace_id", ""))
         for handle, entry in entries.items()
-        if registry.belongs_to_host(entry, host)
+        if registry.entry_belongs_to_host(entry, host)
     }
 
 
 def remove_registry_entries(home: CommHome, host: str, row: Row) -> str:
     """Remove an agent terminal's entries from the session registry. Return an error message, or "" on success."""
-    written = registry.update(
-        home, lambda current: registry.remove_row_entries(current, row.id, row.agent_name, host), RegistryTimeout.RULED
+    written = registry.update_registry(
+        home,
+        lambda current: registry.remove_row_entries(current, row.id, row.agent_name, host),
+        RegistryLockTimeout.RULED,
     )
     return written.message if isinstance(written, registry.RegistryWriteFailed) else ""

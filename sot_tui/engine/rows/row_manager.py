@@ -129,7 +129,7 @@ class RowManager(CapsuleManager):
         for managed in self._rows.values():
             await self._disconnect(managed)
 
-    def listen(self, callback: Callable[[str, Row], None]) -> Callable[[], None]:
+    def subscribe_to_changes(self, callback: Callable[[str, Row], None]) -> Callable[[], None]:
         """Register a callback for changes to agent terminals, and return an unsubscribe function.
 
         The callback gets the name of the change, as listed in docs/reference/socket.md, and the terminal.
@@ -148,7 +148,7 @@ class RowManager(CapsuleManager):
         managed = self._find_managed_terminal(key)
         return managed.row if managed else None
 
-    def status(self, key: str) -> CapsuleStatus | None:
+    def last_capsule_status(self, key: str) -> CapsuleStatus | None:
         """Return the last status that an agent terminal's process reported, or None if it did not respond."""
         managed = self._find_managed_terminal(key)
         return managed.status if managed else None
@@ -169,7 +169,7 @@ class RowManager(CapsuleManager):
         others = (managed.row for managed in self._rows.values() if managed.row.id != row.id)
         return "" if any(other.agent_handle == name for other in others) else name
 
-    def find_handle_holder(self, handle: str) -> str:
+    def find_row_id_by_handle(self, handle: str) -> str:
         """Return the id of the agent terminal that uses a mail address, or "" (docs/reference/socket.md).
 
         A terminal that was loaded from disk but not polled yet counts too, because its agent may still be running.
@@ -179,7 +179,7 @@ class RowManager(CapsuleManager):
                 return managed.row.id
         return ""
 
-    async def live_handles(self) -> tuple[str, ...]:
+    async def read_running_agent_handles(self) -> tuple[str, ...]:
         """Return the mail addresses of the running agents, after rereading their identity files.
 
         See docs/reference/socket.md.
@@ -269,7 +269,7 @@ class RowManager(CapsuleManager):
         await self._close_side_shells(row.id)
         return TerminalRemoved(row)
 
-    async def end(self, key: str, reason: str) -> Row | TerminalRequestRefused:
+    async def stop_agent(self, key: str, reason: str) -> Row | TerminalRequestRefused:
         """Stop an agent but keep its terminal (row) in the list."""
         if (managed := self._find_managed_terminal(key)) is None:
             return _build_unknown_terminal_refusal(key)
@@ -345,7 +345,7 @@ class RowManager(CapsuleManager):
                 )
         return None
 
-    def resume_command(self, key: str, caller_pid: int = 0) -> ResumeCommandLine:
+    def build_resume_command(self, key: str, caller_pid: int = 0) -> ResumeCommandLine:
         """Return the command that would resume an agent, for display, or an error message."""
         if (managed := self._find_managed_terminal(key)) is None:
             return ResumeCommandLine("", _build_unknown_terminal_refusal(key).sentence)
@@ -396,13 +396,13 @@ class RowManager(CapsuleManager):
             return ""
         handle, host = self.row_handle(managed.row), self.engine_info.host
         if handle:
-            await self._blocking(lambda: registry.clear_done(self._home, handle, host))
+            await self._blocking(lambda: registry.clear_done_flag(self._home, handle, host))
         if managed.client is not None:
             with suppress(CapsuleUnreachable):
                 await managed.client.mark_viewed()
         return managed.row.id
 
-    async def type(self, key: str, data: bytes, *, enter: bool) -> TerminalInputResult | TerminalRequestRefused:
+    async def type_input(self, key: str, data: bytes, *, enter: bool) -> TerminalInputResult | TerminalRequestRefused:
         """Type bytes into an agent's terminal. With `enter`, press Enter once the screen has stopped changing.
 
         See docs/reference/socket.md.
@@ -427,7 +427,7 @@ class RowManager(CapsuleManager):
             return TerminalInputResult(len(data), "unknown")
         return TerminalInputResult(len(data), "not_sent" if refused else "sent")
 
-    async def screen(self, key: str) -> TerminalSnapshot | TerminalRequestRefused:
+    async def read_screen(self, key: str) -> TerminalSnapshot | TerminalRequestRefused:
         if (managed := self._find_managed_terminal(key)) is None:
             return _build_unknown_terminal_refusal(key)
         if managed.client is None:
@@ -492,7 +492,7 @@ class RowManager(CapsuleManager):
             await wait_for_event(managed.poll_now, healthy_secs if steady else POLL_SECS)
             managed.poll_now.clear()
             try:
-                pause = await self._check_capsule(managed)
+                pause = await self._poll_capsule_health(managed)
                 if managed.row.is_obsolete_side_shell(self._rows):
                     await self.destroy(managed.row.id)
                 elif pause is not None:

@@ -93,13 +93,13 @@ class RunRecord(NamedTuple):
         return f"{how} ({self.reason})" if self.reason else how
 
 
-def run_path(row: str, run: str) -> str:
+def run_folder_path(row: str, run: str) -> str:
     return f"{row}/voyages/{run}"
 
 
 def recording_file_path(row: str, run: str) -> str:
     """Return the path of the newest segment of an agent run's recording."""
-    return f"{run_path(row, run)}/{_CAST}"
+    return f"{run_folder_path(row, run)}/{_CAST}"
 
 
 def is_recording_enabled(disk: Disk) -> bool:
@@ -130,7 +130,7 @@ def read_current_run_id(disk: Disk, row: str) -> str:
 
 def read_record(disk: Disk, row: str, run: str) -> RunRecord | None:
     """Return an agent run's parsed `run.json`, or None if it has none. Raises UnreadableError."""
-    return JsonFile(disk, f"{run_path(row, run)}/{_RECORD}", _RECORD_LIMIT).load(_parse_run_record, None)
+    return JsonFile(disk, f"{run_folder_path(row, run)}/{_RECORD}", _RECORD_LIMIT).load(_parse_run_record, None)
 
 
 def _parse_run_record(fields: dict[str, Any]) -> RunRecord:
@@ -149,7 +149,7 @@ def mark_run_end_reported(disk: Disk, row: str, ended: RunRecord) -> bool:
     Each engine finds the ended agents again at startup, and uses this to avoid repeating the report. If the record
     cannot be written, the exit is reported again rather than lost.
     """
-    path, content = f"{run_path(row, ended.run)}/{_REPORTED}", f"{ended.ended}\n"
+    path, content = f"{run_folder_path(row, ended.run)}/{_REPORTED}", f"{ended.ended}\n"
     with suppress(OSError):
         if disk.read_up_to(path, _POINTER_LIMIT) == content.encode():
             return False
@@ -190,7 +190,7 @@ class RunFolderWriter:
 
     def open(self) -> TerminalAlreadyRunning | None:
         """Create the folder and take its lock. Raises OSError."""
-        path = run_path(self.row, self._run)
+        path = run_folder_path(self.row, self._run)
         make_folder(self.disk, path)
         self._lock = self.disk.open(f"{path}/{_LOCK}", os.O_RDWR | os.O_CREAT)
         try:
@@ -209,10 +209,10 @@ class RunFolderWriter:
 
     def write_record(self, run_record: RunRecord) -> None:
         """Write `run.json` durably. Raises OSError."""
-        path = run_path(self.row, self._run)
-        JsonFile(self.disk, f"{path}/{_RECORD}").refuse_if_newer()
+        path = run_folder_path(self.row, self._run)
+        JsonFile(self.disk, f"{path}/{_RECORD}").raise_if_newer_format()
         _write_atomically(
-            self.disk, f"{path}/{_RECORD}", json.dumps(stored_format.with_format_number(run_record._asdict())) + "\n"
+            self.disk, f"{path}/{_RECORD}", json.dumps(stored_format.add_format_version(run_record._asdict())) + "\n"
         )
         self.disk.flush_folder(path)
 
@@ -220,7 +220,7 @@ class RunFolderWriter:
         """Write the last screen durably, unless it is too large or recordings are off. Raises OSError."""
         text = last_screen.serialize_screen(screen) if self._is_recorded else ""
         if text:
-            path = run_path(self.row, self._run)
+            path = run_folder_path(self.row, self._run)
             _write_atomically(self.disk, f"{path}/{last_screen.FILE}", text)
             self.disk.flush_folder(path)
 
@@ -232,12 +232,12 @@ class RunFolderWriter:
     def discard(self) -> None:
         """Remove the folder of an agent run whose agent never started."""
         with suppress(OSError):
-            self._remove_run_files(run_path(self.row, self._run))
+            self._remove_run_files(run_folder_path(self.row, self._run))
 
     def create_recorder(self, clock: Clock, columns: int, lines: int) -> AsciicastRecorder:
         """Create the recorder for the agent's output. It discards everything if recordings are off."""
         return AsciicastRecorder(
-            self.disk, clock, run_path(self.row, self._run) if self._is_recorded else "", columns, lines
+            self.disk, clock, run_folder_path(self.row, self._run) if self._is_recorded else "", columns, lines
         )
 
     def prune_old_runs(self) -> None:
@@ -246,7 +246,7 @@ class RunFolderWriter:
             runs = sorted(filter(RUN_ID.fullmatch, self.disk.listdir(f"{self.row}/voyages")), reverse=True)
             for run in [run for run in runs if run != self._run][RUNS_KEPT - 1 :]:
                 with suppress(OSError):
-                    self._remove_run(run_path(self.row, run))
+                    self._remove_run(run_folder_path(self.row, run))
 
     def _remove_run(self, path: str) -> None:
         """Remove an agent run's folder, unless it is locked or contains files that this module did not create."""
@@ -255,7 +255,7 @@ class RunFolderWriter:
         names = set(disk.listdir(path)) if stat.S_ISDIR(info.st_mode) and info.st_uid == os.geteuid() else {""}
         if not names <= _OWN_FILES or any(not stat.S_ISREG(disk.stat(f"{path}/{name}").st_mode) for name in names):
             return
-        JsonFile(disk, f"{path}/{_RECORD}").refuse_if_newer()
+        JsonFile(disk, f"{path}/{_RECORD}").raise_if_newer_format()
         # A folder without a lock file was not created here, or is left over from an interrupted removal.
         lock = disk.open(f"{path}/{_LOCK}", os.O_RDWR) if _LOCK in names else -1
         try:

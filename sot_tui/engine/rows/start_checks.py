@@ -37,7 +37,7 @@ def validate_new_terminal(
     spec: NewTerminalSpec,
 ) -> Row | TerminalRequestRefused:
     """Return the agent terminal (row) to create, or the first reason to refuse it."""
-    if refused := check_folder(spec.root) or _check_subfolder(spec):
+    if refused := check_folder_path_valid(spec.root) or _check_folder_inside_project(spec):
         return refused
     if spec.beside:
         return _build_side_shell(home, environ, existing, spec)
@@ -73,7 +73,7 @@ def validate_new_terminal(
     )
     others = [other for other in existing if other is not same]
     return _check_agent_can_start(home, environ, engine_info, row) or _resolve_address_conflict(
-        row, others, engine_info, names.raw_host_name(environ, home.procs)
+        row, others, engine_info, names.get_case_preserved_host_name(environ, home.procs)
     )
 
 
@@ -98,7 +98,7 @@ def _build_side_shell(
 def _choose_slug(spec: NewTerminalSpec, existing: Sequence[Row]) -> str:
     """Return a terminal's short name. If another repository has that name, append the parent folder or a hash."""
     real, plain = os.path.realpath(spec.root), names.slugify(spec.label)[:_SLUG_CHARS]
-    if spawning.terminal_label_error(spec.label, os.path.basename(real)):
+    if spawning.explain_invalid_terminal_label(spec.label, os.path.basename(real)):
         return plain
     parent = names.slugify(os.path.basename(os.path.dirname(real))[: names.BASE_LIMIT])
     tiers = (plain, f"{plain}-{parent}", f"{plain}-{names.short_name_hash(real)}")
@@ -128,7 +128,7 @@ def _resolve_address_conflict(
     )
 
 
-def check_folder(root: str) -> TerminalRequestRefused | None:
+def check_folder_path_valid(root: str) -> TerminalRequestRefused | None:
     """Return a refusal unless the path is an absolute, printable path to an existing folder."""
     if root.startswith("/") and not root.isprintable():
         return TerminalRequestRefused("no_such_path", f"project_root holds a sign that no row's file can carry: {root}")
@@ -139,10 +139,10 @@ def check_folder(root: str) -> TerminalRequestRefused | None:
     return None
 
 
-def _check_subfolder(spec: NewTerminalSpec) -> TerminalRequestRefused | None:
+def _check_folder_inside_project(spec: NewTerminalSpec) -> TerminalRequestRefused | None:
     if not spec.folder:
         return None
-    if refused := check_folder(spec.folder):
+    if refused := check_folder_path_valid(spec.folder):
         return refused
     inside = f"{os.path.realpath(spec.folder)}/".startswith(f"{os.path.realpath(spec.root)}/")
     return (

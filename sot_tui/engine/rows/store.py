@@ -68,7 +68,7 @@ class TerminalRecordStore:
         disk = self._home.disk
         paths.make_folder(disk, self._folder)
         path = self._path(row.slug)
-        temp_path = f"{self._folder}/.{row.slug}.{self._home.procs.pid()}.{self._home.procs.next_serial()}"
+        temp_path = f"{self._folder}/.{row.slug}.{self._home.procs.pid()}.{self._home.procs.next_temp_file_number()}"
         disk.replace(temp_path, path, format_terminal_record(row, self._other_tables.get(row.slug, "")).encode())
         disk.flush_folder(self._folder)
 

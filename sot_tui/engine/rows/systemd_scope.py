@@ -50,7 +50,7 @@ def _request_systemd_scope(name: str, pid: int, environ: Mapping[str, str]) -> b
         for properties in ([*basic, "OOMPolicy s continue"], basic):
             call = f"StartTransientUnit ssa(sv)a(sa(sv)) {name} fail {len(properties)} {' '.join(properties)} 0"
             argv = ["busctl", *_CALL, *call.split()]
-            if runner.run(argv, CALL_SECS, env=environ).code == 0:
+            if runner.run_program(argv, CALL_SECS, env=environ).code == 0:
                 return True
     return False
 

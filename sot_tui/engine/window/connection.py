@@ -39,7 +39,7 @@ class EngineTransport(Protocol):
     def fleet(self) -> Fleet:
         """Return the newest snapshot of all agents. This is the only member that the UI thread reads."""
 
-    def listen(self, changed: Callable[[], None]) -> Callable[[], None]:
+    def subscribe_to_changes(self, changed: Callable[[], None]) -> Callable[[], None]:
         """Call `changed` after each visible change to the agents' state. Return the function that unsubscribes."""
 
     async def run_command(self, command: Command[T]) -> T:
@@ -106,7 +106,7 @@ class EngineConnection:
         if self.ended is None:
             self._thread.start()
             self.ended = self._submit_to_engine_thread(self._run_engine())
-            self._copy_fleet_periodically()
+            self._refresh_fleet_periodically()
         return self.ended
 
     async def wait_ready(self) -> None:
@@ -148,7 +148,7 @@ class EngineConnection:
         """Return the current time, against which callers compute how long ago something happened."""
         return self._home.clock.now()
 
-    def listen(self, changed: Callable[[], None]) -> Callable[[], None]:
+    def subscribe_to_changes(self, changed: Callable[[], None]) -> Callable[[], None]:
         """Call `changed` when the agents' state visibly changes. Return a function that unsubscribes.
 
         Several changes may result in one call.
@@ -174,17 +174,17 @@ class EngineConnection:
             work.close()
             raise RefusedError("this dashboard is closing") from None
 
-    def _copy_fleet(self) -> None:
+    def _refresh_fleet_snapshot(self) -> None:
         if self._transport is not None:
             self.fleet = self._transport.fleet
 
-    def _copy_fleet_periodically(self) -> None:
-        self._copy_fleet()
-        self._refresh_timer = self._ui_loop.call_later(REFRESH_SECS, self._copy_fleet_periodically)
+    def _refresh_fleet_periodically(self) -> None:
+        self._refresh_fleet_snapshot()
+        self._refresh_timer = self._ui_loop.call_later(REFRESH_SECS, self._refresh_fleet_periodically)
 
     def _call_listeners(self) -> None:
         self._notified = False  # before the copy, so that no later change is missed
-        self._copy_fleet()
+        self._refresh_fleet_snapshot()
         for changed in tuple(self._listeners):
             changed()
 
@@ -202,7 +202,7 @@ class EngineConnection:
             from sot_tui.engine.window.host_or_client import EngineProvider  # noqa: PLC0415  (see above)
 
             if not self._readonly:
-                self.upgrade_news = await asyncio.to_thread(restart.upgrade, home, environ)
+                self.upgrade_news = await asyncio.to_thread(restart.upgrade_daemon, home, environ)
             role = EngineProvider(
                 home,
                 environ,
@@ -224,7 +224,7 @@ class EngineConnection:
             self._unsubscribe = lambda: None
             self._available.clear()
             return
-        self._transport, self._unsubscribe = transport, transport.listen(self._notify_ui)
+        self._transport, self._unsubscribe = transport, transport.subscribe_to_changes(self._notify_ui)
         self._notify_ui()
         self._available.set()
         self._settled.set()
@@ -242,12 +242,12 @@ class EngineConnection:
             from sot_tui.session import user_check  # noqa: PLC0415  (loaded with the engine)
 
             if reason := await asyncio.to_thread(
-                user_check.user_refusal_reason, self._home, self._environ, self._home.procs.pid()
+                user_check.explain_why_caller_is_not_user, self._home, self._environ, self._home.procs.pid()
             ):
-                return command.failed(f"this dashboard cannot answer: {reason}")
+                return command.build_failure(f"this dashboard cannot answer: {reason}")
         with suppress(TimeoutError):
             async with asyncio.timeout(0 if self._finished else TAKEOVER_SECS):
                 await self._available.wait()
         if self._transport is None or not self._available.is_set():
-            return command.refused("there is no engine")
+            return command.build_refusal("there is no engine")
         return await self._transport.run_command(command)

@@ -55,7 +55,7 @@ class EngineProvider:
         why_not_user: Callable[[CommHome, int], str] | None,
     ) -> None:
         self._home, self._environ, self._set_transport, self._closed = home, environ, use, closed
-        self._why_not_user = why_not_user or ancestry.non_user_reason
+        self._why_not_user = why_not_user or ancestry.explain_why_process_is_not_user
         read_only_reason = get_read_only_reason(home, requested=readonly) if readonly or why_not_user is None else ""
         self._hosting = HostLock(home, environ, read_only_reason)
         self._pool = GrowingThreadPool("connect", 4)
@@ -103,7 +103,7 @@ class EngineProvider:
 
     def _describe_stopped_host(self) -> str | None:
         pid = daemon_lock.find_current_lock_holder(self._home, self._environ).pid
-        return wire.suspended_engine_advice(int(pid)) if pid else None
+        return wire.advise_if_engine_is_suspended(int(pid)) if pid else None
 
     @asynccontextmanager
     async def _run_local_engine(self) -> AsyncIterator[Engine]:
@@ -132,7 +132,7 @@ class EngineProvider:
         self._hosting.rejection_reason = ""
         self._set_transport(client)
         # Called as the connection breaks, so that no command is sent into it afterwards.
-        client.listen(lambda: self._set_transport(None) if client.lost.is_set() else None)
+        client.subscribe_to_changes(lambda: self._set_transport(None) if client.lost.is_set() else None)
         try:
             await wait_for_any_event(client.lost, self._closed)
             if self._closed.is_set():

@@ -24,11 +24,12 @@ class TurnProgress(NamedTuple):
 def is_woken_by_mail(fleet: Fleet, agent: Agent) -> bool:
     """Return whether unread messages make this agent start a turn."""
     return bool(
-        notice_policy.is_notified_by_typing(fleet, agent) or agent.handle in notice_policy.notifiable_sessions(fleet)
+        notice_policy.is_notified_by_typing(fleet, agent)
+        or agent.handle in notice_policy.find_notifiable_sessions(fleet)
     )
 
 
-def check_turn(fleet: Fleet, agent: Agent, now: float, *, turn_is_due: bool, awaits_reply: bool) -> TurnProgress:
+def get_turn_progress(fleet: Fleet, agent: Agent, now: float, *, turn_is_due: bool, awaits_reply: bool) -> TurnProgress:
     """Return an agent's status and, if `sot-tui wait` can stop, the outcome.
 
     The agent is not done while unread mail is about to start a turn, or while prompts are queued for it.
@@ -42,7 +43,7 @@ def check_turn(fleet: Fleet, agent: Agent, now: float, *, turn_is_due: bool, awa
     if status.state in {State.DONE, State.IDLE} and not (awaits_reply or turn_is_due):
         queue = prompts.get_prompt_queue(fleet, agent)
         return TurnProgress(words, None if queue.prompts and not queue.paused else "done", status.summary)
-    if evidence.link.gone and not evidence.best_report.state:  # the dashboard still shows its last turn's result
+    if evidence.link.gone and not evidence.best_status_report.state:  # the dashboard still shows its last turn's result
         return TurnProgress(words, "ended", "its session has ended")
-    is_about_to_work = turn_is_due and not (evidence.best_report.is_blocked or evidence.screen.is_blocked)
+    is_about_to_work = turn_is_due and not (evidence.best_status_report.is_blocked or evidence.screen.is_blocked)
     return TurnProgress(words, None if is_about_to_work else _STOPPED.get(status.state), status.summary)

@@ -65,6 +65,10 @@ class PushRateLimiter:
     def send_digest(self, host: str) -> None:
         """Send the queued pushes as one summary, if there are any and the rate limit allows. Raises OSError."""
         now, interval = self._clock.now(), HOUR_SECS if self._sent_today >= DAILY_LIMIT else DIGEST_SECS
-        if abs(now - self._digest_at) >= interval and self._held.count() and self.try_acquire(need=False, digest=True):
+        if (
+            abs(now - self._digest_at) >= interval
+            and self._held.count_held_pushes()
+            and self.try_acquire(need=False, digest=True)
+        ):
             self._digest_at = now
             self._held.send_digest(host, self._sender.send, engine_pushes.LIMITED)

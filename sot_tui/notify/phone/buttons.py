@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.agents.doors import effects
 from sot_tui.agents.doors.request_form import NO, PERMISSION, QUESTION
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.fleet.needs import KEYS
 from sot_tui.notify import text
 from sot_tui.notify.phone.envelope import TEXT_BYTES
-from sot_tui.notify.phone.risk import PhoneApproval
+from sot_tui.notify.phone.risk import PhoneApprovalLevel
 
 if TYPE_CHECKING:
     from sot_tui.fleet.values import Request
@@ -72,7 +72,7 @@ def build_push_content(
     )
     if not is_question:
         first, second = _build_permission_pushes(
-            _join_lines_showing_controls(lines),
+            _sanitize_and_join_lines(lines),
             _find_allow_and_deny_options(request, options, option_effects),
             assessment,
             envelope,
@@ -86,7 +86,7 @@ def build_push_content(
             for position, item in options.items()
             if option_effects.get(position) in {effects.CHOICE, effects.DENY}
         }
-    return _build_question_push(request, _join_lines_showing_controls(lines), options, envelope)
+    return _build_question_push(request, _sanitize_and_join_lines(lines), options, envelope)
 
 
 def _build_question_push(
@@ -99,7 +99,7 @@ def _build_question_push(
     body = "\n".join([full_text, *([_MORE_AT_DESK] * has_more if labels else [_AT_DESK])])
     return (
         PushContent(body, labels)
-        if envelope.fits(body, labels.values())
+        if envelope.can_send_body_untruncated(body, labels.values())
         else _build_truncated_push(_TOO_LONG, full_text, {}, envelope)
     )
 
@@ -130,9 +130,9 @@ def _build_permission_pushes(
     (allowing, refusing), (approval, reason) = options, assessment
     first_refusal = dict([*refusing.items()][:1])
     # A third button leaves less space for text, so drop it if the Yes button would otherwise be lost.
-    for refusals in (refusing, first_refusal) if allowing and approval is not PhoneApproval.DESK_ONLY else ():
+    for refusals in (refusing, first_refusal) if allowing and approval is not PhoneApprovalLevel.DESK_ONLY else ():
         first = second = PushContent(full_text, _format_button_labels(allowing | refusals))
-        if approval is PhoneApproval.CONFIRM:
+        if approval is PhoneApprovalLevel.CONFIRM:
             (number,) = allowing
             first = PushContent(
                 f"Takes two taps: {reason}.\n{full_text}", _format_button_labels({-number: ASK_TO_ALLOW, **refusals})
@@ -141,11 +141,11 @@ def _build_permission_pushes(
             second = PushContent(
                 f"Really allow this?\n{full_text}", _format_button_labels({**first_refusal, number: CONFIRM})
             )
-        if all(envelope.fits(push.body, push.labels.values()) for push in (first, second)):
+        if all(envelope.can_send_body_untruncated(push.body, push.labels.values()) for push in (first, second)):
             return first, second
     note = _ALLOW_AT_DESK if refusing else ""
     if allowing:
-        is_risky = approval is PhoneApproval.DESK_ONLY and reason
+        is_risky = approval is PhoneApprovalLevel.DESK_ONLY and reason
         note = f"This is risky ({reason}). {_ALLOW_AT_DESK}" if is_risky else f"{_TOO_LONG} {_ALLOW_AT_DESK}"
     push = _build_truncated_push(note, full_text, _format_button_labels(refusing), envelope)
     return push, push
@@ -156,18 +156,18 @@ def _build_truncated_push(note: str, full_text: str, labels: dict[int, str], env
     body = ""
     for size in range(TEXT_BYTES, 0, -50):
         body = "\n".join(filter(None, (note, text.truncate_end(full_text, size), "" if labels else _AT_DESK)))
-        if envelope.fits(body, labels.values()):
+        if envelope.can_send_body_untruncated(body, labels.values()):
             break
     return PushContent(body, labels)
 
 
-def _join_lines_showing_controls(lines: list[str]) -> str:
+def _sanitize_and_join_lines(lines: list[str]) -> str:
     """Join lines, making control characters visible. Only text that is too long for any push is truncated."""
-    return "\n".join(sanitize(line.expandtabs(4), TEXT_BYTES + 1) for line in lines[: TEXT_BYTES + 2])
+    return "\n".join(sanitize_line(line.expandtabs(4), TEXT_BYTES + 1) for line in lines[: TEXT_BYTES + 2])
 
 
 def _format_button_labels(options: dict[int, str]) -> dict[int, str]:
     return {
-        number: sanitize(label if len(label) <= LABEL_CHARS else f"{number}. {label}", LABEL_CHARS)
+        number: sanitize_line(label if len(label) <= LABEL_CHARS else f"{number}. {label}", LABEL_CHARS)
         for number, label in list(options.items())[:MAX_BUTTONS]
     }

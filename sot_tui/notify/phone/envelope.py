@@ -35,27 +35,29 @@ class PushEnvelope(NamedTuple):
     """Such as `#7`. Shown in the title and on the buttons, because a phone may attach buttons to the wrong push."""
 
     @property
-    def heading(self) -> str:
+    def numbered_title(self) -> str:
         """The push's title, prefixed with the number (such as `#7`) that also appears on its buttons."""
         return f"{self.tag} {self.title}".lstrip()
 
-    def actions_header(self, buttons: Iterable[tuple[str, str]]) -> str:
+    def build_ntfy_actions_header(self, buttons: Iterable[tuple[str, str]]) -> str:
         """Return ntfy's `Actions` header, which defines each button's label and the secret code that it posts."""
         actions = [self._build_ntfy_button_action(label, code) for label, code in buttons]
         # ntfy decodes =?…?= words before it parses the JSON, so a label could add a button of its own.
         return json.dumps(actions).replace("=?", "=\\u003f") if actions else ""
 
-    def fits(self, body: str, labels: Iterable[str]) -> bool:
+    def can_send_body_untruncated(self, body: str, labels: Iterable[str]) -> bool:
         """Return whether the body reaches the phone untruncated when sent with these buttons."""
         actions = _encode_json_like_go(
             [{"id": _ACTION_ID, **self._build_ntfy_button_action(label, _CODE)} for label in labels]
         )
         alert = body.encode()[:_ALERT_BYTES].decode(errors="ignore")
-        size = len(_encode_json_like_go([*2 * [self.heading, body, actions], self.heading, alert]).encode())
+        size = len(
+            _encode_json_like_go([*2 * [self.numbered_title, body, actions], self.numbered_title, alert]).encode()
+        )
         return len(body.encode()) <= TEXT_BYTES and size + _OTHER_FIELDS_BYTES <= FIREBASE_BYTES
 
     def _build_ntfy_button_action(self, label: str, code: str) -> dict[str, object]:
-        login = {"headers": headers} if (headers := sender.auth_headers(self.answer_topic)) else {}
+        login = {"headers": headers} if (headers := sender.build_auth_headers(self.answer_topic)) else {}
         action = {"action": "http", "method": "POST", "url": self.answer_topic.url, "clear": True, **login}
         return {**action, "label": f"{label} ({self.tag})" if self.tag else label, "body": code}
 

@@ -106,7 +106,7 @@ class _CommandChecker:
         for count in (3, 2, 1):
             name = " ".join(words[:count])
             if name in PROGRAMS and name.split(" ") == words[:count]:
-                return PROGRAMS[name].accepts(words[count:], self._is_allowed_path)
+                return PROGRAMS[name].are_all_arguments_allowed(words[count:], self._is_allowed_path)
         return False
 
     def _matches_user_allow_list(self, entry: str, words: list[str]) -> bool:

@@ -33,9 +33,9 @@ class AllowedArguments(NamedTuple):
     first_leads: bool = False
     """The first operand must precede all options, because the program may not read their values as this table does."""
 
-    def accepts(self, arguments: Sequence[str], is_allowed_path: Callable[[str], bool]) -> bool:
+    def are_all_arguments_allowed(self, arguments: Sequence[str], is_allowed_path: Callable[[str], bool]) -> bool:
         """Return whether every argument is allowed for this program."""
-        known, operands, first = self._known_options(), [], self.first
+        known, operands, first = self._map_options_to_value_kinds(), [], self.first
         if self.first_leads and not (arguments and re.fullmatch(first, arguments[0])):
             return False
         remaining = iter(arguments)
@@ -59,7 +59,7 @@ class AllowedArguments(NamedTuple):
             re.fullmatch(self.operands, operand) if self.operands else is_allowed_path(operand) for operand in operands
         )
 
-    def _known_options(self) -> dict[str, str]:
+    def _map_options_to_value_kinds(self) -> dict[str, str]:
         known = {"": _FLAG}
         for entry in self.options.split():
             if entry.startswith("["):

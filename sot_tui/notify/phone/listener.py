@@ -62,21 +62,21 @@ class PhoneTapListener(Thread):
                 if outcome.delivered:
                     tries, limit = 0 if monotonic() - started_at > PAUSES[-1] else min(tries, 3), RateLimitPause()
                 else:
-                    self._report_status(outcome.failure)
+                    self._report_status(outcome.failure_description)
                 if outcome.status == http.client.TOO_MANY_REQUESTS:
-                    limit = limit.extend_after_refusal(monotonic(), "")
+                    limit = limit.extend_after_http_429(monotonic(), "")
                 pause, tries = max(PAUSES[tries], limit.seconds_left(monotonic())), min(tries + 1, len(PAUSES) - 1)
 
     def _listen_for_taps(self) -> SendResult:
         """Read the topic until the connection ends, and return whether the subscription was accepted."""
         status = 0
         try:
-            with _subscribe(self._topic, f"since={self._since}") as (self._socket, stream):
+            with _subscribe_to_ntfy_topic(self._topic, f"since={self._since}") as (self._socket, stream):
                 if (status := stream.status) == http.client.OK:
                     self._report_status("")
                     self._socket.settimeout(SILENCE_SECS)
                     while not self._stopped.is_set() and (line := stream.readline(LINE_BYTES)):
-                        self._handle_line(line)
+                        self._handle_ntfy_stream_line(line)
         except _CONNECTION_ERRORS as error:
             return SendResult(status == http.client.OK, status, tls_error=sender.describe_tls_error(error))
         return SendResult(status == http.client.OK, status)
@@ -86,7 +86,7 @@ class PhoneTapListener(Thread):
             self._last_error = error
             self._on_status(error)
 
-    def _handle_line(self, line: bytes) -> None:
+    def _handle_ntfy_stream_line(self, line: bytes) -> None:
         with suppress(ValueError, RecursionError):
             match json.loads(line):
                 case {"event": "message", "id": str(name), "message": str(code)} if re.fullmatch(
@@ -99,14 +99,14 @@ class PhoneTapListener(Thread):
 def check_topic_is_readable(topic: PushTarget) -> SendResult:
     """Check with one HTTP request that an ntfy topic can be read."""
     try:
-        with _subscribe(topic, "poll=1") as (_, response):
+        with _subscribe_to_ntfy_topic(topic, "poll=1") as (_, response):
             return SendResult(response.status == http.client.OK, response.status)
     except _CONNECTION_ERRORS as error:
         return SendResult(delivered=False, tls_error=sender.describe_tls_error(error))
 
 
 @contextmanager
-def _subscribe(topic: PushTarget, query: str) -> Iterator[tuple[socket.socket, http.client.HTTPResponse]]:
+def _subscribe_to_ntfy_topic(topic: PushTarget, query: str) -> Iterator[tuple[socket.socket, http.client.HTTPResponse]]:
     parts = urlsplit(topic.url)
     url = parts._replace(path=f"{parts.path}/json", query=f"{query}&{parts.query}".rstrip("&")).geturl()
     connection, path, headers = sender.prepare_ntfy_connection(topic._replace(url=url))

@@ -73,15 +73,19 @@ class PushedButtonRegistry:
         """Return a copy of the recorded pushes as JSON data."""
         return {"offers": [asdict(offer) for offer in self.all], "notes": list(self.notes)}
 
-    def already_pushed_request_keys(self) -> set[str]:
+    def get_already_pushed_request_keys(self) -> set[str]:
         """Return the keys of the agent requests that already have an active push and must not be pushed again."""
         return {offer.need for offer in self.all if offer.stands or offer.under_way}
 
     def add(self, need: str, title: str, numbers: Iterable[int], now: float) -> tuple[PushedButtons, list[str]]:
         """Record a new push, and return it with a random code for each button."""
-        codes = {new_button_code(): number for number in numbers}
+        codes = {generate_secret_button_code(): number for number in numbers}
         offer = PushedButtons(
-            need, title, now, {hash_secret(code): number for code, number in codes.items()}, sequence=new_button_code()
+            need,
+            title,
+            now,
+            {hash_secret(code): number for code, number in codes.items()},
+            sequence=generate_secret_button_code(),
         )
         for earlier in self.all:
             if earlier.need == need and earlier.sequence and not earlier.used:  # it may have arrived: replace it
@@ -95,11 +99,11 @@ class PushedButtonRegistry:
         for earlier in self.all:
             earlier.awaits_confirmation &= earlier is offer or earlier.need != offer.need
 
-    def request_keys_to_confirm(self) -> set[str]:
+    def get_requests_awaiting_confirmation(self) -> set[str]:
         """Return the keys of the agent requests whose next push asks the user to confirm an answer."""
         return {offer.need for offer in self.all if offer.awaits_confirmation}
 
-    def next_push_tag_number(self, need: str, waiting: Container[str]) -> int:
+    def choose_number_to_show_on_push(self, need: str, waiting: Container[str]) -> int:
         """Return the number (such as 7 for `#7`) to show on the next push about the request `need`, or 0 for none.
 
         A push is numbered if it asks for a confirmation, or if another unanswered request has buttons on the phone.
@@ -110,13 +114,13 @@ class PushedButtonRegistry:
             if offer.sequence and offer.answers and offer.need != need and offer.need in waiting
         ]
         last = next((offer.tag for offer in reversed(self.all) if offer.tag), 1)
-        return last % MAX_TAG + 1 if others or need in self.request_keys_to_confirm() else 0
+        return last % MAX_TAG + 1 if others or need in self.get_requests_awaiting_confirmation() else 0
 
     def pushes_to_remove_from_phone(self, waiting: Container[str]) -> list[PushedButtons]:
         """Return the pushes to remove from the phone, because a button was used or the request is gone."""
         return [offer for offer in self.all if offer.sequence and (offer.used or offer.need not in waiting)]
 
-    def prune(self, waiting: Container[str]) -> None:
+    def forget_oldest_pushes(self, waiting: Container[str]) -> None:
         """Forget the oldest pushes, except active ones whose request is still unanswered."""
         self.all[:-MAX_OFFERS] = [offer for offer in self.all[:-MAX_OFFERS] if offer.stands and offer.need in waiting]
 
@@ -151,6 +155,6 @@ class PushedButtonRegistry:
         self.notes += [(offer.title, note)] if note else []
 
 
-def new_button_code() -> str:
+def generate_secret_button_code() -> str:
     """Generate the random secret that a button posts."""
     return secrets.token_hex(16)

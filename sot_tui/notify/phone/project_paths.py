@@ -53,37 +53,42 @@ class ProjectPathChecker:
     @property
     def contains_home_directory(self) -> bool:
         """Whether the project folder contains the home directory, which makes it too broad to count as a project."""
-        return self.contains(self._home)
+        return self.is_inside_project(self._home)
 
-    def contains(self, path: str) -> bool:
+    def is_inside_project(self, path: str) -> bool:
         """Return whether an absolute path is inside the project once symlinks are resolved."""
-        return self._relative_to_root(os.path.realpath(path)) is not None
+        return self._make_relative_to_project_root(os.path.realpath(path)) is not None
 
-    def holds_credentials(self, path: str) -> bool:
+    def looks_like_credentials_path(self, path: str) -> bool:
         """Return whether the name of a path, or of its symlink target, suggests credentials."""
-        return any(_CREDENTIALS.search(name) for name in self._normalized_path_names(path))
+        return any(_CREDENTIALS.search(name) for name in self._list_given_and_resolved_paths(path))
 
     def is_safe_to_read(self, path: str) -> bool:
         """Return whether a path is inside the project and does not look like credentials."""
-        return self.contains(path) and not self.holds_credentials(path)
+        return self.is_inside_project(path) and not self.looks_like_credentials_path(path)
 
     def is_protected(self, path: str) -> bool:
         """Return whether a path controls agents, hooks, Git, CI, installed tools or sot-tui itself."""
         if any(
-            _PROTECTED_NAME.fullmatch(part) for name in self._normalized_path_names(path) for part in name.split("/")
+            _PROTECTED_NAME.fullmatch(part)
+            for name in self._list_given_and_resolved_paths(path)
+            for part in name.split("/")
         ):
             return True
-        real = PurePath(_normalize_name(os.path.realpath(path)))
+        real = PurePath(_normalize_case_and_unicode(os.path.realpath(path)))
         has_other_names = os.path.isfile(path) and os.stat(path).st_nlink > 1
         return (
             has_other_names or not path.isprintable() or any(map(real.is_relative_to, self._indirectly_protected_files))
         )
 
-    def _normalized_path_names(self, path: str) -> list[str]:
-        spellings = (self._relative_to_root(os.path.normpath(path)), self._relative_to_root(os.path.realpath(path)))
-        return [_normalize_name(name) for name in spellings if name]
+    def _list_given_and_resolved_paths(self, path: str) -> list[str]:
+        spellings = (
+            self._make_relative_to_project_root(os.path.normpath(path)),
+            self._make_relative_to_project_root(os.path.realpath(path)),
+        )
+        return [_normalize_case_and_unicode(name) for name in spellings if name]
 
-    def _relative_to_root(self, path: str) -> str | None:
+    def _make_relative_to_project_root(self, path: str) -> str | None:
         full_path = PurePath(path)
         for folder in reversed((full_path, *full_path.parents)) if self._real_root else ():
             with suppress(OSError):
@@ -99,21 +104,25 @@ class ProjectPathChecker:
             candidates += [
                 entry
                 for entry in _glob_paths(folder, "*")
-                if _PROTECTED_NAME.fullmatch(_normalize_name(os.path.basename(entry)))
+                if _PROTECTED_NAME.fullmatch(_normalize_case_and_unicode(os.path.basename(entry)))
             ]
             candidates += _glob_paths(folder, *_SYMLINK_GLOBS, ".config/*", ".config/sot/*")
-            for command in _search_files(_glob_paths(folder, *_AGENT_SETTINGS), r'"command"\s*:\s*"((?:[^"\\]|\\.)*)"'):
+            for command in _find_pattern_matches_in_files(
+                _glob_paths(folder, *_AGENT_SETTINGS), r'"command"\s*:\s*"((?:[^"\\]|\\.)*)"'
+            ):
                 words = re.findall(r"[\w./-]+\.\w+|[\w.-]*/[\w./-]+", command)
                 names = [*words, *(f"{self._real_root}/{word}" for word in words)]
                 candidates += [name for name in names if os.path.isabs(name) and not os.path.isdir(name)]
-        imports = _search_files(_glob_paths(self._real_root, *_INSTRUCTIONS), r"(?<!\S)@([\w./-]*\w)")
+        imports = _find_pattern_matches_in_files(_glob_paths(self._real_root, *_INSTRUCTIONS), r"(?<!\S)@([\w./-]*\w)")
         candidates += [os.path.join(self._real_root, name) for name in imports]
         targets = {os.path.realpath(path) for path in candidates}
         # A worktree may itself be below a protected folder, such as .claude/worktrees.
-        return [_normalize_name(target) for target in targets if self._relative_to_root(target)]
+        return [
+            _normalize_case_and_unicode(target) for target in targets if self._make_relative_to_project_root(target)
+        ]
 
 
-def _normalize_name(name: str) -> str:
+def _normalize_case_and_unicode(name: str) -> str:
     return unicodedata.normalize("NFKC", name).casefold()
 
 
@@ -123,7 +132,7 @@ def _glob_paths(folder: str, *patterns: str) -> list[str]:
     ]
 
 
-def _search_files(files: list[str], pattern: str) -> Iterator[str]:
+def _find_pattern_matches_in_files(files: list[str], pattern: str) -> Iterator[str]:
     """Yield the pattern matches found in each file. Raises OSError if a file cannot be read."""
     for file in filter(os.path.isfile, files):
         yield from re.findall(pattern, Disk().read_up_to(file, _FILE_BYTES).decode(errors="replace"))

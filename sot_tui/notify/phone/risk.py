@@ -22,7 +22,7 @@ MAX_CHARS = 10_000
 """A longer request is not assessed, since it cannot fit in a push."""
 
 
-class PhoneApproval(Enum):
+class PhoneApprovalLevel(Enum):
     """Whether allowing an agent's request from the phone takes one tap or two, or is not possible."""
 
     ONE_TAP = "one tap"
@@ -33,13 +33,13 @@ class PhoneApproval(Enum):
 class RiskAssessment(NamedTuple):
     """The approval that a request needs, with the reason to show in its push."""
 
-    approval: PhoneApproval
+    approval: PhoneApprovalLevel
     reason: str = ""
 
 
-_HARMLESS = RiskAssessment(PhoneApproval.ONE_TAP)
-_UNKNOWN = RiskAssessment(PhoneApproval.CONFIRM, "not known to be harmless")
-_ESCALATES = RiskAssessment(PhoneApproval.CONFIRM, "it asks for more rights")
+_HARMLESS = RiskAssessment(PhoneApprovalLevel.ONE_TAP)
+_UNKNOWN = RiskAssessment(PhoneApprovalLevel.CONFIRM, "not known to be harmless")
+_ESCALATES = RiskAssessment(PhoneApprovalLevel.CONFIRM, "it asks for more rights")
 _EDIT_DIALOG = re.compile(
     r"(?m)^(Do you want to (make this edit|create|overwrite) |Would you like to make the following)"
 )
@@ -48,19 +48,19 @@ _EDIT_DIALOG = re.compile(
 def assess_risk(request: Request, project: ProjectPathChecker, user_allow_list: Sequence[str] = ()) -> RiskAssessment:
     """Decide how risky it is to allow a permission request from the phone. Reads the disk, so it may block."""
     if sum(map(len, (request.command, *request.lines))) > MAX_CHARS:
-        return RiskAssessment(PhoneApproval.DESK_ONLY)
+        return RiskAssessment(PhoneApprovalLevel.DESK_ONLY)
     try:
         if request.action in {"edit", "read"} and request.paths:
             return _assess_file_access_risk(request, project)
         if request.action == "command" and request.command:
             return _assess_command_risk(request, project, user_allow_list)
-        text = _dialog_text(request) if request.door == KEYS else "\n".join(request.lines)
-        return _risk_from_warning_signs(
+        text = _extract_dialog_body_text(request) if request.door == KEYS else "\n".join(request.lines)
+        return _assess_risk_from_warning_signs(
             warning_signs.find_risky_keywords(text),
             is_outside=warning_signs.mentions_outside_project(text, project.root),
         )
     except (OSError, ValueError, RecursionError):
-        return RiskAssessment(PhoneApproval.DESK_ONLY, "its paths could not be checked")
+        return RiskAssessment(PhoneApprovalLevel.DESK_ONLY, "its paths could not be checked")
 
 
 def _assess_file_access_risk(request: Request, project: ProjectPathChecker) -> RiskAssessment:
@@ -68,14 +68,14 @@ def _assess_file_access_risk(request: Request, project: ProjectPathChecker) -> R
     if not all(map(os.path.isabs, files)):
         return _UNKNOWN
     signs = [DELETE] * ("+++ /dev/null" in request.lines)
-    signs += [CREDENTIALS] * any(map(project.holds_credentials, files))
+    signs += [CREDENTIALS] * any(map(project.looks_like_credentials_path, files))
     # An agent may expand ~, and may resolve `..` before or after it follows symlinks.
     files += [os.path.normpath(path) for path in files]
-    is_outside = any(path.startswith("~") for path in request.paths) or not all(map(project.contains, files))
+    is_outside = any(path.startswith("~") for path in request.paths) or not all(map(project.is_inside_project, files))
     if signs or is_outside:
-        return _risk_from_warning_signs(signs, is_outside=is_outside)
+        return _assess_risk_from_warning_signs(signs, is_outside=is_outside)
     if request.action == "edit" and any(map(project.is_protected, files)):
-        return RiskAssessment(PhoneApproval.CONFIRM, "it changes settings, instructions, hooks, Git or CI")
+        return RiskAssessment(PhoneApprovalLevel.CONFIRM, "it changes settings, instructions, hooks, Git or CI")
     return _ESCALATES if request.escalates else _UNKNOWN if project.contains_home_directory else _HARMLESS
 
 
@@ -90,19 +90,19 @@ def _assess_command_risk(
     signs = warning_signs.find_risky_keywords("\n".join((command, *request.lines)))
     is_outside = warning_signs.mentions_outside_project(command, project.root, folder)
     if signs or is_outside:
-        return _risk_from_warning_signs(signs, is_outside=is_outside)
+        return _assess_risk_from_warning_signs(signs, is_outside=is_outside)
     if may_be_harmless and harmless_commands.is_harmless_command(command, folder, project, user_allow_list):
         return _HARMLESS
     return _ESCALATES if request.escalates else _UNKNOWN
 
 
-def _risk_from_warning_signs(signs: list[str], *, is_outside: bool) -> RiskAssessment:
+def _assess_risk_from_warning_signs(signs: list[str], *, is_outside: bool) -> RiskAssessment:
     """Forbid approval from the phone if the request shows any sign of danger. Otherwise require a confirmation."""
     reasons = signs + [OUTSIDE] * is_outside
-    return RiskAssessment(PhoneApproval.DESK_ONLY, ", ".join(reasons)) if reasons else _UNKNOWN
+    return RiskAssessment(PhoneApprovalLevel.DESK_ONLY, ", ".join(reasons)) if reasons else _UNKNOWN
 
 
-def _dialog_text(request: Request) -> str:
+def _extract_dialog_body_text(request: Request) -> str:
     """Return a dialog's text without its options and hints, which mention unrelated paths.
 
     The text is returned twice, as shown and then joined into one line, because the terminal may have wrapped a command

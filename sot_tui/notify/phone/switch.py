@@ -30,19 +30,19 @@ class PhoneAnswerSettings(NamedTuple):
     """The hash of the test button's code."""
     share_login: bool = False
 
-    def answer_topic(self, pushes: PushTarget) -> PushTarget:
+    def build_ntfy_topic_for_answers(self, pushes: PushTarget) -> PushTarget:
         """Return the ntfy topic that button taps are posted to. It uses the push topic's server and credentials."""
         parts = urlsplit(pushes.url)
         path = f"{parts.path.rstrip('/').rpartition('/')[0]}/{self.topic}"
         login = "&".join(pair for pair in parts.query.split("&") if pair.startswith("auth"))
         return pushes._replace(url=parts._replace(path=path, query=login, fragment="").geturl())
 
-    def answer_topic_for_buttons(self, pushes: PushTarget) -> PushTarget:
+    def build_topic_to_embed_in_buttons(self, pushes: PushTarget) -> PushTarget:
         """Return the ntfy topic for button taps, in the form that is embedded in a push's buttons.
 
         Anyone who reads a push can see it, so credentials are left out unless the user agreed to share them.
         """
-        with_login = self.answer_topic(pushes)
+        with_login = self.build_ntfy_topic_for_answers(pushes)
         parts = urlsplit(with_login.url)
         bare = parts._replace(netloc=parts.netloc.rpartition("@")[2], query="").geturl()
         return with_login if self.share_login else with_login._replace(url=bare, token="")
@@ -53,7 +53,7 @@ def hash_secret(secret: object) -> str:
     return sha256(ascii(secret).encode()).hexdigest()[:32]
 
 
-def settings_path(environ: Mapping[str, str]) -> str:
+def get_phone_answer_settings_path(environ: Mapping[str, str]) -> str:
     return f"{paths.tui_state_folder(environ)}/answers.json"
 
 
@@ -61,7 +61,7 @@ def read_phone_answer_settings(
     home: CommHome, environ: Mapping[str, str], pushes: PushTarget | None
 ) -> PhoneAnswerSettings | None:
     """Return the stored settings if phone answers are enabled for this topic. An unreadable file means disabled."""
-    match JsonFile(home.disk, settings_path(environ)).fields_or_empty():
+    match JsonFile(home.disk, get_phone_answer_settings_path(environ)).read_fields_or_empty():
         case {"pushes": str(of), "topic": str(topic), "trial": str(trial), "share_login": bool(share_login)}:
             return (
                 PhoneAnswerSettings(of, topic, trial, share_login) if pushes and of == hash_secret(pushes.url) else None

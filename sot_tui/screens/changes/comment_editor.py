@@ -39,9 +39,9 @@ class CommentEditor:
         """Save the open comment, and make the field as high as its text."""
         if key := self.editing_id:
             self._comments.save_comment(self._comments.by_id[key]._replace(text=self.field.text))
-            if len(self._view.comment_row_indices(key)) != len(self.wrap_comment(key, self._view.code_width)):
+            if len(self._view.find_screen_rows_of_comment(key)) != len(self.wrap_comment(key, self._view.code_width)):
                 self._redraw_comments()
-            self._view.move_cursor(self._view.comment_row_indices(key)[-1])
+            self._view.move_cursor(self._view.find_screen_rows_of_comment(key)[-1])
             self.place_over_comment()
 
     def close(self, *, is_finished: bool) -> None:
@@ -56,7 +56,7 @@ class CommentEditor:
 
     def place_over_comment(self) -> None:
         """Move and resize the field so that it covers the open comment's rows."""
-        if rows := self._view.comment_row_indices(self.editing_id)[1:]:
+        if rows := self._view.find_screen_rows_of_comment(self.editing_id)[1:]:
             self.field.styles.offset = (self._view.gutter_width, rows[0] - self._view.scroll_offset.y)
             self.field.styles.width, self.field.styles.height = self._view.code_width, len(rows)
 
@@ -67,5 +67,5 @@ class CommentEditor:
         rows = [row for line in lines for row in show.wrap_text(line, width - 2)]
         if key == self.editing_id:
             return [f"Your comment on {comment.line_range}", *[""] * min(len(rows), _MAX_EDITOR_ROWS)]
-        heading = f"Your comment on {comment.line_range} · {self._comments.status_label(comment)}"
+        heading = f"Your comment on {comment.line_range} · {self._comments.get_delivery_status_label(comment)}"
         return [*show.wrap_text(heading, width), *rows]

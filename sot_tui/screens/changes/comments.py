@@ -35,7 +35,7 @@ class ReviewComments:
         self.send_task: asyncio.Task[None] | None = None
 
     @property
-    def ready_to_send(self) -> list[ReviewComment]:
+    def finished_unsent_comments(self) -> list[ReviewComment]:
         """The comments that are finished and not yet sent."""
         return [comment for comment in self.by_id.values() if not comment.sent and not comment.draft]
 
@@ -43,7 +43,7 @@ class ReviewComments:
     def is_sending(self) -> bool:
         return self.send_task is not None and not self.send_task.done()
 
-    def status_label(self, comment: ReviewComment) -> str:
+    def get_delivery_status_label(self, comment: ReviewComment) -> str:
         """Return a comment's status label, such as "Draft", "Queued" or "Delivered"."""
         if comment.sent.startswith(_PROMPT_PREFIX):
             queued = {prompt.id for queue in self._window_state.fleet.queues.values() for prompt in queue.prompts}
@@ -61,11 +61,11 @@ class ReviewComments:
         self.by_id[comment.id] = comment
         self._queue_review_write(comment.id, SaveReviewComment(self._folder, comment))
 
-    def mark_seen(self, version: ReviewedVersion) -> None:
+    def mark_diff_version_seen(self, version: ReviewedVersion) -> None:
         """Record which version of the diff the user has seen, and save that in the background."""
         self._queue_review_write("seen", MarkChangesSeen(self._folder, version))
 
-    def toggle_viewed(self, fingerprint: str) -> None:
+    def toggle_file_viewed_mark(self, fingerprint: str) -> None:
         """Set or clear the viewed mark of a file's change, and save it in the background."""
         self.viewed ^= {fingerprint}
         command = MarkFileViewed(self._folder, fingerprint, fingerprint in self.viewed)
@@ -103,7 +103,7 @@ class ReviewComments:
 
     async def send(self, recipient: str, name: str) -> None:
         """Send the finished comments to the agent. On success, delete the comments from previous sends."""
-        ready = self.ready_to_send
+        ready = self.finished_unsent_comments
         text = format_comments(ready)
         outcome = await send_text(self._window_state, recipient, text, " ".join(comment.id for comment in ready))
         if not outcome.good:

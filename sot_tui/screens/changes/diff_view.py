@@ -20,7 +20,7 @@ from textual import work
 from sot_tui.base.errors import SotError
 from sot_tui.screens import show
 from sot_tui.screens.changes.threads import run_in_daemon_thread
-from sot_tui.screens.widgets.lines import LineList, LineSpan, NumberedKeys
+from sot_tui.screens.widgets.lines import LineList, LineNumberKeys, LineSpan
 from sot_tui.work import diff, summary
 from sot_tui.work.review.comments import find_comment_anchor
 
@@ -173,7 +173,7 @@ class DiffView(LineList):
             self.scroll_to(y=max(0, at - above), animate=False, immediate=True, force=True)
         self.select(str(min(at + 1, len(self.screen_rows))))
 
-    def comment_row_indices(self, comment: str) -> list[int]:
+    def find_screen_rows_of_comment(self, comment: str) -> list[int]:
         """Return the indices of the screen rows that show a comment."""
         if comment not in self._anchors:
             return []
@@ -184,7 +184,7 @@ class DiffView(LineList):
             if self.screen_rows[at].comment == comment
         ]
 
-    def cursor_location(self) -> tuple[str, int]:
+    def get_path_and_line_at_cursor(self) -> tuple[str, int]:
         """Return the path and line number under the cursor. A removed line maps to the nearest remaining line."""
         spot = self.screen_rows[self.cursor_index]
         path, at = self.files[spot.file].path, max(0, spot.row)
@@ -233,7 +233,7 @@ class DiffView(LineList):
                     yield DiffScreenRow(number, at, start, start := start + len(part))
             yield DiffScreenRow(number, len(self.rows[file.path]))
 
-    def place_comments(self, comments: list[ReviewComment]) -> None:
+    def insert_comments_under_lines(self, comments: list[ReviewComment]) -> None:
         """Insert each comment under its line, or under the file header if that line is no longer in the diff."""
         old_spot, self._anchors = self.cursor_row, {}
         self.screen_rows, numbers = (
@@ -245,7 +245,7 @@ class DiffView(LineList):
             file, row = self._anchors[comment.id] = numbers[comment.path], HEADER_ROW if row is None else row
             at, count = self.find_screen_row(file, row + 1), len(self._wrap_comment(comment.id, self.code_width))
             self.screen_rows[at:at] = [DiffScreenRow(file, row, part, None, comment.id) for part in range(count)]
-        self.show(NumberedKeys(len(self.screen_rows)))
+        self.show(LineNumberKeys(len(self.screen_rows)))
         if old_spot and old_spot != self.cursor_row:
             self.move_cursor(
                 self.screen_rows.index(old_spot)

@@ -19,7 +19,9 @@ _PAGERS = ("delta", "diff-so-fancy")
 """Viewers that read a diff from stdin."""
 
 
-def build_open_command(editor: str, viewer: str, *, is_deleted: bool = False, **values: str) -> list[str] | str:
+def build_open_in_editor_command(
+    editor: str, viewer: str, *, is_deleted: bool = False, **values: str
+) -> list[str] | str:
     """Return the arguments to run in the checkout's root folder, or an error message."""
     argv = split_editor_command(viewer or editor)
     if isinstance(argv, str):

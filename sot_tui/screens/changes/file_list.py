@@ -36,9 +36,11 @@ class ChangedFileList(LineList):
             )
             spans[f"file:{number}"] = [label, *format_file_stats(entry.file)]
         listed = sorted(
-            (item for item in comments.by_id.values() if item.id != editing_id), key=comments.status_label, reverse=True
+            (item for item in comments.by_id.values() if item.id != editing_id),
+            key=comments.get_delivery_status_label,
+            reverse=True,
         )
-        for state, group in groupby(listed, comments.status_label):
+        for state, group in groupby(listed, comments.get_delivery_status_label):
             members = list(group)
             spans[f"gap:{members[0].id}"] = [LineSpan("")]
             heading = f"{state.removeprefix('Delivered, ').removeprefix('agent ').capitalize()} ({len(members)})"
@@ -56,7 +58,7 @@ class ChangedFileList(LineList):
         name = show.fit_to_width(show.sanitize(text), width - 2 - sum(len(piece.text) for piece in tail))
         return LineSpan("▌" if selected and self.has_focus else " ", "bar"), LineSpan(name, part), *tail
 
-    def step(self, lines: int) -> None:
+    def move_by_lines(self, lines: int) -> None:
         """Move the selection, skipping rows that are not a file or a comment."""
         stops = [at for at, key in enumerate(self.keys) if key.startswith(("file:", "comment:"))][
             :: 1 if lines > 0 else -1

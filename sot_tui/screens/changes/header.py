@@ -8,7 +8,7 @@ from textual.content import Content
 
 from sot_tui.base.git.status import sum_changes
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext, key_for
+from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.work import summary
 from sot_tui.work.review.values import DiffRange
 
@@ -27,18 +27,18 @@ def format_title(agent_name: str, loaded: LoadedDiff, cells: int) -> Content:
     return Content.styled(show.fit_to_width(show.sanitize(agent_name), cells - len(size)), "b") + size
 
 
-def _compared_branch(status: GitStatus) -> str:
+def _get_base_branch_name(status: GitStatus) -> str:
     return status.base if status.ahead is not None else ""
 
 
 def format_tabs(status: GitStatus, selected: DiffRange, cells: int) -> list[tuple[Content, str]]:
     """Return the label and the click action of each of the three diff tabs."""
-    base = _compared_branch(status)
+    base = _get_base_branch_name(status)
     names = ["Since I last looked", f"All since {base}" if base else "All", "Not committed"]
     if len("   ".join(names)) > cells:
         names[1] = "All"
     return [
-        (show.safe_content(name, "b u" if at == selected.value else "$faint"), f"next_view('{at + 1}')")
+        (show.make_sanitized_content(name, "b u" if at == selected.value else "$faint"), f"next_view('{at + 1}')")
         for at, name in enumerate(names)
     ]
 
@@ -54,18 +54,18 @@ def format_branch_line(loaded: LoadedDiff, viewed_marks: Collection[str], now: f
         *summary.describe_branch_status(status),
         f"updated {summary.format_age(status.at, now)}",
     )
-    return show.safe_content(" · ".join(filter(None, parts)) if loaded.version.tree else "", "$faint")
+    return show.make_sanitized_content(" · ".join(filter(None, parts)) if loaded.version.tree else "", "$faint")
 
 
-def list_notes(loaded: LoadedDiff, selected: DiffRange, seen_at: float, now: float) -> list[str]:
+def list_notices_above_diff(loaded: LoadedDiff, selected: DiffRange, seen_at: float, now: float) -> list[str]:
     """Return the sentences above the diff: predicted conflicts, and what the diff leaves out or why it is empty."""
     status, note = loaded.status, loaded.diff.note
     if loaded.version.tree and not loaded.diff.files:
-        base = _compared_branch(status) if selected is not DiffRange.UNCOMMITTED else ""
+        base = _get_base_branch_name(status) if selected is not DiffRange.UNCOMMITTED else ""
         note = f"Nothing has changed since {base}" if base else "Everything is committed"
         if loaded.diff.is_since_seen:
             note = f"Nothing has changed since you last looked, {summary.format_age(seen_at, now)}"
-            note += f". Press {key_for('next_view', KeyContext.CHANGES)} to see all changes" * bool(
+            note += f". Press {key_label_for('next_view', KeyContext.CHANGES)} to see all changes" * bool(
                 status.totals and status.totals.files
             )
     conflicts = " · ".join(map(summary.describe_conflict, status.conflicts))

@@ -26,7 +26,7 @@ class LoadedDiff(NamedTuple):
     """The parsed lines of each file, by path."""
 
 
-def placeholder_diff(note: str, status: GitStatus | None = None) -> LoadedDiff:
+def make_empty_diff_with_note(note: str, status: GitStatus | None = None) -> LoadedDiff:
     """Return an empty diff with a note that says why there is nothing to show."""
     return LoadedDiff(status or GitStatus(), ReviewedVersion(), ReviewDiff(note=note), {})
 
@@ -54,7 +54,7 @@ class DiffLoader:
             return LoadedDiff(result.status, result.shown, result.diff, rows)
         if current and not result.fault:
             return current._replace(status=result.status, version=result.shown)
-        return placeholder_diff(f"{self._folder}: {result.fault}", result.status)
+        return make_empty_diff_with_note(f"{self._folder}: {result.fault}", result.status)
 
     async def load_file_lines(self, blob: str, start: int, count: int) -> tuple[str, ...]:
         """Return `count` lines of a file from index `start`, or all the rest for 0. Raises UnreadableError."""

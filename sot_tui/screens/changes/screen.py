@@ -18,14 +18,14 @@ from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.client import LoadReview
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext, key_for
+from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import MEDIUM_FROM, OPENING, WIDE_FROM, BaseScreen
 from sot_tui.screens.changes import editor_command, header
 from sot_tui.screens.changes.comment_editor import CommentEditor
 from sot_tui.screens.changes.comments import ReviewComments
 from sot_tui.screens.changes.diff_view import HEADER_ROW, DiffView
 from sot_tui.screens.changes.file_list import ChangedFileList
-from sot_tui.screens.changes.loading import DiffLoader, LoadedDiff, placeholder_diff
+from sot_tui.screens.changes.loading import DiffLoader, LoadedDiff, make_empty_diff_with_note
 from sot_tui.screens.changes.search import DiffSearchLine
 from sot_tui.screens.changes.threads import run_in_daemon_thread
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
@@ -36,7 +36,7 @@ from sot_tui.screens.prompts.recipients import recipient_for_agent
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine, StuckLockBanner
 from sot_tui.work import diff
-from sot_tui.work.review.comments import format_comments, new_comment
+from sot_tui.work.review.comments import create_empty_comment, format_comments
 from sot_tui.work.review.values import DiffRange, FileDiff, ReviewComment
 
 if TYPE_CHECKING:
@@ -65,7 +65,7 @@ class ChangesScreen(BaseScreen[None]):
         self.diff = DiffView(self._loader.load_file_lines, self._wrap_comment)
         self._editor = CommentEditor(self.comments, self.diff, self._show_comments)
         self.search = DiffSearchLine(self.diff, self._go_to_row)
-        self._shown = placeholder_diff("Reading the changes …")
+        self._shown = make_empty_diff_with_note("Reading the changes …")
         self._loading_lock = asyncio.Lock()
         self._folded_by_user: dict[tuple[str, str], bool] = {}
         """Whether the user has folded or unfolded a file, by its path and fingerprint."""
@@ -98,9 +98,9 @@ class ChangesScreen(BaseScreen[None]):
         try:
             return await self._loader.load_diff(quick=True)
         except UnreadableError as error:
-            return placeholder_diff(
+            return make_empty_diff_with_note(
                 f"The changes could not be read: {error.message}. Press "
-                f"{key_for('reload', KeyContext.CHANGES)} to try again"
+                f"{key_label_for('reload', KeyContext.CHANGES)} to try again"
             )
 
     async def _load_review(self) -> None:
@@ -114,7 +114,7 @@ class ChangesScreen(BaseScreen[None]):
     async def on_mount(self) -> None:
         """Start loading, and wait briefly for the result to avoid painting an empty screen first."""
         self.watch(self.diff, "scroll_y", self._editor.place_over_comment, init=False)
-        self.time_passed()
+        self.refresh_on_clock_tick()
         self._show_initial_diff()
         await asyncio.wait([self._initial_load], timeout=_FIRST_PAINT_WAIT_SECS)
 
@@ -141,10 +141,10 @@ class ChangesScreen(BaseScreen[None]):
                 return
             if loaded.rows is self._shown.rows:
                 self._shown = loaded
-                self._mark_seen(by_user=by_user)
+                self._mark_shown_diff_seen(by_user=by_user)
             elif not (self._editor.editing_id or self.diff.range_from):
                 self._show_review_diff(loaded, by_user=by_user)
-        self.fleet_changed()
+        self.refresh_from_agent_snapshot()
 
     @work(group=OPENING, exit_on_error=False)
     async def action_next_view(self, number: str = "") -> None:
@@ -160,7 +160,7 @@ class ChangesScreen(BaseScreen[None]):
 
     def _show_review_diff(self, loaded: LoadedDiff, *, by_user: bool = True) -> None:
         """Display a newly loaded diff, keeping the cursor on the same line of code."""
-        self._finish_comment("back")
+        self._close_comment_editor("back")
         view, spot, row = self.diff, self.diff.cursor_row, self.diff.diff_row_at(self.diff.cursor_row)
         path, above = view.files[spot.file].path if spot else "", view.cursor_index - view.scroll_offset.y
         self._shown, view.range_from, view.screen_rows = loaded, None, []
@@ -175,15 +175,15 @@ class ChangesScreen(BaseScreen[None]):
             rows = enumerate(() if view.files[first].path in view.collapsed else loaded.rows[view.files[first].path])
             changed = (at for at, item in rows if item.sign in "+-")
             view.move_cursor(view.find_screen_row(first, next(changed, HEADER_ROW)), len(view.screen_rows))
-        self._mark_seen(by_user=by_user)
-        self.time_passed()
+        self._mark_shown_diff_seen(by_user=by_user)
+        self.refresh_on_clock_tick()
 
-    def _mark_seen(self, *, by_user: bool = True) -> None:
+    def _mark_shown_diff_seen(self, *, by_user: bool = True) -> None:
         may_write = self.window_state.fleet.stance is EngineRole.HOST
         if by_user and may_write and self._shown.version.tree and self._loader.range is not DiffRange.UNCOMMITTED:
-            self.comments.mark_seen(self._shown.version)
+            self.comments.mark_diff_version_seen(self._shown.version)
 
-    def fleet_changed(self) -> None:
+    def refresh_from_agent_snapshot(self) -> None:
         """Update the delivery status of sent comments, and reload if the agent has made new changes."""
         fleet, line = self.window_state.fleet, self.window_state.find_entry(self._key)
         if not self.is_open or not self._shown.status.at:
@@ -200,7 +200,7 @@ class ChangesScreen(BaseScreen[None]):
                 self._shown = self._shown._replace(status=status)
             elif status.at > self._shown.status.at and status.version != self._failed_at_version:
                 self.action_reload(by_user=False)
-        self.time_passed()
+        self.refresh_on_clock_tick()
 
     @work(group="follow", exclusive=True, exit_on_error=False)
     async def _update_delivery_status(self, handle: str) -> None:
@@ -219,18 +219,18 @@ class ChangesScreen(BaseScreen[None]):
         """The sidebar's width in cells, or 0 in a narrow window, where it is stacked above the diff."""
         return 39 if self.app.size.width >= WIDE_FROM else 25 if self.app.size.width >= MEDIUM_FROM else 0
 
-    def time_passed(self) -> None:
+    def refresh_on_clock_tick(self) -> None:
         """Update the headers above the file list and the diff."""
         if not self.diff.is_attached:
             return
         shown, now, width, sidebar = self._shown, self.window_state.now(), self.app.size.width, self._sidebar_width
-        self.set_text("changes-name", header.format_title(self._agent_name, shown, (sidebar or width + 1) - 3))
+        self.set_widget_text("changes-name", header.format_title(self._agent_name, shown, (sidebar or width + 1) - 3))
         tabs = header.format_tabs(shown.status, self._loader.range, width - sidebar - 2)
         self.get_cached_child("changes-views", show.Buttons).set_buttons(tabs, 3)
-        self.set_text("changes-facts", header.format_branch_line(shown, self.comments.viewed, now))
-        notes = header.list_notes(shown, self._loader.range, self._loader.seen.at, now)
+        self.set_widget_text("changes-facts", header.format_branch_line(shown, self.comments.viewed, now))
+        notes = header.list_notices_above_diff(shown, self._loader.range, self._loader.seen.at, now)
         self.get_cached_child("changes-note", show.SafeText).display = bool(notes)
-        self.set_text("changes-note", Content("\n").join(map(show.safe_content, notes)))
+        self.set_widget_text("changes-note", Content("\n").join(map(show.make_sanitized_content, notes)))
 
     def on_screen_resume(self, event: ScreenResume) -> None:
         """Skip Textual's redundant style refresh when the screen first opens."""
@@ -240,7 +240,7 @@ class ChangesScreen(BaseScreen[None]):
     def on_resize(self) -> None:
         if self._layout_width != self.app.size.width:
             self._rewrap_diff()
-            self.time_passed()
+            self.refresh_on_clock_tick()
 
     def _rewrap_diff(self) -> None:
         self._layout_width = self.app.size.width
@@ -252,17 +252,17 @@ class ChangesScreen(BaseScreen[None]):
         self.diff.collapsed = {
             entry.file.path
             for entry, label in labels.items()
-            if self._folded_by_user.get(_fold_key(entry), bool(label))
+            if self._folded_by_user.get(_make_file_collapse_state_key(entry), bool(label))
         }
         self.diff.wrap_code(self._layout_width - self._sidebar_width)
         self._show_comments()
 
     def _show_comments(self) -> None:
         if self.diff.is_attached:
-            self.diff.place_comments(list(self.comments.by_id.values()))
+            self.diff.insert_comments_under_lines(list(self.comments.by_id.values()))
             self.files.populate(self._shown.diff.files, self.comments, self._editor.editing_id)
             self._editor.place_over_comment()
-            self.update_key_line()
+            self.update_key_hint_line()
 
     def _wrap_comment(self, key: str, width: int) -> list[str]:
         return self._editor.wrap_comment(key, width)
@@ -279,7 +279,7 @@ class ChangesScreen(BaseScreen[None]):
         kind, _, target = event.key.partition(":")
         if self.focused is self.files and kind in {"file", "folder"}:
             self.diff.move_cursor(self.diff.find_screen_row(int(target), HEADER_ROW), 0)
-        elif self.focused is self.files and (rows := self.diff.comment_row_indices(target)):
+        elif self.focused is self.files and (rows := self.diff.find_screen_rows_of_comment(target)):
             self.diff.move_cursor(rows[0], self.diff.size.height // 2)
 
     @on(LineList.Clicked, "#diff")
@@ -320,12 +320,14 @@ class ChangesScreen(BaseScreen[None]):
             except UnreadableError as error:
                 self.window_state.show_error(f"Those lines could not be read: {error.message}")
                 return
-            rows[:] = [new for old in rows for new in (diff.expand_fold(row, hidden) if old is row else [old])]
+            rows[:] = [
+                new for old in rows for new in (diff.expand_collapsed_lines(row, hidden) if old is row else [old])
+            ]
             view.range_from = None
             self._rewrap_diff()
         elif spot.row == HEADER_ROW:
             entry = self._shown.diff.files[spot.file]
-            self._folded_by_user[_fold_key(entry)] = entry.file.path not in view.collapsed
+            self._folded_by_user[_make_file_collapse_state_key(entry)] = entry.file.path not in view.collapsed
             self._rewrap_diff()
 
     def action_mark(self) -> None:
@@ -334,15 +336,15 @@ class ChangesScreen(BaseScreen[None]):
         if not files[number].fingerprint:
             self.window_state.show_error("This file was not read, so a later change in it would go unnoticed")
             return
-        self.comments.toggle_viewed(files[number].fingerprint)
-        self._folded_by_user.pop(_fold_key(files[number]), None)
+        self.comments.toggle_file_viewed_mark(files[number].fingerprint)
+        self._folded_by_user.pop(_make_file_collapse_state_key(files[number]), None)
         self.diff.range_from = None
         self._rewrap_diff()
         order = (*range(number, len(files)), *range(number))
         target = next((at for at in order if files[at].fingerprint not in self.comments.viewed), number)
         self.diff.move_cursor(self.diff.find_screen_row(target, HEADER_ROW), self.diff.size.height // 3)
         self.files.select(f"file:{target}")
-        self.time_passed()
+        self.refresh_on_clock_tick()
 
     def action_search(self) -> None:
         self.search.open()
@@ -351,7 +353,7 @@ class ChangesScreen(BaseScreen[None]):
         """Move the cursor to a row of a file, unfolding the file if needed."""
         entry = self._shown.diff.files[file]
         if row != HEADER_ROW and entry.file.path in self.diff.collapsed:
-            self._folded_by_user[_fold_key(entry)] = False
+            self._folded_by_user[_make_file_collapse_state_key(entry)] = False
             self._rewrap_diff()
         self.diff.move_cursor(self.diff.find_screen_row(file, row), self.diff.size.height // 3)
 
@@ -372,41 +374,43 @@ class ChangesScreen(BaseScreen[None]):
         if count := sum(not comment.sent for comment in self.comments.by_id.values()) * (not self.comments.is_sending):
             self.window_state.show_success(
                 f"{show.pluralize(count, 'comment')} for {self._agent_name} not sent yet. Press "
-                f"{key_for('changes')} to go on"
+                f"{key_label_for('changes')} to go on"
             )
         self.dismiss()
 
     # -- available actions ---------------------------------------------------------------------------------------------
 
-    def refusal_reason(self, name: str) -> str:
+    def explain_why_action_unavailable(self, name: str) -> str:
         line = self.window_state.find_entry(self._key)
         reasons = {
             "There are no changes here": name in _NEEDS_DIFF and not self.diff.files,
             (
                 f"That file is on {self.window_state.machine}. To edit it there, press "
-                f"{key_for('back', KeyContext.CHANGES)} and then {key_for('shell')} for a shell"
+                f"{key_label_for('back', KeyContext.CHANGES)} and then {key_label_for('shell')} for a shell"
             ): (name == "open_editor" and self.window_state.machine),
             "Select a comment first": name == "delete" and not self._selected_comment(),
-            f"No comment is ready. Press {key_for('comment', KeyContext.CHANGES)} to write or finish one": name
+            f"No comment is ready. Press {key_label_for('comment', KeyContext.CHANGES)} to write or finish one": name
             in {"send", "copy"}
-            and not self.comments.ready_to_send,
+            and not self.comments.finished_unsent_comments,
             f"{self._agent_name} is no longer in the list": name in {"send", "merge"} and line is None,
             (
                 f"{self._agent_name} cannot get messages until it runs sot-tui join. Press "
-                f"{key_for('copy', KeyContext.CHANGES)} to copy the comments"
+                f"{key_label_for('copy', KeyContext.CHANGES)} to copy the comments"
             ): (name == "send" and line and not recipient_for_agent(self.window_state.fleet, line)),
             "Your comments are being sent": name == "send" and self.comments.is_sending,
         }
-        return super().refusal_reason(name) or next((reason for reason, applies in reasons.items() if applies), "")
+        return super().explain_why_action_unavailable(name) or next(
+            (reason for reason, applies in reasons.items() if applies), ""
+        )
 
-    def should_show_key(self, name: str) -> bool:
+    def should_show_key_hint(self, name: str) -> bool:
         """Return whether to show an action's key hint. The hint for folding is hidden while the cursor is on code."""
-        return super().should_show_key(name) and not (name == "fold" and self.diff.selected_code_rows())
+        return super().should_show_key_hint(name) and not (name == "fold" and self.diff.selected_code_rows())
 
-    def label_for_action(self, action: UserAction) -> str:
+    def get_key_hint_label(self, action: UserAction) -> str:
         return "next match" if action.name == "next_change" and self.search.display else action.label
 
-    def typing_context(self) -> KeyContext | None:
+    def get_text_field_key_context(self) -> KeyContext | None:
         """Return the key bindings of the search line or the comment editor, while the user types in it."""
         if self.focused is self.search.field:
             return KeyContext.SEARCH
@@ -415,13 +419,13 @@ class ChangesScreen(BaseScreen[None]):
     @work(group="outside", exit_on_error=False)
     async def action_open_editor(self) -> None:
         """Open the line under the cursor in the external editor or diff viewer."""
-        status, (path, line) = self._shown.status, self.diff.cursor_location()
+        status, (path, line) = self._shown.status, self.diff.get_path_and_line_at_cursor()
         base = status.head if self._loader.range is DiffRange.UNCOMMITTED and status.head else self._shown.version.fork
         values = {"file": f"{status.top}/{path}", "line": str(line), "base": base, "folder": status.top}
         is_deleted = any(file.path == path and file.status == "deleted" for file in self.diff.files)
         commands = self.window_state.editor, self.window_state.viewer
         argv = await run_in_daemon_thread(
-            lambda: editor_command.build_open_command(*commands, is_deleted=is_deleted, **values)
+            lambda: editor_command.build_open_in_editor_command(*commands, is_deleted=is_deleted, **values)
         )
         self.window_state.show_error(
             argv if isinstance(argv, str) else await editor.run_in_terminal(self.app, argv, status.top)
@@ -446,11 +450,11 @@ class ChangesScreen(BaseScreen[None]):
             if not view.selected_code_rows():
                 self.window_state.show_error("Select lines of code in one file first")
                 return
-            new = new_comment(view.cursor_location()[0], view.selected_code_rows())
+            new = create_empty_comment(view.get_path_and_line_at_cursor()[0], view.selected_code_rows())
             comment = next((old for old in self.comments.by_id.values() if not old.sent and old[1:6] == new[1:6]), new)
         if comment.path not in view.rows:
             self.window_state.show_error(
-                f"That file is not in this view. Press {key_for('next_view', KeyContext.CHANGES)} for another"
+                f"That file is not in this view. Press {key_label_for('next_view', KeyContext.CHANGES)} for another"
             )
             return
         self._editor.open(comment)
@@ -468,7 +472,7 @@ class ChangesScreen(BaseScreen[None]):
     def on_descendant_focus(self) -> None:
         """Stop editing the comment when the user clicks elsewhere."""
         if self.focused in {self.diff, self.files, self.search.field}:
-            self._finish_comment("back")
+            self._close_comment_editor("back")
 
     def action_typed(self, name: str) -> None:
         """Run an action of the focused text field, whether by its key or by a click on its key hint."""
@@ -480,13 +484,13 @@ class ChangesScreen(BaseScreen[None]):
         elif name == "new_line":
             self._editor.field.insert("\n")
         else:
-            self._finish_comment(name)
+            self._close_comment_editor(name)
 
-    def _finish_comment(self, action: str) -> None:
+    def _close_comment_editor(self, action: str) -> None:
         """Close the comment editor, if it is open. If the `back` action closed it, a new comment stays a draft."""
         if self._editor.editing_id:
             self._editor.close(is_finished=action != "back")
-            self.fleet_changed()
+            self.refresh_from_agent_snapshot()
 
     @work(group="delete", exit_on_error=False)
     async def action_delete(self) -> None:
@@ -494,7 +498,7 @@ class ChangesScreen(BaseScreen[None]):
         comment = self._selected_comment()
         if comment is None:
             return
-        if await self.push_and_wait(
+        if await self.push_screen_and_await_result(
             ConfirmDialog(self.window_state, "Delete this comment?", (("Comment", comment.text),), "Delete")
         ):
             self.comments.delete_comment(comment)
@@ -502,14 +506,14 @@ class ChangesScreen(BaseScreen[None]):
 
     def action_copy(self) -> None:
         """Copy the comments as the message that would be sent."""
-        self.app.copy_to_clipboard(show.sanitize_for_editing(format_comments(self.comments.ready_to_send)))
+        self.app.copy_to_clipboard(show.sanitize_for_editing(format_comments(self.comments.finished_unsent_comments)))
         self.window_state.show_success(show.format_clipboard_notice("the comments"))
 
     @work(group="send", exit_on_error=False)
     async def action_send(self) -> None:
         """Send the comments. Sending continues if the screen is closed."""
         if line := self.window_state.find_entry(self._key):
-            self._mark_seen()
+            self._mark_shown_diff_seen()
             self.comments.send_task = asyncio.create_task(
                 self.comments.send(recipient_for_agent(self.window_state.fleet, line), line.name)
             )
@@ -517,5 +521,5 @@ class ChangesScreen(BaseScreen[None]):
             self._show_comments()
 
 
-def _fold_key(entry: FileDiff) -> tuple[str, str]:
+def _make_file_collapse_state_key(entry: FileDiff) -> tuple[str, str]:
     return entry.file.path, entry.fingerprint

@@ -58,7 +58,7 @@ class DiffSearchLine(Horizontal):
         self._show_match(matches, bisect_right(matches, here) if direction > 0 else bisect_left(matches, here) - 1)
 
     @on(Input.Changed)
-    def _search_as_typed(self, event: Input.Changed) -> None:
+    def _search_on_query_change(self, event: Input.Changed) -> None:
         event.stop()
         if self.display:
             matches = self._highlight_matches()

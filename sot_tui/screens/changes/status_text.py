@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from textual.content import Content
 
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.state import work_folder
+from sot_tui.fleet.state import get_agent_work_folder
 from sot_tui.fleet.values import State
 from sot_tui.github import status_text as pull_request_text
 from sot_tui.screens import show
@@ -30,7 +30,7 @@ _COUNTS_OTHERS_FROM = 100
 def find_agent_folder(fleet: Fleet, line: AgentListEntry | None) -> str:
     """Return the folder that a listed agent works in. Empty if the agent is not on the machine that `fleet` covers."""
     is_agent_here = line and line.state is not State.YOU and rules.is_local(fleet, line.agent)
-    return work_folder(fleet, line.agent) if line and is_agent_here else ""
+    return get_agent_work_folder(fleet, line.agent) if line and is_agent_here else ""
 
 
 def find_git_status(fleet: Fleet, line: AgentListEntry | None) -> GitStatus | None:
@@ -50,14 +50,14 @@ def format_file_stats(file: ChangedFile) -> list[LineSpan]:
     return sized or [LineSpan(f" {show.sanitize(file.note or file.status)}", "dim")]
 
 
-def _conflicts_to_show(status: GitStatus | None, line: AgentListEntry) -> tuple[PredictedConflict, ...]:
+def _get_conflicts_unless_mid_turn(status: GitStatus | None, line: AgentListEntry) -> tuple[PredictedConflict, ...]:
     """Return an agent's predicted conflicts, except during its turn, when they may be out of date."""
     return status.conflicts if status and line.state not in {State.WORKING, State.BLOCKED} else ()
 
 
 def format_conflict_warning(fleet: Fleet, line: AgentListEntry, list_width: int) -> list[LineSpan]:
     """Return the words in an agent's list entry that warn of a merge conflict, if one is predicted."""
-    conflicts = _conflicts_to_show(find_git_status(fleet, line), line)
+    conflicts = _get_conflicts_unless_mid_turn(find_git_status(fleet, line), line)
     if not conflicts or list_width < _NAMES_BRANCH_FROM:
         return [LineSpan(" conflicts", "removed")] * bool(conflicts)
     branch = show.fit_to_width(show.sanitize(conflicts[0].branch), _MAX_BRANCH_CELLS).rstrip()
@@ -65,7 +65,7 @@ def format_conflict_warning(fleet: Fleet, line: AgentListEntry, list_width: int)
     return [LineSpan(f"  conflicts with {branch}{others}", "removed")]
 
 
-def format_list_suffix(fleet: Fleet, line: AgentListEntry) -> list[LineSpan]:
+def format_pr_number_and_line_counts(fleet: Fleet, line: AgentListEntry) -> list[LineSpan]:
     """Return the end of an agent's list entry: its pull request number and its added and removed line counts."""
     status = find_git_status(fleet, line)
     counts = format_line_counts(status.totals.added, status.totals.removed) if status and status.totals else []
@@ -80,22 +80,26 @@ def describe_pull_request(fleet: Fleet, line: AgentListEntry, now: float, *, det
     return pull_request_text.describe_status(rules.find_pull_request_status(fleet, line.agent), now, detailed=detailed)
 
 
-def format_pane_summary(fleet: Fleet, line: AgentListEntry, now: float) -> list[str]:
+def format_git_summary_for_pane(fleet: Fleet, line: AgentListEntry, now: float) -> list[str]:
     """Return the parts of the git summary above an agent's terminal, with any conflicts first."""
     status = find_git_status(fleet, line)
-    conflicts = map(summary.describe_conflict, _conflicts_to_show(status, line))
+    conflicts = map(summary.describe_conflict, _get_conflicts_unless_mid_turn(status, line))
     pull_request = rules.find_pull_request_status(fleet, line.agent).error or describe_pull_request(fleet, line, now)
-    return [*conflicts, *summary.summary_parts(status, now, pull_request)] if status else []
+    return [*conflicts, *summary.build_git_summary_parts(status, now, pull_request)] if status else []
 
 
-def format_details(fleet: Fleet, line: AgentListEntry, now: float) -> list[tuple[str, str]]:
+def format_git_details(fleet: Fleet, line: AgentListEntry, now: float) -> list[tuple[str, str]]:
     """Return the labels and texts about git for the details dialog."""
     if (status := find_git_status(fleet, line)) is None:
         return []
-    conflicts = [summary.describe_conflict(conflict) for conflict in _conflicts_to_show(status, line)]
+    conflicts = [summary.describe_conflict(conflict) for conflict in _get_conflicts_unless_mid_turn(status, line)]
     conflicts += [f"conflicts not known: {status.conflicts_error}"] * bool(status.conflicts_error)
     checks = ("checks", describe_pull_request(fleet, line, now, detailed=True))
-    return [("git", " · ".join(summary.summary_parts(status, now))), checks, *(("merging", text) for text in conflicts)]
+    return [
+        ("git", " · ".join(summary.build_git_summary_parts(status, now))),
+        checks,
+        *(("merging", text) for text in conflicts),
+    ]
 
 
 def render_changes_panel(fleet: Fleet, line: AgentListEntry, width: int, messages: Callable[[int], Content]) -> Content:
@@ -108,7 +112,7 @@ def render_changes_panel(fleet: Fleet, line: AgentListEntry, width: int, message
         return messages(width)
     rows = [Content.styled(show.fit_to_width(summary.format_change_totals(status.totals), cells), "$faint")]
     styles = {"added": "$state-done", "removed": "$state-error", "dim": "$faint"}
-    conflicts = _conflicts_to_show(status, line)
+    conflicts = _get_conflicts_unless_mid_turn(status, line)
     stats_by_path = {path: [LineSpan(" conflict", "removed")] for conflict in conflicts for path in conflict.paths}
     for file in status.largest_files:
         stats_by_path.setdefault(file.path, format_file_stats(file))

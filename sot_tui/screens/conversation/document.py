@@ -20,7 +20,7 @@ from sot_tui.agents.transcripts.reading.entries import (
     LogReplacedError,
     PageNotReadyError,
     TranscriptEntry,
-    entry_matches,
+    entry_matches_query,
     normalize_for_search,
 )
 from sot_tui.screens.conversation.rendering import BLANK, EntryRenderer
@@ -44,7 +44,7 @@ _Steps = Generator[bool, None, _T]
 """Work that is done in small steps. It yields whether it is waiting for a page from another machine."""
 
 
-def _repeat_until_ready(read: Callable[[], _T]) -> _Steps[_T]:
+def _retry_until_page_is_ready(read: Callable[[], _T]) -> _Steps[_T]:
     while True:
         try:
             return read()
@@ -66,7 +66,7 @@ class ConversationDocument:
         self._transcript, self._options = transcript, options
         self._window = LoadedConversationRange(remote or _open_local_log(transcript))
         self._last_frame: ConversationFrame | None = None
-        self._renderer = EntryRenderer(options, transcript.speaker)
+        self._renderer = EntryRenderer(options, transcript.agent_display_name)
         self._rendered: dict[ConversationBlock, list[Strip]] = {}
         self._is_following = True
         self._key: EntryKey = (0, 0)
@@ -90,7 +90,7 @@ class ConversationDocument:
     def set_render_options(self, options: RenderOptions) -> None:
         """Apply a new size or theme, and discard the rendered lines if they are affected."""
         if (options.width, options.styles) != (self._options.width, self._options.styles):
-            self._renderer, self._rendered = EntryRenderer(options, self._transcript.speaker), {}
+            self._renderer, self._rendered = EntryRenderer(options, self._transcript.agent_display_name), {}
         self._options = options
 
     def scroll(self, lines: int) -> None:
@@ -101,22 +101,22 @@ class ConversationDocument:
         self._offset += lines
 
     def go_to_start(self) -> None:
-        self._window.move_to(0)
+        self._window.reset_to_log_position(0)
         self._is_following, self._key, self._offset, self._task = False, (0, 0), 0, None
 
     def go_to_end(self) -> None:
         """Scroll to the last message, and follow new messages as they arrive."""
         if self._window.has_later:
-            self._window.move_to(None)
+            self._window.reset_to_log_position(None)
         self._is_following, self._task = True, None
 
-    def unfold_all(self, *, unfolded: bool) -> None:
-        self._window.unfold_all(unfolded=unfolded)
+    def set_all_tool_calls_unfolded(self, *, unfolded: bool) -> None:
+        self._window.set_all_tool_calls_unfolded(unfolded=unfolded)
 
-    def toggle_at(self, y: int) -> None:
+    def toggle_tool_calls_at_line(self, y: int) -> None:
         """Expand or collapse the group of tool calls whose summary is on visible line `y`."""
         if y < len(self._visible) and self._visible[y][0].group and self._visible[y][1] == 0:
-            self._window.toggle_group(self._visible[y][0])
+            self._window.toggle_tool_call_group(self._visible[y][0])
             self._is_following = False
 
     # -- searching -----------------------------------------------------------------------------------------------------
@@ -125,9 +125,9 @@ class ConversationDocument:
         """Go to the last match in the whole conversation. An empty query ends the search."""
         self._query, self._match, self._task, self._search_state = normalize_for_search(query), None, None, ""
         self._search_terms = (self._query,) if self._query else ()
-        self.next_match(-1)
+        self.go_to_next_match(-1)
 
-    def next_match(self, direction: int) -> None:
+    def go_to_next_match(self, direction: int) -> None:
         """Go to the next match, or to the previous one for -1."""
         if self._query and self._task is None:
             self._task, self._search_state = self._find_next_match(direction), "Searching …"
@@ -135,24 +135,30 @@ class ConversationDocument:
     def _find_next_match(self, direction: int) -> _Steps[None]:
         log, (key, line) = self._window.log, self._match or (None, 0)
         if key is None:
-            page = yield from _repeat_until_ready(partial(log.next_page_to_search, None, -1, self._query))
+            page = yield from _retry_until_page_is_ready(partial(log.read_next_page_for_search, None, -1, self._query))
         else:
             yield from self._ensure_entry_loaded(key)
-            further = [y for y in self._matching_lines(key)[::direction] if (y - line) * direction > 0]
+            further = [y for y in self._find_lines_matching_search(key)[::direction] if (y - line) * direction > 0]
             if further:
                 self._show_match(key, further[0])
                 return
-            page = yield from _repeat_until_ready(partial(log.page_after, key[0]))
+            page = yield from _retry_until_page_is_ready(partial(log.read_page_after, key[0]))
         while key is not None or direction < 0:
             for entry in page.entries[::direction]:
                 is_further = key is None or (entry.key > key if direction > 0 else entry.key < key)
-                if is_further and entry_matches(entry, self._query) and (yield from self._show_entry(entry, direction)):
+                if (
+                    is_further
+                    and entry_matches_query(entry, self._query)
+                    and (yield from self._show_entry(entry, direction))
+                ):
                     return
             if not (page.has_more if direction > 0 else page.start > 0):
                 break
             yield False
             position = page.end if direction > 0 else page.start
-            page = yield from _repeat_until_ready(partial(log.next_page_to_search, position, direction, self._query))
+            page = yield from _retry_until_page_is_ready(
+                partial(log.read_next_page_for_search, position, direction, self._query)
+            )
         self._search_state = "No more matches" if self._match else "No matches"
 
     def _show_entry(self, entry: TranscriptEntry, direction: int) -> _Steps[bool]:
@@ -160,33 +166,35 @@ class ConversationDocument:
         yield from self._ensure_entry_loaded(entry.key)
         block = self._block_for_key(entry.key)
         if block.group and not block.is_open:
-            self._window.toggle_group(block)
+            self._window.toggle_tool_call_group(block)
         if self._block_for_key(entry.key).entry.key != entry.key:
             return False
-        self._show_match(entry.key, self._matching_lines(entry.key)[::direction][0])
+        self._show_match(entry.key, self._find_lines_matching_search(entry.key)[::direction][0])
         return True
 
     def _scroll_to_initial_line(self) -> _Steps[None]:
         window = self._window
-        window.move_to((yield from _repeat_until_ready(partial(window.log.position_of_line, self._transcript.line))))
+        window.reset_to_log_position(
+            (yield from _retry_until_page_is_ready(partial(window.log.find_line_offset, self._transcript.line)))
+        )
         while window.has_later and not window.blocks:
-            yield from _repeat_until_ready(window.load_later)
+            yield from _retry_until_page_is_ready(window.load_later)
             yield False
         if window.blocks:
             key = window.blocks[0].entry.key
-            self._show_match(key, self._matching_lines(key)[0])
+            self._show_match(key, self._find_lines_matching_search(key)[0])
 
     def _ensure_entry_loaded(self, key: EntryKey) -> _Steps[None]:
-        if not self._window.is_loaded(key):
-            yield from _repeat_until_ready(partial(self._window.load_from, key[0]))
+        if not self._window.is_entry_loaded(key):
+            yield from _retry_until_page_is_ready(partial(self._window.load_page_at_position, key[0]))
             self._is_following, self._key, self._offset, self._visible = False, key, 0, []
         if not self._window.blocks:
             raise LogReplacedError
 
     def _block_for_key(self, key: EntryKey) -> ConversationBlock:
-        return self._window.blocks[self._window.block_index(key)]
+        return self._window.blocks[self._window.find_block_index_of_entry(key)]
 
-    def _matching_lines(self, key: EntryKey) -> list[int]:
+    def _find_lines_matching_search(self, key: EntryKey) -> list[int]:
         """Return the indices of a block's lines that match the search.
 
         A phrase that wraps across lines is located by its first word.
@@ -220,7 +228,7 @@ class ConversationDocument:
         try:
             return self._build_frame()
         except OSError as error:
-            self._window.move_to(None)
+            self._window.reset_to_log_position(None)
             self._is_following, self._task, self._match, self._visible, self._search_state = True, None, None, [], ""
             if isinstance(error, LogReplacedError):
                 return ConversationFrame(is_partial=True)
@@ -242,7 +250,7 @@ class ConversationDocument:
         if self._is_following:
             window.load_later()
             if window.has_later:  # so much was appended that it is quicker to start at the end again
-                window.move_to(None)
+                window.reset_to_log_position(None)
         elif not window.has_later:
             window.load_later()
         is_complete = self._is_following or self._fill_viewport(height)
@@ -313,7 +321,7 @@ class ConversationDocument:
     def _resolve_scroll_position(self) -> tuple[int, int, list[tuple[ConversationBlock, int]]]:
         """Return the first visible block's index, the line offset within it, and the loaded lines from there on."""
         blocks = self._window.blocks
-        index, offset = self._window.block_index(self._key), self._offset
+        index, offset = self._window.find_block_index_of_entry(self._key), self._offset
         while offset < 0 and index > 0:
             index -= 1
             offset += len(self._render_block(blocks[index]))
@@ -332,7 +340,8 @@ class ConversationDocument:
     def _evict_offscreen_blocks(self) -> None:
         window = self._window
         if self._visible:
-            window.trim(
-                window.block_index(self._visible[0][0].entry.key), window.block_index(self._visible[-1][0].entry.key)
+            window.unload_distant_entries(
+                window.find_block_index_of_entry(self._visible[0][0].entry.key),
+                window.find_block_index_of_entry(self._visible[-1][0].entry.key),
             )
         self._rendered = {block: self._rendered[block] for block in window.blocks if block in self._rendered}

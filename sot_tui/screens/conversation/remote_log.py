@@ -54,7 +54,7 @@ class RemoteTranscriptReader(TranscriptReader):
         self._may_have_grown = self._is_closed = False
         self._expired_at, self._seen_revision = monotonic(), client.fleet.revision
 
-    def expire(self) -> None:
+    def mark_cache_stale(self) -> None:
         """Make the next read at the end of the log check for new messages, and try again after an error."""
         self._expired_at, self._seen_revision = monotonic(), self._client.fleet.revision
         with self._lock:
@@ -62,13 +62,13 @@ class RemoteTranscriptReader(TranscriptReader):
             if not isinstance(self._error, LogReplacedError):
                 self._error = None
 
-    def expire_if_engine_changed(self) -> None:
+    def mark_cache_stale_if_engine_changed(self) -> None:
         """Call `expire` if the remote engine's state has changed, or if `IDLE_CHECK_SECS` have passed.
 
         This avoids constant requests over an idle connection.
         """
         if self._client.fleet.revision != self._seen_revision or monotonic() - self._expired_at > IDLE_CHECK_SECS:
-            self.expire()
+            self.mark_cache_stale()
 
     def close(self) -> None:
         self._is_closed = True
@@ -77,48 +77,54 @@ class RemoteTranscriptReader(TranscriptReader):
 
     # -- reading, in the worker thread ---------------------------------------------------------------------------------
 
-    def page_before(self, position: int | None) -> TranscriptPage:
+    def read_page_before(self, position: int | None) -> TranscriptPage:
         with self._lock:
             self._raise_stored_error()
             request = replace(self._log, position=position)
-            page = self._take_reply(request) if position is None else self._find_before(position)
+            page = (
+                self._take_fetched_page_or_request_it(request)
+                if position is None
+                else self._find_cached_page_before(position)
+            )
             if page is None:
-                self._request(request)
+                self._schedule_page_fetch(request)
                 raise PageNotReadyError
-            if page.has_more and self._find_before(page.start) is None:
-                self._request(replace(self._log, position=page.start))
+            if page.has_more and self._find_cached_page_before(page.start) is None:
+                self._schedule_page_fetch(replace(self._log, position=page.start))
             return page
 
-    def page_after(self, position: int) -> TranscriptPage:
+    def read_page_after(self, position: int) -> TranscriptPage:
         with self._lock:
             self._raise_stored_error()
-            request, page = replace(self._log, position=position, forward=True), self._find_after(position)
+            request, page = replace(self._log, position=position, forward=True), self._find_cached_page_after(position)
             if page is None:
-                self._request(request)
-                if self._find_before(position) is None:  # after a jump, the lines above are needed too
-                    self._request(replace(self._log, position=position))
+                self._schedule_page_fetch(request)
+                if self._find_cached_page_before(position) is None:  # after a jump, the lines above are needed too
+                    self._schedule_page_fetch(replace(self._log, position=position))
                 raise PageNotReadyError
             request = replace(request, position=page.end)
-            if page.has_more and self._find_after(page.end) is None:
-                self._request(request)
+            if page.has_more and self._find_cached_page_after(page.end) is None:
+                self._schedule_page_fetch(request)
             elif not page.has_more and self._may_have_grown and request not in self._pending:
                 self._may_have_grown = False
-                self._request(request)
+                self._schedule_page_fetch(request)
             return page
 
-    def next_page_to_search(self, position: int | None, direction: int, query: str) -> TranscriptPage:
+    def read_next_page_for_search(self, position: int | None, direction: int, query: str) -> TranscriptPage:
         with self._lock:
             self._raise_stored_error()
-            find_cached = self._find_after if direction > 0 else self._find_before
+            find_cached = self._find_cached_page_after if direction > 0 else self._find_cached_page_before
             cached = None if position is None else find_cached(position)
-            return cached or self._take_reply(replace(self._log, position=position, forward=direction > 0, query=query))
+            return cached or self._take_fetched_page_or_request_it(
+                replace(self._log, position=position, forward=direction > 0, query=query)
+            )
 
-    def position_of_line(self, line: int) -> int:
+    def find_line_offset(self, line: int) -> int:
         with self._lock:
             self._raise_stored_error()
-            return self._take_reply(replace(self._log, forward=True, line=line)).start
+            return self._take_fetched_page_or_request_it(replace(self._log, forward=True, line=line)).start
 
-    def _find_before(self, position: int) -> TranscriptPage | None:
+    def _find_cached_page_before(self, position: int) -> TranscriptPage | None:
         if position <= 0:
             return TranscriptPage([], 0, 0, has_more=False)
         for page in reversed(self._pages):
@@ -127,7 +133,7 @@ class RemoteTranscriptReader(TranscriptReader):
                 return TranscriptPage(entries, page.start, position, page.start > 0)
         return None
 
-    def _find_after(self, position: int) -> TranscriptPage | None:
+    def _find_cached_page_after(self, position: int) -> TranscriptPage | None:
         last = self._last_page
         covering = (page for page in reversed(self._pages) if page.start <= position < page.end)
         page = last if last and position >= last.start else next(covering, None)
@@ -139,9 +145,9 @@ class RemoteTranscriptReader(TranscriptReader):
             page = last
         return TranscriptPage(entries, position, max(position, page.end), has_more=page is not last)
 
-    def _take_reply(self, request: ReadConversationPage) -> TranscriptPage:
+    def _take_fetched_page_or_request_it(self, request: ReadConversationPage) -> TranscriptPage:
         if request not in self._replies:
-            self._request(request)
+            self._schedule_page_fetch(request)
             raise PageNotReadyError
         return self._replies.pop(request)
 
@@ -151,20 +157,20 @@ class RemoteTranscriptReader(TranscriptReader):
                 self._error = None
             raise error.with_traceback(None)
 
-    def _request(self, request: ReadConversationPage) -> None:
+    def _schedule_page_fetch(self, request: ReadConversationPage) -> None:
         if request not in self._pending and not self._is_closed:
             self._pending.add(request)
-            self._loop.call_soon_threadsafe(self._start_fetch, request)
+            self._loop.call_soon_threadsafe(self._start_page_fetch_task, request)
 
     # -- fetching, on the UI loop --------------------------------------------------------------------------------------
 
-    def _start_fetch(self, request: ReadConversationPage) -> None:
+    def _start_page_fetch_task(self, request: ReadConversationPage) -> None:
         if not self._is_closed:
-            task = asyncio.create_task(self._fetch(request), name="sot-conversation-page")
+            task = asyncio.create_task(self._fetch_page(request), name="sot-conversation-page")
             self._tasks.add(task)
             task.add_done_callback(self._tasks.discard)
 
-    async def _fetch(self, request: ReadConversationPage) -> None:
+    async def _fetch_page(self, request: ReadConversationPage) -> None:
         identity = self.file_identity
         reply = await self._client.run_command(replace(request, file_identity=identity))
         with self._lock:

@@ -37,7 +37,7 @@ class Transcript(NamedTuple):
     """The engine that reads the log, if it is on another machine. `path` is then never opened here."""
 
     @property
-    def speaker(self) -> str:
+    def agent_display_name(self) -> str:
         """The agent's display name, shown above its answers."""
         return catalog.get_agent_definition(self.agent).name
 
@@ -49,7 +49,7 @@ def get_remote_client(machine: WindowState) -> EngineClient | None:
 
 def transcript_for_agent(window_state: WindowState, line: AgentListEntry | None) -> Transcript | None:
     """Return an agent's conversation, or None if it has no log in a supported format."""
-    machine = window_state.local.for_entry(line)
+    machine = window_state.local.machine_state_for_entry(line)
     session = rules.find_session(machine.fleet, line.agent) if line else None
     if session is None or not session.transcript or not logs.has_transcript_reader(session.agent):
         return None

@@ -113,19 +113,19 @@ class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
                 self._remote = RemoteTranscriptReader(transcript.remote_client, transcript, self._request_frame)
             self._set_frame(ConversationFrame())
             if unfolded := self.unfolded:
-                self._commands.append(lambda document: document.unfold_all(unfolded=unfolded))
+                self._commands.append(lambda document: document.set_all_tool_calls_unfolded(unfolded=unfolded))
         if transcript and is_growing:
             self._poll_timer = self._poll_timer or self.set_interval(POLL_SECS, self._poll_log)
         elif self._poll_timer:
             self._poll_timer.stop()
             self._poll_timer = None
         if self._remote:
-            self._remote.expire_if_engine_changed()
+            self._remote.mark_cache_stale_if_engine_changed()
         self._request_frame()
 
     def _poll_log(self) -> None:
         if self._remote:
-            self._remote.expire()
+            self._remote.mark_cache_stale()
         self._request_frame()
 
     def _close_remote_log(self) -> None:
@@ -136,7 +136,7 @@ class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
     def on_unmount(self) -> None:
         self._close_remote_log()
 
-    def preload(self) -> None:
+    def preload_renderer_in_background(self) -> None:
         """Import the Markdown renderer in the background after a delay, so the first conversation opens quickly."""
         if not self._is_preloaded:
             self._is_preloaded = True
@@ -245,7 +245,7 @@ class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
 
     # -- keys and mouse ------------------------------------------------------------------------------------------------
 
-    def step(self, lines: int) -> None:
+    def move_by_lines(self, lines: int) -> None:
         """Scroll down, or up for a negative number."""
         if lines > 0 and self.frame.at_end and not self._commands:
             self.post_message(self.ScrolledPastEnd())
@@ -259,25 +259,25 @@ class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
 
     def on_mouse_scroll_up(self, event: events.MouseScrollUp) -> None:
         event.stop()
-        self.step(-WHEEL_LINES)
+        self.move_by_lines(-WHEEL_LINES)
 
     def on_mouse_scroll_down(self, event: events.MouseScrollDown) -> None:
         event.stop()
-        self.step(WHEEL_LINES)
+        self.move_by_lines(WHEEL_LINES)
 
     def on_click(self, event: events.Click) -> None:
         """Unfold or fold the tool calls that were clicked."""
         if not self.selected_text and (offset := event.get_content_offset(self)):
-            self._request_frame(lambda document: document.toggle_at(offset.y))
+            self._request_frame(lambda document: document.toggle_tool_calls_at_line(offset.y))
 
     def toggle_tool_calls(self) -> None:
         unfolded = self.unfolded = not self.unfolded
-        self._request_frame(lambda document: document.unfold_all(unfolded=unfolded))
+        self._request_frame(lambda document: document.set_all_tool_calls_unfolded(unfolded=unfolded))
 
     def search(self, query: str) -> None:
         """Go to the last match. An empty query ends the search."""
         self._request_frame(lambda document: document.search(query))
 
-    def next_match(self, direction: int) -> None:
+    def go_to_next_match(self, direction: int) -> None:
         """Go to the next match, or to the previous one for -1."""
-        self._request_frame(lambda document: document.next_match(direction))
+        self._request_frame(lambda document: document.go_to_next_match(direction))

@@ -49,25 +49,25 @@ class LoadedConversationRange:
         self._start: int | None = None
         self._end: int | None = None
 
-    def move_to(self, position: int | None) -> None:
+    def reset_to_log_position(self, position: int | None) -> None:
         """Discard the loaded entries and continue reading from a log position. None means the end of the log."""
         self._entries, self.blocks = {}, []
         self._start = self._end = position
         self.has_earlier, self.has_later = position != 0, position is not None
 
-    def load_from(self, position: int) -> None:
+    def load_page_at_position(self, position: int) -> None:
         """Replace the loaded entries by the page that starts at a position. If reading it fails, they are kept."""
-        page = self.log.page_after(position)
-        self.move_to(position)
+        page = self.log.read_page_after(position)
+        self.reset_to_log_position(position)
         self._end, self.has_later = page.end, page.has_more
         self._add_log_page(page)
 
-    def is_loaded(self, key: EntryKey) -> bool:
+    def is_entry_loaded(self, key: EntryKey) -> bool:
         return key in self._entries
 
     def load_earlier(self) -> None:
         """Load the page of the log that precedes the loaded entries."""
-        page = self.log.page_before(self._start)
+        page = self.log.read_page_before(self._start)
         self._start, self.has_earlier = page.start, page.has_more
         self._end = page.end if self._end is None else self._end
         self._add_log_page(page)
@@ -75,7 +75,7 @@ class LoadedConversationRange:
     def load_later(self) -> None:
         """Load the page of the log that follows the loaded entries."""
         if self._end is not None:
-            page = self.log.page_after(self._end)
+            page = self.log.read_page_after(self._end)
             self._end, self.has_later = page.end, page.has_more
             self._add_log_page(page)
 
@@ -84,7 +84,7 @@ class LoadedConversationRange:
             self._entries.update((entry.key, entry) for entry in page.entries)
             self._rebuild_blocks()
 
-    def trim(self, first: int, last: int) -> None:
+    def unload_distant_entries(self, first: int, last: int) -> None:
         """Unload entries far from the blocks `first` to `last`. Entries from the same log record stay together."""
         before = len(self._entries)
         if first > 2 * MARGIN_BLOCKS:
@@ -99,15 +99,15 @@ class LoadedConversationRange:
         if len(self._entries) != before:
             self._rebuild_blocks()
 
-    def block_index(self, key: EntryKey) -> int:
+    def find_block_index_of_entry(self, key: EntryKey) -> int:
         """Return the index of the block that shows an entry."""
         return max(0, bisect_right(self.blocks, key, key=lambda block: block.entry.key) - 1)
 
-    def unfold_all(self, *, unfolded: bool) -> None:
+    def set_all_tool_calls_unfolded(self, *, unfolded: bool) -> None:
         self.unfolded, self._toggled = unfolded, set()
         self._rebuild_blocks()
 
-    def toggle_group(self, block: ConversationBlock) -> None:
+    def toggle_tool_call_group(self, block: ConversationBlock) -> None:
         """Expand or collapse the group of tool calls that starts at a block."""
         keys = {call.key for call in block.group}
         self._toggled = self._toggled - keys if self._toggled & keys else self._toggled | keys

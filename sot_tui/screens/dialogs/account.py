@@ -49,7 +49,7 @@ class AccountPicker(Dialog[str]):
 
     def compose(self) -> ComposeResult:
         with Vertical(classes="frame"):
-            yield show.SafeText(show.safe_content(f"Account for {self._line.name}", "b"))
+            yield show.SafeText(show.make_sanitized_content(f"Account for {self._line.name}", "b"))
             yield LineList(self._paint_entry, id="accounts")
             yield KeyLine(KeyContext.ACCOUNT)
 

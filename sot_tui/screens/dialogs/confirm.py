@@ -12,7 +12,7 @@ from textual.widgets import Button
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
-from sot_tui.screens.widgets.status_lines import KeyLine, labelled_actions
+from sot_tui.screens.widgets.status_lines import KeyLine, list_actions_for_key_hints
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -52,7 +52,7 @@ class ConfirmDialog(YesNoDialog[int]):
 
     def compose(self) -> ComposeResult:
         with Vertical(id="confirm"):
-            yield show.SafeText(show.safe_content(self._question, "b"), id="confirm-question")
+            yield show.SafeText(show.make_sanitized_content(self._question, "b"), id="confirm-question")
             with VerticalScroll(id="confirm-body", can_focus=False):
                 yield show.SafeText(id="confirm-lines")
             with Horizontal(id="confirm-buttons", classes="three" if self._other_verb else ""):
@@ -75,16 +75,16 @@ class ConfirmDialog(YesNoDialog[int]):
         text = self._format_consequences(width)
         if scrolls := len(text.split()) > room:
             text = self._format_consequences(width - 1)
-        self.set_text("confirm-lines", text)
+        self.set_widget_text("confirm-lines", text)
         self._body.styles.max_height = room
         self.get_cached_child("keys", KeyLine).show(
-            action for action in labelled_actions(self.WHERE) if scrolls or action.name != "down"
+            action for action in list_actions_for_key_hints(self.WHERE) if scrolls or action.name != "down"
         )
 
     def _format_consequences(self, width: int) -> Content:
         label_cells = max(show.cell_width(label) for label, _ in self._lines) + 2
         return Content("\n").join(
-            show.hanging_indent(label, text, width, label_cells, _MAX_LINES) for label, text in self._lines
+            show.format_with_hanging_indent(label, text, width, label_cells, _MAX_LINES) for label, text in self._lines
         )
 
     @property

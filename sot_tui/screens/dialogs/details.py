@@ -37,10 +37,10 @@ class AgentDetailsDialog(Dialog[None]):
             yield show.SafeText(id="details")
             yield KeyLine(KeyContext.DETAILS)
 
-    def time_passed(self) -> None:
+    def refresh_on_clock_tick(self) -> None:
         fleet, now, line = self.window_state.fleet, self.window_state.now(), self.window_state.find_entry(self._key)
         if line is None:
-            self.set_text("details", Content("It is no longer in the list.\n"))
+            self.set_widget_text("details", Content("It is no longer in the list.\n"))
             return
         agent, width = line.agent, self.usable_width(_MAX_WIDTH) - 1
         facts = [
@@ -49,7 +49,7 @@ class AgentDetailsDialog(Dialog[None]):
             ("address", "" if agent.label else rules.format_agent_name(agent)),
             ("agent", line.label.kind_and_location if line.label.agent else ""),
             ("machine", agent.host),
-            *status_text.format_details(fleet, line, now),
+            *status_text.format_git_details(fleet, line, now),
             ("needs you", overview.describe_why_user_is_needed(line.why) if line.why else ""),
             *(
                 fact
@@ -58,12 +58,15 @@ class AgentDetailsDialog(Dialog[None]):
             ),
         ]
         rows = [
-            show.hanging_indent(explanation.display_label(label).capitalize(), text, width, _LABEL_CELLS, _MAX_LINES)
+            show.format_with_hanging_indent(
+                explanation.get_user_facing_label(label).capitalize(), text, width, _LABEL_CELLS, _MAX_LINES
+            )
             for label, text in facts
             if text
         ]
-        self.set_text(
-            "details", Content("\n").join([show.safe_content(line.label.heading, "b"), Content(""), *rows, Content("")])
+        self.set_widget_text(
+            "details",
+            Content("\n").join([show.make_sanitized_content(line.label.heading, "b"), Content(""), *rows, Content("")]),
         )
 
-    on_resize = fleet_changed = time_passed
+    on_resize = refresh_from_agent_snapshot = refresh_on_clock_tick

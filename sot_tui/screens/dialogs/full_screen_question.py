@@ -18,7 +18,7 @@ from sot_tui.screens.base_screen import BaseScreen
 from sot_tui.screens.requests import guards, rows, sending
 from sot_tui.screens.requests.questions import FREE_TEXT, NO_KEY, SUBMIT_KEY, TERMINAL_KEY, TICK
 from sot_tui.screens.requests.view import RequestView
-from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine, labelled_actions
+from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine, list_actions_for_key_hints
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -60,7 +60,7 @@ class FullScreenQuestion(BaseScreen[str]):
         """Dismiss toasts, which would cover part of the question."""
         self.app.clear_notifications()
 
-    def show_push_inline(self, words: str, *, good: bool) -> bool:
+    def show_push_notification_inline(self, words: str, *, good: bool) -> bool:
         """Show a notification in the message line instead of a toast."""
         self.window_state.show_command_result(CommandOutcome(good, words))
         return True
@@ -75,21 +75,25 @@ class FullScreenQuestion(BaseScreen[str]):
         view.mark_seen()
         scrolls = view.total_rows > view.page_rows
         position = f"lines {view.top + 1}–{view.top + view.page_rows} of {view.total_rows}" * scrolls
-        asks = "asks" if sending.is_still_open(self.window_state, self._line, question) else "no longer asks this"
+        asks = (
+            "asks" if sending.is_question_still_open(self.window_state, self._line, question) else "no longer asks this"
+        )
         head = show.fill_markup_template(
             " [b]$who[/] $asks  [$faint]$place[/]", who=self._line.name, asks=asks, place=position
         )
-        self.set_text("whole-head", head)
+        self.set_widget_text("whole-head", head)
         offered = {"page_down": scrolls, "page_up": scrolls, "open": not question.answers}
-        actions = (action for action in labelled_actions(KeyContext.QUESTION) if offered.get(action.name, True))
+        actions = (
+            action for action in list_actions_for_key_hints(KeyContext.QUESTION) if offered.get(action.name, True)
+        )
         self.get_cached_child("keys", KeyLine).show(
-            actions, rows.key_hints(question, "" if view.all_seen else "read on", can_submit=bool(ticks))
+            actions, rows.build_answer_key_hints(question, "" if view.all_seen else "read on", can_submit=bool(ticks))
         )
 
     def on_resize(self) -> None:
         self._draw_question()
 
-    fleet_changed = on_resize
+    refresh_from_agent_snapshot = on_resize
 
     def action_answer(self, key: str) -> None:
         """Choose an answer, or scroll down if part of the question is still unseen. A held-down key is ignored."""
@@ -97,16 +101,16 @@ class FullScreenQuestion(BaseScreen[str]):
         if answer is None:
             window_state.show_error(guards.invalid_answer_message(self._question, key))
         elif guards.is_too_soon_to_answer(
-            window_state, max(view.seen_at, self._refused_at, view.moved_at * window_state.was_clicked)
+            window_state, max(view.seen_at, self._refused_at, view.moved_at * window_state.was_last_input_a_click)
         ):
             self._refused_at = monotonic()
             window_state.show_error("Read it first, then press the number again")
-        elif answer.effect == TICK and (view.shows_answers or view.all_seen):
+        elif answer.effect == TICK and (view.are_all_answers_visible or view.all_seen):
             window_state.ticks.toggle(self._question, key)
             self._draw_question()
         elif key == SUBMIT_KEY and not window_state.ticks.ticked_keys(self._question):
             window_state.show_error(guards.NOTHING_TICKED)
-        elif view.all_seen or key == NO_KEY or (view.shows_answers and answer.effect in {DENY, FREE_TEXT}):
+        elif view.all_seen or key == NO_KEY or (view.are_all_answers_visible and answer.effect in {DENY, FREE_TEXT}):
             self.dismiss(key)
         else:
             view.scroll_to_unseen()
@@ -121,16 +125,16 @@ class FullScreenQuestion(BaseScreen[str]):
             self.window_state.show_error("Press the number of your answer")
 
     def action_page_down(self) -> None:
-        self._view.step(self._view.page_rows)
+        self._view.move_by_lines(self._view.page_rows)
 
     def action_page_up(self) -> None:
-        self._view.step(-self._view.page_rows)
+        self._view.move_by_lines(-self._view.page_rows)
 
     def action_down(self) -> None:
-        self._view.step(1)
+        self._view.move_by_lines(1)
 
     def action_up(self) -> None:
-        self._view.step(-1)
+        self._view.move_by_lines(-1)
 
     def action_back(self) -> None:
         self.dismiss("")

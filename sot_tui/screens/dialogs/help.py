@@ -93,13 +93,13 @@ class HelpScreen(Dialog[None]):
     def on_mount(self) -> None:
         frame = self.query_one("#help", VerticalScroll)
         frame.border_title = Content("Help · click a key to use it")
-        frame.border_subtitle = Content(f"↑↓ scroll · ^ is Ctrl · {actions.key_for('back', self.WHERE)} closes")
+        frame.border_subtitle = Content(f"↑↓ scroll · ^ is Ctrl · {actions.key_label_for('back', self.WHERE)} closes")
         self.on_resize()
 
     def on_resize(self) -> None:
-        self.set_text("help-text", self._build_help_text())
+        self.set_widget_text("help-text", self._build_help_text())
 
-    keys_changed = on_mount
+    redraw_after_keymap_change = on_mount
 
     def on_click(self, event: Click) -> None:
         """Run the action of the clicked key. A click on or outside the border closes the dialog."""
@@ -121,12 +121,14 @@ class HelpScreen(Dialog[None]):
         }
         lines += map(self._format_action_entry, unlisted.values())
         keys = self.window_state.keys
-        if keys.leave_keys and self._states:
+        if keys.leave_terminal_keys and self._states:
             leave = "Stop typing in a terminal. Press twice to type this key there."
-            lines.insert(3, self._format_entry(" ".join(map(format_key, keys.leave_keys)), leave, "b $accent"))
+            lines.insert(3, self._format_entry(" ".join(map(format_key, keys.leave_terminal_keys)), leave, "b $accent"))
         if keys.next_need_key:
             next_need = "Go to the next agent who needs you, from anywhere."
-            lines.append(self._format_entry(" ".join(map(format_key, keys.next_need_keys)), next_need, "b $accent"))
+            lines.append(
+                self._format_entry(" ".join(map(format_key, keys.next_waiting_agent_keys)), next_need, "b $accent")
+            )
         if groups:
             groups["Keys for the dashboard"] = []  # heads the keys that work everywhere, added below
         for heading, entries in groups.items():
@@ -148,7 +150,7 @@ class HelpScreen(Dialog[None]):
             lines.append(
                 self._format_entry(
                     f"{show.STATE_SYMBOLS[state]} {STATE_LABELS[state]}",
-                    meaning.format(key=actions.key_for("continue_agents")),
+                    meaning.format(key=actions.key_label_for("continue_agents")),
                     f"$state-{show.STATE_STYLES[state]}",
                 )
             )
@@ -159,9 +161,9 @@ class HelpScreen(Dialog[None]):
         description = f"{action.help} Also {other_keys}." if other_keys else action.help
         entry = self._format_entry(keys or "no key", description, "b $accent")
         if not action.takes_key and action.where is not KeyContext.LISTS:
-            self._click_actions[entry.plain.partition("\n")[0]] = actions.qualified_action_string(action)
+            self._click_actions[entry.plain.partition("\n")[0]] = actions.to_namespaced_action_string(action)
         return entry
 
     def _format_entry(self, label: str, text: str, style: str) -> Content:
         width = min(_MAX_WIDTH, self.app.size.width * 9 // 10) - _FRAME_CELLS
-        return show.hanging_indent(f"  {label}", text, width, _KEY_CELLS + 2, _MAX_LINES, style)
+        return show.format_with_hanging_indent(f"  {label}", text, width, _KEY_CELLS + 2, _MAX_LINES, style)

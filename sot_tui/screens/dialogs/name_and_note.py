@@ -33,7 +33,7 @@ class NameAndNoteDialog(Dialog[None]):
         self._key, self._agent_name = key, agent_name
 
     def compose(self) -> ComposeResult:
-        key = self.window_state.qualify_key(self._key)
+        key = self.window_state.prefix_key_with_machine(self._key)
         entry = self.window_state.find_entry(key)
         mark = entry.mark if entry else self.window_state.marks.for_agent(key)
         with Vertical(classes="frame"):

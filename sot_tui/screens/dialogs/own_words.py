@@ -19,7 +19,7 @@ from sot_tui.screens.messages.drafts import Draft
 from sot_tui.screens.prompts.recipients import recipient_for_agent
 from sot_tui.screens.requests import sending
 from sot_tui.screens.widgets.field import TextField
-from sot_tui.screens.widgets.status_lines import KeyLine, labelled_actions
+from sot_tui.screens.widgets.status_lines import KeyLine, list_actions_for_key_hints
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -50,8 +50,12 @@ class TextAnswerDialog(Dialog[bool]):
         options = [f"{number}  {label}" for number, label in enumerate(request.options, 1) if request.several]
         meaning = "Numbers like 1,3, or your own words" if request.several else request.words
         with Vertical(id="own"):
-            yield show.SafeText(show.safe_content(f"{self._line.name}: {request.title}", "b"), id="own-question")
-            yield show.SafeText(Content("\n").join(map(show.safe_content, (*options, f"{meaning}:"))), id="own-meaning")
+            yield show.SafeText(
+                show.make_sanitized_content(f"{self._line.name}: {request.title}", "b"), id="own-question"
+            )
+            yield show.SafeText(
+                Content("\n").join(map(show.make_sanitized_content, (*options, f"{meaning}:"))), id="own-meaning"
+            )
             yield TextField(self.window_state.unsent_answers.get(request.id, ""), id="own-text", compact=True)
             yield show.SafeText(id="own-fault")
             yield KeyLine(KeyContext.ANSWER)
@@ -61,7 +65,7 @@ class TextAnswerDialog(Dialog[bool]):
         if self._request.kind == PERMISSION:
             self.get_cached_child("keys", KeyLine).show(
                 action._replace(label="refuse and send") if action.name == "send" else action
-                for action in labelled_actions(KeyContext.ANSWER)
+                for action in list_actions_for_key_hints(KeyContext.ANSWER)
             )
 
     @on(Input.Changed)
@@ -95,7 +99,7 @@ class TextAnswerDialog(Dialog[bool]):
         await self._save_draft(text, outcome.sentence)
         error = f"{outcome.sentence.removesuffix('.')}. Your text is in the drafts (u)"
         if self.is_open:
-            self.set_text("own-fault", show.safe_content(error, "$error"))
+            self.set_widget_text("own-fault", show.make_sanitized_content(error, "$error"))
         else:
             window_state.show_error(error)
 
@@ -108,6 +112,8 @@ class TextAnswerDialog(Dialog[bool]):
 
     async def _save_draft(self, text: str, error: str = "") -> None:
         drafts, about = self.window_state.drafts, f"Answer for {self._line.name}"
-        draft = drafts.open(Draft(self._slot, about=about, recipients=(self._recipient,) if self._recipient else ()))
+        draft = drafts.get_or_add_draft(
+            Draft(self._slot, about=about, recipients=(self._recipient,) if self._recipient else ())
+        )
         draft.text, draft.send_error = text, error or draft.send_error
         await (drafts.save(draft) if text else drafts.delete(draft))

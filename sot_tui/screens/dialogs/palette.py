@@ -61,7 +61,7 @@ class ActionAndAgentProvider(Provider):
         for number, (name, run, description) in enumerate(
             sorted(self._iter_entries(MAX_INITIAL_AGENTS), key=lambda entry: entry[2].startswith(_NOT_NOW))
         ):
-            yield DiscoveryHit(_format_entry(show.safe_content(name), description), run, f"{number:05}")
+            yield DiscoveryHit(_format_entry(show.make_sanitized_content(name), description), run, f"{number:05}")
 
     async def search(self, query: str) -> Hits:
         """Yield fuzzy matches on names and, with a lower score, substring matches on descriptions."""
@@ -73,14 +73,16 @@ class ActionAndAgentProvider(Provider):
         for name, run, description in self._iter_entries(None):
             score, offsets = matcher.fuzzy_search.match(query, name)
             if name in named:
-                yield Hit(math.inf, _format_entry(show.safe_content(name), description), run, name)
+                yield Hit(math.inf, _format_entry(show.make_sanitized_content(name), description), run, name)
             elif score > 0:
-                label = show.safe_content(name)
+                label = show.make_sanitized_content(name)
                 for offset in offsets:
                     label = label.stylize(self.match_style or "b", offset, offset + 1)
                 yield Hit(score, _format_entry(label, description), run, name)
             elif query.casefold() in description.casefold():
-                yield Hit(_DESCRIPTION_MATCH_SCORE, _format_entry(show.safe_content(name), description), run, name)
+                yield Hit(
+                    _DESCRIPTION_MATCH_SCORE, _format_entry(show.make_sanitized_content(name), description), run, name
+                )
 
     def _iter_entries(self, max_agents: int | None) -> Iterator[tuple[str, Callable[[], None], str]]:
         """Yield (name, callback, description) for each action and agent. All text is sanitized."""
@@ -92,7 +94,7 @@ class ActionAndAgentProvider(Provider):
         if not isinstance(screen, Dialog):
             window_state = screen.window_state
             for key, line in list(window_state.all_agents.entries.items())[:max_agents]:
-                machine = window_state.for_entry(line)
+                machine = window_state.machine_state_for_entry(line)
                 name = line.label.heading if line.agent.label else f"{line.label.heading}  @{line.agent.handle}"
                 yield (
                     show.sanitize(name),
@@ -101,12 +103,12 @@ class ActionAndAgentProvider(Provider):
                 )
 
     def _make_action_callback(self, action: UserAction) -> Callable[[], None]:
-        return partial(_run_action, self.app, actions.qualified_action_string(action))
+        return partial(_run_action, self.app, actions.to_namespaced_action_string(action))
 
 
 def _format_entry(name: Content, description: str) -> Content:
     """Build a palette entry as `Content`, because the palette would parse a string as markup."""
-    return Content("\n").join([name, show.safe_content(description, "not bold $faint")])
+    return Content("\n").join([name, show.make_sanitized_content(description, "not bold $faint")])
 
 
 def _list_actions(context: KeyContext) -> list[UserAction]:
@@ -126,7 +128,7 @@ def _format_title(action: UserAction) -> str:
 
 
 def _describe_action(screen: BaseScreen[object], action: UserAction) -> str:
-    reason = screen.refusal_reason(action.name) if action.where is screen.active_context else ""
+    reason = screen.explain_why_action_unavailable(action.name) if action.where is screen.active_context else ""
     return _NOT_NOW + show.sanitize(reason) if reason else action.help
 
 

@@ -28,7 +28,7 @@ from sot_tui.fleet.values import EngineRole, LockPhase, LockState
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
-from sot_tui.screens.widgets.status_lines import KeyLine, labelled_actions
+from sot_tui.screens.widgets.status_lines import KeyLine, list_actions_for_key_hints
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -79,11 +79,11 @@ class LockRecoveryDialog(YesNoDialog[None]):
     async def _pause_registry_writes(self) -> None:
         await self.window_state.client.run_command(PauseRegistryWrites(rest=True))
 
-    def fleet_changed(self) -> None:
+    def refresh_from_agent_snapshot(self) -> None:
         """Report when another process has released or taken over the lock."""
         self._handle_lock_state(self.window_state.fleet.lock)
 
-    def time_passed(self) -> None:
+    def refresh_on_clock_tick(self) -> None:
         """Refresh the lock's age."""
         if self.is_open:
             self._update_display()
@@ -115,17 +115,19 @@ class LockRecoveryDialog(YesNoDialog[None]):
         lock = self._lock
         can_clear = self._can_clear_lock()
         title = "Clear the dead lock on the address book?" if can_clear else "Address book lock"
-        self.set_text("recover-title", Content.styled(title, "b"))
+        self.set_widget_text("recover-title", Content.styled(title, "b"))
         fields = [
             ("holder", lock.holder or lock.phase.value),
             ("proof", lock.verdict or "none"),
-            ("age", f"{lock.status_word} for {format_age(lock.held_seconds(self.window_state.now()))}"),
+            ("age", f"{lock.status_label} for {format_age(lock.held_seconds(self.window_state.now()))}"),
             ("record", lock.record or "unreadable"),
         ]
         width = self.usable_width(_MAX_WIDTH)
-        lines = [show.hanging_indent(label, value, width, _LABEL_CELLS, _FIELD_LINES) for label, value in fields]
-        self.set_text("recover-record", Content("\n").join(lines))
-        self.set_text("recover-what", self._format_explanation())
+        lines = [
+            show.format_with_hanging_indent(label, value, width, _LABEL_CELLS, _FIELD_LINES) for label, value in fields
+        ]
+        self.set_widget_text("recover-record", Content("\n").join(lines))
+        self.set_widget_text("recover-what", self._format_explanation())
         clear_button, cancel = (
             self.get_cached_child("recover-go", Button),
             self.get_cached_child("recover-cancel", ConfirmationButton),
@@ -134,12 +136,14 @@ class LockRecoveryDialog(YesNoDialog[None]):
         clear_button.disabled = self._busy
         cancel.set_text("Cancel" if can_clear else "Close")
         self.get_cached_child("keys", KeyLine).show(
-            action for action in labelled_actions(KeyContext.CLEAR_LOCK) if can_clear or action.name != "confirm"
+            action
+            for action in list_actions_for_key_hints(KeyContext.CLEAR_LOCK)
+            if can_clear or action.name != "confirm"
         )
 
     def _format_explanation(self) -> Content:
         if self._final_message:
-            return show.safe_content(self._final_message, "b $state-done")
+            return show.make_sanitized_content(self._final_message, "b $state-done")
         if self._busy:
             return Content.styled("Checking again …", "$state-working")
         if self._can_clear_lock():
@@ -148,14 +152,17 @@ class LockRecoveryDialog(YesNoDialog[None]):
                 "still names this holder. No data is touched. Any agent's next status update would clear it too."
             )
         return Content("\n").join(
-            [Content.styled("It cannot be cleared from here.", "b"), show.safe_content(self._next_step_advice())]
+            [
+                Content.styled("It cannot be cleared from here.", "b"),
+                show.make_sanitized_content(self._describe_next_recovery_step()),
+            ]
         )
 
     def _can_clear_lock(self) -> bool:
         """Return whether the lock's holder is proven dead and this dashboard is allowed to clear the lock."""
         return self._lock.dead and not self._final_message and self.window_state.fleet.stance is EngineRole.HOST
 
-    def _next_step_advice(self) -> str:
+    def _describe_next_recovery_step(self) -> str:
         if self._lock.dead:
             return self.window_state.fleet.stance_why
         return self._lock.recovery or "look again"

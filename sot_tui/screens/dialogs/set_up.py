@@ -18,7 +18,7 @@ from sot_tui.engine.client import ApplyHookSetup, ApplyPushSetup, CommandOutcome
 from sot_tui.fleet.user_marks import SCREEN
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import show
-from sot_tui.screens.actions import key_for
+from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.setup import missing_steps, other_terminals
@@ -62,12 +62,12 @@ def _is_setup_step_missing(home: CommHome, name: str) -> bool:
     return missing_steps.needs_push_setup(home, os.environ)
 
 
-def _name_machine(window_state: WindowState, preposition: str) -> str:
+def _format_machine_name_suffix(window_state: WindowState, preposition: str) -> str:
     """Return words such as " on atlas", or nothing if the dashboard shows only its own machine."""
     return f" {preposition} {window_state.machine or 'this machine'}" if len(window_state.machines) > 1 else ""
 
 
-def _report_outcome(window_state: WindowState, outcome: CommandOutcome, completes: str = "") -> None:
+def _show_setup_result(window_state: WindowState, outcome: CommandOutcome, completes: str = "") -> None:
     """Show a setup result, naming the machine if it is a remote one.
 
     If the setup succeeded on this machine, remove the hint that suggested it. `completes` is that hint's name.
@@ -85,21 +85,22 @@ async def confirm_hook_setup(app: App[object], window_state: WindowState) -> Non
     if not preview.summary:
         is_done = preview.has_agents and not preview.fault
         done = ". ".join(("Your other terminals are already set up", *preview.notes))
-        problem = (
-            preview.fault
-            or f"No agent has settings on this machine yet. Run one once, then press {key_for('set_up_terminals')}"
+        problem = preview.fault or (
+            f"No agent has settings on this machine yet. Run one once, then press {key_label_for('set_up_terminals')}"
         )
-        _report_outcome(window_state, CommandOutcome(is_done, done if is_done else problem))
+        _show_setup_result(window_state, CommandOutcome(is_done, done if is_done else problem))
         return
 
     async def install_hooks() -> None:
-        _report_outcome(window_state, await window_state.client.run_command(ApplyHookSetup(preview.summary)), "hooks")
+        _show_setup_result(
+            window_state, await window_state.client.run_command(ApplyHookSetup(preview.summary)), "hooks"
+        )
 
     def install_hooks_if_confirmed(yes: int | None) -> None:
         if yes:
             app.run_worker(install_hooks(), exit_on_error=False)
 
-    question = f"Set up your other terminals{_name_machine(window_state, 'on')}?"
+    question = f"Set up your other terminals{_format_machine_name_suffix(window_state, 'on')}?"
     app.push_screen(ConfirmDialog(window_state, question, preview.summary, "Set up"), install_hooks_if_confirmed)
 
 
@@ -110,7 +111,7 @@ class PushSetupDialog(ConfirmDialog):
     EXTRA_ROWS = 2
 
     def __init__(self, window_state: WindowState, preview: PushSetupPreview) -> None:
-        saved_address, source = show.sanitize(preview.saved_address), _name_machine(window_state, "from")
+        saved_address, source = show.sanitize(preview.saved_address), _format_machine_name_suffix(window_state, "from")
         also = preview.agents_without_hooks and f"; hooks and skills for {preview.agents_without_hooks}"
         lines = (
             ("Phone", "Subscribe to this address in the ntfy app. Anyone who knows it can read along."),
@@ -129,10 +130,10 @@ class PushSetupDialog(ConfirmDialog):
 
     @on(Input.Changed)
     def _validate_ntfy_address(self, event: Input.Changed) -> None:
-        self.address = user_input.strip_pasted_value(event.value)
-        self.query_one("#confirm-yes").disabled = is_invalid = not missing_steps.is_push_address(self.address)
+        self.address = user_input.strip_whitespace_and_quotes(event.value)
+        self.query_one("#confirm-yes").disabled = is_invalid = not missing_steps.is_ntfy_topic_url(self.address)
         text = "Type an address like https://server/topic" if is_invalid else self._question
-        self.set_text("confirm-question", show.safe_content(text, "b"))
+        self.set_widget_text("confirm-question", show.make_sanitized_content(text, "b"))
 
     @on(Input.Submitted)
     def _focus_confirm_button(self) -> None:
@@ -143,14 +144,14 @@ async def confirm_push_setup(app: App[object], window_state: WindowState) -> Non
     """Ask for a push notification address, then save it and send a test in a background worker."""
     preview = await window_state.client.run_command(PreviewPushSetup())
     if reason := preview.fault or preview.unavailable:
-        _report_outcome(window_state, CommandOutcome(not preview.fault, reason))
+        _show_setup_result(window_state, CommandOutcome(not preview.fault, reason))
         return
     dialog = PushSetupDialog(window_state, preview)
 
     async def apply_push_setup() -> None:
         window_state.show_success("Sending a test push …")
         command = ApplyPushSetup(dialog.address, preview.agents_without_hooks)
-        _report_outcome(window_state, await window_state.client.run_command(command), "pushes")
+        _show_setup_result(window_state, await window_state.client.run_command(command), "pushes")
 
     def apply_push_setup_if_confirmed(yes: int | None) -> None:
         if yes:

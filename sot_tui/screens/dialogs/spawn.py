@@ -29,7 +29,7 @@ from sot_tui.screens.dialogs.spawn_form import (
     StartAgentForm,
     explain_start_failure,
     find_folder_occupant,
-    get_known_environment,
+    get_known_env_vars_of_machine,
 )
 from sot_tui.screens.dialogs.spawn_suggestions import StartFormSuggestions, paint_suggestion
 from sot_tui.screens.messages.compose import SanitizedTextArea
@@ -75,14 +75,14 @@ class StartAgentDialog(Dialog[str]):
     def __init__(self, window_state: WindowState, folder: str, size: tuple[int, int]) -> None:
         super().__init__(window_state)
         self._form = window_state.form = window_state.form or StartAgentForm()
-        self._form.move_to_machine(window_state.machine, folder)
+        self._form.select_machine(window_state.machine, folder)
         self._form.prefill(folder)
         self._machines = {} if window_state.only_machine else dict(window_state.machines)
         self._terminal_size = size
         self._suggestions = StartFormSuggestions(
             self, self._form, on_folders_loaded=self._handle_folders_loaded, focus_next_field=self._focus_next_field
         )
-        self._shown_arguments = self._form.arguments_text(self._folders)
+        self._shown_arguments = self._form.get_extra_arguments_text(self._folders)
         self._starting = False
         self._error = ""
 
@@ -157,7 +157,7 @@ class StartAgentDialog(Dialog[str]):
             self.get_cached_child("spawn-machine", RadioGroup).set_selected(self._form.machine)
             return
         self.window_state = self._machines[name]
-        self._form.move_to_machine(name)
+        self._form.select_machine(name)
         self._suggestions.clear()
         folder = self.get_cached_child("spawn-folder", TextField)
         with folder.prevent(Input.Changed):
@@ -173,7 +173,7 @@ class StartAgentDialog(Dialog[str]):
         return self._suggestions.folders
 
     def _handle_folders_loaded(self) -> None:
-        self._form.propose_agent(self._folders)
+        self._form.preselect_last_used_agent(self._folders)
         self._show_folder_defaults()
 
     def _show_folder_defaults(self) -> None:
@@ -225,7 +225,7 @@ class StartAgentDialog(Dialog[str]):
             line.query_one(".spawn-label").set_class(has_focus, "here")
 
     @on(Input.Changed, "#spawn-base")
-    def _handle_base_change(self, event: Input.Changed) -> None:
+    def _handle_base_branch_change(self, event: Input.Changed) -> None:
         self._form.base = event.value
         self._show_suggestions()
         self._suggestions.select_best_base()
@@ -258,7 +258,10 @@ class StartAgentDialog(Dialog[str]):
         self._show_applicable_fields()
 
     def _update_arguments_field(self) -> None:
-        field, text = self.get_cached_child("spawn-arguments", TextField), self._form.arguments_text(self._folders)
+        field, text = (
+            self.get_cached_child("spawn-arguments", TextField),
+            self._form.get_extra_arguments_text(self._folders),
+        )
         if field.value == self._shown_arguments != text or not field.has_focus:
             with field.prevent(Input.Changed):
                 field.value = text
@@ -274,9 +277,11 @@ class StartAgentDialog(Dialog[str]):
         self._show_applicable_fields()
         self._show_error("")
 
-    def _find_folder_occupant(self) -> str:
+    def _find_agent_working_in_folder(self) -> str:
         project = self._folders.project if self._suggestions.is_up_to_date else ""
-        return project and find_folder_occupant(self.window_state, project, counts_outside_agents=self._form.is_agent)
+        return project and find_folder_occupant(
+            self.window_state, project, counts_outside_agents=self._form.is_chosen_program_an_agent
+        )
 
     def _show_applicable_fields(self) -> None:
         """Show the fields that apply to the chosen agent. The account field appears only if there is a choice."""
@@ -285,20 +290,20 @@ class StartAgentDialog(Dialog[str]):
             bool(catalog.get_agent_definition(self._form.agent).accounts) and chooses
         )
         self.get_cached_child("spawn-command-line", Horizontal).display = self._form.agent == "command"
-        self.get_cached_child("spawn-arguments-line", Horizontal).display = self._form.is_agent
+        self.get_cached_child("spawn-arguments-line", Horizontal).display = self._form.is_chosen_program_an_agent
         project = self._folders.project if self._suggestions.is_up_to_date else ""
-        self.set_text("spawn-title", self._form.format_title(project))
+        self.set_widget_text("spawn-title", self._form.format_title(project))
         if self._starting:  # otherwise the new agent itself would count as occupying the folder
             return
         where = self._form.choose_location(
-            is_in_git=self._folders.in_git if project else None, is_in_use=bool(self._find_folder_occupant())
+            is_in_git=self._folders.in_git if project else None, is_in_use=bool(self._find_agent_working_in_folder())
         )
         self.get_cached_child("spawn-where", RadioGroup).set_selected(where)
         self.get_cached_child("spawn-branch-line", Horizontal).display = where == WORKTREE
         self.get_cached_child("spawn-base-line", Horizontal).display = where == WORKTREE
         if where == WORKTREE:
             self._suggestions.load_branches_in_background()
-        self.get_cached_child("spawn-branch", TextField).placeholder = self._form.proposed_branch(
+        self.get_cached_child("spawn-branch", TextField).placeholder = self._form.suggest_branch_name(
             self.window_state.fleet
         )
 
@@ -341,16 +346,16 @@ class StartAgentDialog(Dialog[str]):
         result = self.get_cached_child("spawn-result", show.SafeText)
         listing = self._folders.fault if self.get_cached_child("spawn-folder", TextField).has_focus else ""
         if outage := self.window_state.outage:
-            listing = outage.explain(self.window_state.clock())
-        elif name := self._find_folder_occupant():
+            listing = outage.format_headline_and_reason(self.window_state.local_machine_time())
+        elif name := self._find_agent_working_in_folder():
             listing = f"This folder is in use by {name}"
         result.display = self._starting or bool(self._error or listing)
         if self._starting:
             result.set_content(Content.styled("Starting …", "$faint"))
         elif self._error:
-            result.set_content(show.safe_content(self._error, "b $error"))
+            result.set_content(show.make_sanitized_content(self._error, "b $error"))
         else:
-            result.set_content(show.safe_content(listing, "$second"))
+            result.set_content(show.make_sanitized_content(listing, "$second"))
 
     @on(Button.Pressed, "#spawn-start")
     async def _handle_start_button(self) -> None:
@@ -387,7 +392,7 @@ class StartAgentDialog(Dialog[str]):
             self._validate_and_start(where)
 
     def _validate_and_start(self, where: str) -> None:
-        request = self._form.build_request(self._folders, get_known_environment(self.window_state))
+        request = self._form.build_request(self._folders, get_known_env_vars_of_machine(self.window_state))
         if isinstance(request, FormError):
             self._show_field_error(request.message, request.field)
             return
@@ -421,7 +426,7 @@ class StartAgentDialog(Dialog[str]):
         field, message = explain_start_failure(
             result,
             request,
-            self._find_folder_occupant(),
+            self._find_agent_working_in_folder(),
             in_git=self._folders.in_git,
             machine=self.window_state.machine,
         )
@@ -444,7 +449,7 @@ class StartAgentDialog(Dialog[str]):
         window_state.form = StartAgentForm(agent=self._form.agent)  # default to the same agent next time
         if name := self._form.name.strip():
             window_state.update_marks(key, name=name)
-        await window_state.wait_until_listed(row)
+        await window_state.wait_until_terminal_listed(row)
         line = window_state.find_entry(key)
         started = f"Started {line.name if line else 'an agent'}"
         if result.warnings:

@@ -17,7 +17,7 @@ from sot_tui.base.user_input import RemoteEnvironment, parse_path, split_command
 from sot_tui.engine.client import CreateRow
 from sot_tui.fleet import state as rules
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext, key_for
+from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.wire.machines.status import format_failure
 
 if TYPE_CHECKING:
@@ -36,7 +36,7 @@ REMOTE_HOME = "~/"
 """The folder that the form proposes on another machine if no agent there is selected."""
 
 
-def get_known_environment(machine: WindowState) -> Mapping[str, str]:
+def get_known_env_vars_of_machine(machine: WindowState) -> Mapping[str, str]:
     """Return the environment variables for expanding typed paths and commands. For another machine, only HOME."""
     if not machine.machine:
         return os.environ
@@ -94,16 +94,16 @@ class StartAgentForm:
     """Whether a proposed worktree stays selected, although the folder that it was proposed for has been changed."""
 
     @property
-    def is_agent(self) -> bool:
+    def is_chosen_program_an_agent(self) -> bool:
         """Whether the chosen program is an agent rather than a shell or a command."""
         return self.agent not in {catalog.SHELL.key, "command"}
 
-    def propose_agent(self, folders: FolderSuggestions) -> None:
+    def preselect_last_used_agent(self, folders: FolderSuggestions) -> None:
         """Preselect the project's last used agent, if it is still installed and the user has not chosen one."""
         if not self.chose_agent and folders.last_agent in dict(folders.agents):
             self.agent = folders.last_agent
 
-    def arguments_text(self, folders: FolderSuggestions) -> str:
+    def get_extra_arguments_text(self, folders: FolderSuggestions) -> str:
         """Return the extra arguments for the chosen agent: the typed ones, or else those remembered for the project."""
         return self.typed_arguments.get(self.agent, shlex.join(dict(folders.arguments).get(self.agent, ())))
 
@@ -138,21 +138,21 @@ class StartAgentForm:
         name = os.path.basename((project or self.folder.strip()).rstrip("/"))
         place = f"{name}@{self.machine}" if name and self.machine else name
         title = Content.styled("Start an agent" + " in " * bool(place), "b")
-        return title + show.safe_content(place, "b $primary")
+        return title + show.make_sanitized_content(place, "b $primary")
 
     def _choose_default_folder(self, folder: str) -> str:
         with suppress(OSError):  # the working directory was deleted
             folder = folder or (REMOTE_HOME if self.machine else os.getcwd())
         return folder if folder.isprintable() else ""
 
-    def move_to_machine(self, machine: str, folder: str = "") -> None:
+    def select_machine(self, machine: str, folder: str = "") -> None:
         """Choose another machine. What the user typed is kept, but a folder that was only proposed is replaced."""
         if machine != self.machine:
             self.prefilled_by_machine[self.machine], self.machine = self.prefilled, machine
             proposed = self._choose_default_folder(folder or self.prefilled_by_machine.get(machine, ""))
             self.folder, self.prefilled = proposed if self.folder in {"", self.prefilled} else self.folder, proposed
 
-    def proposed_branch(self, fleet: Fleet) -> str:
+    def suggest_branch_name(self, fleet: Fleet) -> str:
         """Suggest a short branch name from the agent's name or task, or else from its kind, as in `codex-2`."""
         words = re.findall(r"[a-z0-9]{1,12}", (self.name or self.task)[:200].lower())
         used = {row.root.rpartition("-wt-")[2] for row in fleet.rows.values()}
@@ -177,7 +177,11 @@ class StartAgentForm:
             if self.task.strip() and not arguments.detect_interactive_agent(command, catalog.BUILT_IN):
                 return FormError("task", "This command is not a known agent, so it cannot take a task. Leave it empty")
         try:
-            extra = tuple(command_words(self.arguments_text(folders), environ)) if self.is_agent else ()
+            extra = (
+                tuple(command_words(self.get_extra_arguments_text(folders), environ))
+                if self.is_chosen_program_an_agent
+                else ()
+            )
         except ValueError as error:
             return FormError("arguments", f"Check the arguments: {error}")
         if self.agent == "none" and self.task.strip():
@@ -238,7 +242,8 @@ def explain_start_failure(
     )
     if result.worktree:
         return FormError(
-            field, f"{message}. The worktree was created; {key_for('start', KeyContext.NEW_AGENT)} tries again there"
+            field,
+            f"{message}. The worktree was created; {key_label_for('start', KeyContext.NEW_AGENT)} tries again there",
         )
     if result.code in FOLDER_IN_USE_CODES and occupant:
         field, other = ("where", "a new worktree") if in_git else ("folder", "another folder")

@@ -15,7 +15,7 @@ from sot_tui.comm.names import is_file_safe_handle
 from sot_tui.engine.client import BranchSuggestions, FolderSuggestions, ListBranches, ListFolders
 from sot_tui.screens import show
 from sot_tui.screens.base_screen import OPENING
-from sot_tui.screens.dialogs.spawn_form import REMOTE_HOME, get_known_environment, to_absolute_path
+from sot_tui.screens.dialogs.spawn_form import REMOTE_HOME, get_known_env_vars_of_machine, to_absolute_path
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.lines import LineList, LineSpan
 from sot_tui.screens.widgets.suggestions import Autocomplete
@@ -105,7 +105,9 @@ class StartFormSuggestions:
     async def load_folders(self, typed: str) -> None:
         """Fetch the completions and project defaults for a path. They are dropped if the form has changed meanwhile."""
         machine = self._dialog.window_state
-        folders = await machine.client.run_command(ListFolders(to_absolute_path(typed, get_known_environment(machine))))
+        folders = await machine.client.run_command(
+            ListFolders(to_absolute_path(typed, get_known_env_vars_of_machine(machine)))
+        )
         if self._dialog.is_open and machine is self._dialog.window_state and typed == self._field("folder").value:
             # A key becomes part of a click action, so another machine must not be free to choose it.
             agents = tuple(agent for agent in folders.agents if is_file_safe_handle(agent[0]))

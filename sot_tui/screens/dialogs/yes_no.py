@@ -95,7 +95,7 @@ class YesNoDialog(Dialog[T]):
     async def action_act(self, name: str, key: str = "") -> None:
         """Run an action. If a letter key confirms but may be part of typed text, wait briefly or ask for it again."""
         state = self.window_state
-        if name != "confirm" or state.typed_at != self._letter_at or self.refusal_reason(name):
+        if name != "confirm" or state.typed_at != self._letter_at or self.explain_why_action_unavailable(name):
             await super().action_act(name, key)
             return
         shown_at = next(button.shown_at for button in self.query(ConfirmationButton) if button.action_name == name)
@@ -123,9 +123,9 @@ class YesNoDialog(Dialog[T]):
         for frame in self.query("YesNoDialog > Vertical"):
             frame.border_subtitle = Content(text) if text else None
 
-    def update_key_line(self) -> None:
+    def update_key_hint_line(self) -> None:
         """Update the key hints and the keys in the button labels. Remove the buttons' padding if they do not fit."""
-        super().update_key_line()
+        super().update_key_hint_line()
         keyed = list(self.query(ConfirmationButton)) if self.is_open else []
         for button in keyed:
             button.update_label()

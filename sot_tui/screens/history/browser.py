@@ -18,7 +18,7 @@ from sot_tui.agents.transcripts import text_search
 from sot_tui.agents.transcripts.reading.entries import NOTE, TranscriptEntry
 from sot_tui.base import paths
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext, key_for
+from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import OPENING, BaseScreen
 from sot_tui.screens.conversation.values import Transcript
 from sot_tui.screens.conversation.view import ConversationView
@@ -65,7 +65,7 @@ class HistoryBrowser(BaseScreen[None]):
         """Use the same widget ids as the message screens, to share their style sheet."""
         yield show.SafeText(id="mail-title")
         field = TextField(self._initial_query, id="search-words", placeholder=self.HINT, compact=True, max_length=200)
-        field.intercepted_keys, field.key_handler = frozenset({"enter", "down"}), self._leave_field
+        field.intercepted_keys, field.key_handler = frozenset({"enter", "down"}), self._move_focus_to_result_list
         yield field
         with SplitView(id="mail"):
             yield LineList(self.paint_result, id="index")
@@ -81,7 +81,7 @@ class HistoryBrowser(BaseScreen[None]):
         """Search past conversations for the current terms and fill the result list."""
         raise NotImplementedError
 
-    def transcript_for_key(self, key: str) -> Transcript:
+    def get_transcript_for_result(self, key: str) -> Transcript:
         """Return the transcript to preview for a result."""
         raise NotImplementedError
 
@@ -96,18 +96,18 @@ class HistoryBrowser(BaseScreen[None]):
         return self.get_cached_child("index", LineList)
 
     @property
-    def preview(self) -> ConversationView:
+    def preview_pane(self) -> ConversationView:
         return self.get_cached_child("letter-text", ConversationView)
 
-    def show_note(self, text: str) -> None:
+    def show_notice_in_preview(self, text: str) -> None:
         """Show a notice in the preview pane instead of a conversation."""
-        self.preview.show(Transcript("", excerpt=(TranscriptEntry(NOTE, text),)))
+        self.preview_pane.show(Transcript("", excerpt=(TranscriptEntry(NOTE, text),)))
 
     def show_title(self, state: str, hidden: int = 0) -> None:
         """Update the title with the search status and the number of hidden headless (scripted) conversations."""
         state += f" · {show.pluralize(hidden, 'headless run')} hidden" if hidden else ""
         name = f"{self.HEADING} on {self.machine_name}" if len(self.window_state.machines) > 1 else self.HEADING
-        self.set_text(
+        self.set_widget_text(
             "mail-title", show.fill_markup_template(" [b]$name[/]  [$faint]$state[/]", name=name, state=state)
         )
 
@@ -115,10 +115,11 @@ class HistoryBrowser(BaseScreen[None]):
         """Tell the user that the results are missing or incomplete, so that the list is not mistaken for a full one."""
         self.show_title("incomplete" if self.hits else "not available")
         self.window_state.show_error(
-            f"Could not read the conversations: {reason}. Press {key_for('reload', KeyContext.HISTORY)} to try again"
+            f"Could not read the conversations: {reason}. Press "
+            f"{key_label_for('reload', KeyContext.HISTORY)} to try again"
         )
         if not self.hits:
-            self.show_note(f"Could not read the conversations: {reason}.")
+            self.show_notice_in_preview(f"Could not read the conversations: {reason}.")
 
     @property
     def machine_name(self) -> str:
@@ -139,9 +140,9 @@ class HistoryBrowser(BaseScreen[None]):
     def _restart_search(self, delay: float) -> None:
         self.hits = {}  # clear now, so that a quick Enter cannot resume a result of the previous search
         self.result_list.show(())
-        self.preview.show(None)
+        self.preview_pane.show(None)
         self.show_title("searching …")
-        self._show_selected()
+        self._preview_selected_result()
         self._search_after_delay(delay)
 
     @work(group="fill", exclusive=True, exit_on_error=False)
@@ -150,7 +151,7 @@ class HistoryBrowser(BaseScreen[None]):
         await self.load_results()
 
     @on(LineList.Moved)
-    def _show_selected(self) -> None:
+    def _preview_selected_result(self) -> None:
         key, head = self.result_list.selected or "", Content("")
         if hit := self.hits.get(key):
             agent, now = (
@@ -165,14 +166,14 @@ class HistoryBrowser(BaseScreen[None]):
                 id=hit.id,
                 folder=paths.abbreviate_home(hit.folder, self.window_state.fleet.user_home)[-200:],
             )
-        self.set_text("letter-head", head)
+        self.set_widget_text("letter-head", head)
         if key:
-            self.preview.show(self.transcript_for_key(key))
+            self.preview_pane.show(self.get_transcript_for_result(key))
 
     # -- actions -------------------------------------------------------------------------------------------------------
 
-    def refusal_reason(self, name: str) -> str:
-        if reason := super().refusal_reason(name):
+    def explain_why_action_unavailable(self, name: str) -> str:
+        if reason := super().explain_why_action_unavailable(name):
             return reason
         if name in {"resume", "fork", "copy"} and self.result_list.selected not in self.hits:
             return "Select a conversation first"
@@ -182,15 +183,15 @@ class HistoryBrowser(BaseScreen[None]):
             return "This window shows no other machine"
         return "You are there already" if name == self.NAME else ""
 
-    def typing_context(self) -> KeyContext | None:
+    def get_text_field_key_context(self) -> KeyContext | None:
         """Use the text-entry keys while the search field has focus."""
         return KeyContext.MESSAGE_SEARCH if isinstance(self.focused, TextField) else None
 
     def on_descendant_focus(self) -> None:
         """Let the preview fill a narrow screen while it has focus."""
-        self.get_cached_child("mail", SplitView).set_class(self.focused is self.preview, "reading")
+        self.get_cached_child("mail", SplitView).set_class(self.focused is self.preview_pane, "reading")
 
-    def _leave_field(self, _key: str) -> bool:
+    def _move_focus_to_result_list(self, _key: str) -> bool:
         self.action_pane_left()
         return True
 
@@ -206,11 +207,11 @@ class HistoryBrowser(BaseScreen[None]):
         self.set_focus(self.result_list)
 
     def action_pane_right(self) -> None:
-        self.set_focus(self.preview)
+        self.set_focus(self.preview_pane)
 
     def action_back(self) -> None:
         """Move from the preview to the results, or from the results back to the agent list."""
-        (self.action_pane_left if self.focused is self.preview else self.dismiss)()
+        (self.action_pane_left if self.focused is self.preview_pane else self.dismiss)()
 
     def action_finished_work(self) -> None:
         """Switch between the conversations screen and the finished work screen."""
@@ -237,11 +238,11 @@ class HistoryBrowser(BaseScreen[None]):
         self._restart_search(0)
 
     def action_tool_calls(self) -> None:
-        self.preview.toggle_tool_calls()
+        self.preview_pane.toggle_tool_calls()
 
     def on_text_selected(self) -> None:
         """Copy the text selected with the mouse in the preview."""
-        if text := self.preview.selected_text:
+        if text := self.preview_pane.selected_text:
             self.app.copy_to_clipboard(text)
             self.window_state.show_success(show.format_clipboard_notice(show.pluralize(len(text), "character")))
 
@@ -267,7 +268,7 @@ class HistoryBrowser(BaseScreen[None]):
     async def _resume_conversation(self, hit: FoundConversation, *, fork: bool) -> None:
         try:
             if (key := await resuming.resume_conversation(self, hit, self.terminal, fork=fork)) and self.is_open:
-                self.go_to(self.window_state.qualify_key(key))
+                self.go_to(self.window_state.prefix_key_with_machine(key))
         finally:
             self._is_starting = False
-            self.update_key_line()
+            self.update_key_hint_line()

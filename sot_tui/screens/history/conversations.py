@@ -11,10 +11,10 @@ from sot_tui.agents.transcripts.reading.entries import NOTE, TranscriptEntry
 from sot_tui.engine.client import CONVERSATIONS_LIMIT, SearchConversations
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext, key_for
+from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.conversation.values import Transcript, get_remote_client
 from sot_tui.screens.history.browser import HistoryBrowser
-from sot_tui.screens.widgets.lines import LineSpan, NumberedKeys
+from sot_tui.screens.widgets.lines import LineNumberKeys, LineSpan
 
 
 class ConversationsScreen(HistoryBrowser):
@@ -38,7 +38,7 @@ class ConversationsScreen(HistoryBrowser):
                 return
             for found in results.found[: CONVERSATIONS_LIMIT - len(hits)]:
                 hits[str(len(hits) + 1)] = found
-            self.result_list.show(NumberedKeys(len(hits)))
+            self.result_list.show(LineNumberKeys(len(hits)))
             if not results.has_more:
                 break
         self.window_state.show_error(results.warning)
@@ -48,16 +48,18 @@ class ConversationsScreen(HistoryBrowser):
         if hits:
             return
         if hidden:
-            self.show_note(
-                f"Only headless runs match. Press {key_for('accept', KeyContext.MESSAGE_SEARCH)}, then "
-                f"{key_for('headless', KeyContext.HISTORY)} to show them."
+            self.show_notice_in_preview(
+                f"Only headless runs match. Press {key_label_for('accept', KeyContext.MESSAGE_SEARCH)}, then "
+                f"{key_label_for('headless', KeyContext.HISTORY)} to show them."
             )
         elif terms:
-            self.show_note("No message has all of these words. Try fewer.")
+            self.show_notice_in_preview("No message has all of these words. Try fewer.")
         else:
-            self.show_note(f"There are no conversations of Claude Code or Codex on {self.machine_name} yet.")
+            self.show_notice_in_preview(
+                f"There are no conversations of Claude Code or Codex on {self.machine_name} yet."
+            )
 
-    def transcript_for_key(self, key: str) -> Transcript:
+    def get_transcript_for_result(self, key: str) -> Transcript:
         """Return a conversation positioned at the match, or at its end if there are no search terms."""
         hit, terms, client = self.hits[key], self.search_terms, get_remote_client(self.window_state)
         if not logs.has_transcript_reader(hit.agent):  # a newer version on another machine may know more agents

@@ -39,7 +39,7 @@ class FinishedWorkScreen(HistoryBrowser):
         """List the turns that match all search terms."""
         if (work := self._work) is None:
             work = await self.window_state.client.run_command(
-                ListFinishedWork(*clock.start_of_day_and_week(time.time()))
+                ListFinishedWork(*clock.get_day_and_week_start_times(time.time()))
             )
             if work.fault:
                 self.show_failure(work.fault)
@@ -63,7 +63,7 @@ class FinishedWorkScreen(HistoryBrowser):
             f"{today:,} today, {len(self.hits):,} this week{left_out}", 0 if self.shows_headless else len(headless)
         )
         if not keys:
-            self.show_note("Nothing matches." if work.groups else "Nothing was finished since Monday.")
+            self.show_notice_in_preview("Nothing matches." if work.groups else "Nothing was finished since Monday.")
 
     def _matches_filter(self, group: FinishedTaskGroup, turn: FinishedTask) -> bool:
         if not self.shows_headless and turn.is_headless:
@@ -79,14 +79,14 @@ class FinishedWorkScreen(HistoryBrowser):
         )
         return not self.search_terms or text_search.contains_all_terms("\n".join(parts), self.search_terms)
 
-    def _group_and_turn_for_key(self, key: str) -> tuple[FinishedTaskGroup, FinishedTask | None]:
+    def _get_group_and_task_for_list_key(self, key: str) -> tuple[FinishedTaskGroup, FinishedTask | None]:
         number, _, index = key.partition("/")
         group = self._groups[int(number)]
         return group, group.tasks[int(index)] if index else None
 
-    def transcript_for_key(self, key: str) -> Transcript:
+    def get_transcript_for_result(self, key: str) -> Transcript:
         """Return a preview of a turn and its changed files or, for a heading, the project's totals."""
-        group, turn = self._group_and_turn_for_key(key)
+        group, turn = self._get_group_and_task_for_list_key(key)
         entries = [
             TranscriptEntry(
                 NOTE,
@@ -109,7 +109,7 @@ class FinishedWorkScreen(HistoryBrowser):
 
     def paint_result(self, key: str, width: int, selected: bool) -> tuple[LineSpan, ...]:
         """Return the spans of a heading, or of a turn: end time, prompt, duration and git state."""
-        (group, turn), bar = self._group_and_turn_for_key(key), LineSpan("▌" if selected else " ", "bar")
+        (group, turn), bar = self._get_group_and_task_for_list_key(key), LineSpan("▌" if selected else " ", "bar")
         if turn is None:
             name = show.sanitize(os.path.basename(group.project) or "Folder not known")
             return (

@@ -48,7 +48,7 @@ async def resume_conversation(
             ("Fork", "Continues here in a copy."),
             ("Resume", "Close it there first, or two agents will write to one conversation."),
         )
-        choice = await screen.push_and_wait(
+        choice = await screen.push_screen_and_await_result(
             ConfirmDialog(
                 screen.window_state, "It is still open elsewhere", lines, "Fork", "Resume", focus_confirm=True
             )
@@ -73,12 +73,12 @@ async def _start_agent(
         return ""
     result = await window_state.client.run_command(request)
     if result.code == "state_root_inside_project" and may_move:
-        folder = await _offer_dedicated_folder(screen, request.root, alternatives.substitute)
+        folder = await _offer_to_create_resume_folder(screen, request.root, alternatives.substitute)
         return folder and await _start_agent(screen, replace(original, root=folder), past, may_move=False)
     if not result.good:
         window_state.show_error(result.sentence)
         return ""
-    await window_state.wait_until_listed(result.row)
+    await window_state.wait_until_terminal_listed(result.row)
     window_state.show_success(
         f"{'Forked' if past.fork else 'Resumed'} the conversation in "
         f"{_abbreviate_home(screen, result.worktree or request.root)}"
@@ -98,7 +98,7 @@ async def _choose_resume_folder(screen: BaseScreen[None], request: CreateRow, re
             ("Was in", _abbreviate_home(screen, request.root)),
             ("Continue in", _abbreviate_home(screen, repository)),
         )
-        if not await screen.push_and_wait(
+        if not await screen.push_screen_and_await_result(
             ConfirmDialog(screen.window_state, "Its worktree was removed", lines, "Continue", focus_confirm=True)
         ):
             return None
@@ -121,7 +121,7 @@ async def _choose_resume_folder(screen: BaseScreen[None], request: CreateRow, re
     choice = (
         2
         if rules.describe_how_program_ended(row)
-        else await _ask_worktree_or_replace(screen, row, can_branch=folders.in_git)
+        else await _ask_how_to_start_in_busy_folder(screen, row, can_branch=folders.in_git)
     )
     if choice == 1:
         return replace(
@@ -130,13 +130,13 @@ async def _choose_resume_folder(screen: BaseScreen[None], request: CreateRow, re
     return replace(request, instead_of=row.id) if choice else None
 
 
-async def _offer_dedicated_folder(screen: BaseScreen[None], old_folder: str, folder: str) -> str:
+async def _offer_to_create_resume_folder(screen: BaseScreen[None], old_folder: str, folder: str) -> str:
     """Offer to create a dedicated folder for the conversation. Return its path, or "" if declined or it fails."""
     lines = (
         ("Was in", f"{_abbreviate_home(screen, old_folder)}, which holds sot-tui's own files"),
         ("Continue in", _abbreviate_home(screen, folder)),
     )
-    if not await screen.push_and_wait(
+    if not await screen.push_screen_and_await_result(
         ConfirmDialog(screen.window_state, "It needs a folder of its own", lines, "Continue", focus_confirm=True)
     ):
         return ""
@@ -149,7 +149,7 @@ def _abbreviate_home(screen: BaseScreen[None], folder: str) -> str:
     return paths.abbreviate_home(folder, screen.window_state.fleet.user_home)
 
 
-async def _ask_worktree_or_replace(screen: BaseScreen[None], row: RowSnapshot, *, can_branch: bool) -> int:
+async def _ask_how_to_start_in_busy_folder(screen: BaseScreen[None], row: RowSnapshot, *, can_branch: bool) -> int:
     """Ask how to start in a folder that is in use. Return 1 for a new worktree, 2 to replace its agent, 0 to cancel."""
     name = line.name if (line := screen.window_state.find_entry(rules.terminal_list_key(row.id))) else row.label
     options = (
@@ -157,7 +157,7 @@ async def _ask_worktree_or_replace(screen: BaseScreen[None], row: RowSnapshot, *
         ("Replace", f"Ends {name} and any shell beside it, and continues in its place. No conversation is deleted."),
     )[not can_branch :]
     question = f"{name} is already running in this folder"
-    choice = await screen.push_and_wait(
+    choice = await screen.push_screen_and_await_result(
         ConfirmDialog(screen.window_state, question, options, *(verb for verb, _ in options), focus_confirm=can_branch)
     )
     return choice + (not can_branch) if choice else 0

@@ -42,7 +42,7 @@ _LONG_SECS = 3600
 _LINES = frozenset({ListRowKind.LINE, ListRowKind.FIRST, ListRowKind.SECOND})
 
 
-def _total_width(pieces: Sequence[LineSpan]) -> int:
+def _sum_span_widths(pieces: Sequence[LineSpan]) -> int:
     return sum(len(piece.text) for piece in pieces)
 
 
@@ -54,7 +54,7 @@ def _summary_style(line: AgentListEntry) -> str:
     return "" if line.why else _title_style(line) or "second"
 
 
-def _heading_spans(line: AgentListEntry, heading: ListEntryHeading, cells: int) -> list[LineSpan]:
+def _build_heading_spans(line: AgentListEntry, heading: ListEntryHeading, cells: int) -> list[LineSpan]:
     name, title = heading.fit_to_width(cells)
     name_style = ("blocked" if line.state is State.BLOCKED else "strong") if line.why else _title_style(line)
     return [LineSpan(name, name_style), LineSpan(title, _title_style(line))]
@@ -88,7 +88,7 @@ class AgentList(LineList):
         self._lines = {line.key: line for line in lines}
         previous, self._sort_keys = self._sort_keys, {key: line.sort_key for key, line in self._lines.items()}
         self._sort_keys |= {
-            key: previous[key] for key in self._entries_to_keep_in_place(previous) if key in self._sort_keys
+            key: previous[key] for key in self._list_entries_exempt_from_reorder(previous) if key in self._sort_keys
         }
         if previous != self._sort_keys:
             order = sorted(self._sort_keys, key=self._sort_keys.__getitem__)
@@ -98,12 +98,12 @@ class AgentList(LineList):
         self._arranger.uncounted = self._window_state.fleet.operator
         old_positions = self._layout_snapshot
         self.show([slot.key for slot in self._ordered], first)
-        if previous != self._sort_keys or self._multi_row_entry_heights() != self._heights:
+        if previous != self._sort_keys or self._measure_multi_row_entries() != self._heights:
             self._scroll_to_selection()
             self._record_layout_change(old_positions)
             self.repaint()
 
-    def _entries_to_keep_in_place(self, previous: dict[str, SortKey]) -> list[str]:
+    def _list_entries_exempt_from_reorder(self, previous: dict[str, SortKey]) -> list[str]:
         key = self.selected
         if monotonic() - self._pointed_at < HOLD_SECS:
             return list(previous)
@@ -112,11 +112,11 @@ class AgentList(LineList):
         return [key] if previous[key][0] is ListSection.NEEDS or monotonic() - self._stepped_at < HOLD_SECS else []
 
     @property
-    def has_held_entries(self) -> bool:
+    def has_postponed_reordering(self) -> bool:
         """Whether any entry is temporarily kept in place instead of moving to its sorted position."""
         return any(line.sort_key != self._sort_keys[key] for key, line in self._lines.items())
 
-    def release_held_entries(self) -> None:
+    def allow_immediate_reordering(self) -> None:
         """Let entries that were kept in place move to their sorted positions, when the user asks for a reorder."""
         self._stepped_at = self._pointed_at = float("-inf")
 
@@ -131,12 +131,12 @@ class AgentList(LineList):
 
     def _scroll_to_selection(self) -> None:
         narrow = self.size.width < layout.BELOW_FROM
-        heights = self._heights = self._multi_row_entry_heights()
+        heights = self._heights = self._measure_multi_row_entries()
         lines = [slot._replace(rows=sum(heights[slot.key])) if slot.key in heights else slot for slot in self._ordered]
         self._slots = self._arranger.arrange(lines, self.size.height, self.selected, narrow=narrow)
         self._layout_snapshot = self._snapshot_layout()
 
-    def _multi_row_entry_heights(self) -> dict[str, EntryHeight]:
+    def _measure_multi_row_entries(self) -> dict[str, EntryHeight]:
         """Return the heights of the entries that need more than one row."""
         if len(self._lines) >= self.size.height:
             return {}
@@ -153,8 +153,8 @@ class AgentList(LineList):
         if not label.title and not line.why:
             return None
         text, first_room = (
-            self._summary_text(line) if line.why else "",
-            room - _total_width(self._render_counts_and_age(line)),
+            self._format_entry_summary(line) if line.why else "",
+            room - _sum_span_widths(self._render_counts_and_age(line)),
         )
         if not label.title and show.cell_width(f"{label.name}  {text}") <= first_room:
             return None
@@ -167,7 +167,9 @@ class AgentList(LineList):
         if line.mark.name:  # the user chose this name, so it gets a row of its own rather than be cut
             pin, place = " *" * line.mark.pinned, label.kind_and_location if is_wide else label.agent
             wraps = show.cell_width(f"{label.heading}{pin}  {place}".rstrip()) > first_room
-        word_rows = len(list(show.wrap_text(text, room - _total_width(self._render_diff_stat(line))))) if text else 1
+        word_rows = (
+            len(list(show.wrap_text(text, room - _sum_span_widths(self._render_diff_stat(line))))) if text else 1
+        )
         return EntryHeight(1 + wraps, min(word_rows, layout.MAX_SUMMARY_ROWS))
 
     def _list_row_at(self, row: int) -> ListRow:
@@ -179,7 +181,7 @@ class AgentList(LineList):
             text = show.fit_to_width(f"{'   ' if slot.kind is ListRowKind.FOLD else ' '}{slot.text}", width)
             return None, (LineSpan(text, "blocked" if slot.section is ListSection.NEEDS else "dim"),)
         pieces = self._render_entry_row(row, slot, width - 1)
-        machine = self._window_state.for_entry(self._lines[slot.key])
+        machine = self._window_state.machine_state_for_entry(self._lines[slot.key])
         if machine.outage or machine.fleet.registry.reading is RegistryReadStatus.UNREADABLE:  # the last known state
             pieces = [LineSpan(piece.text, "dim") for piece in pieces]
         return slot.key, tuple(pieces)
@@ -191,69 +193,75 @@ class AgentList(LineList):
         heading_rows = wanted.heading if wanted and sum(wanted) == slot.rows else 1
         if slot.part >= heading_rows:
             size, rows = self._render_diff_stat(line), slot.rows - heading_rows
-            room = width - 3 - _total_width(size)
-            summary = columns.wrap_into_rows(self._summary_text(line), room, rows)[slot.part - heading_rows]
-            last = size if slot.part == slot.rows - 1 else [LineSpan(" " * _total_width(size))]
+            room = width - 3 - _sum_span_widths(size)
+            summary = columns.wrap_into_rows(self._format_entry_summary(line), room, rows)[slot.part - heading_rows]
+            last = size if slot.part == slot.rows - 1 else [LineSpan(" " * _sum_span_widths(size))]
             return [bar, LineSpan(f"  {show.fit_to_width(summary, room)}", _summary_style(line)), *last]
-        name = show.sanitize(self._display_name(row - slot.part, line))
+        name = show.sanitize(self._format_entry_name(row - slot.part, line))
         title, pin = show.sanitize(line.label.title), " *" * line.mark.pinned
         heading = ListEntryHeading(name, title + pin) if title else ListEntryHeading(name + pin, "")
         tail, narrow = self._render_counts_and_age(line), self.size.width < layout.BELOW_FROM
         tail[-1:-1] = self._render_diff_stat(line) if slot.kind is ListRowKind.LINE and not narrow else []
-        room = width - 3 - _total_width(tail)
+        room = width - 3 - _sum_span_widths(tail)
         if slot.kind is ListRowKind.LINE:
             middle = self._render_single_row(line, heading, room, width)
         elif heading_rows > 1 and not slot.part:
-            middle = _heading_spans(line, columns.split_title(heading, room, keep_whole=bool(line.mark.name))[0], room)
+            middle = _build_heading_spans(
+                line, columns.split_heading_over_two_rows(heading, room, keep_whole=bool(line.mark.name))[0], room
+            )
         elif heading_rows > 1:
-            rest = columns.split_title(heading, room, keep_whole=bool(line.mark.name))[1]
-            location = columns.location_beside_heading(line.label, ListEntryHeading(rest, ""), width - 3, narrow=narrow)
+            rest = columns.split_heading_over_two_rows(heading, room, keep_whole=bool(line.mark.name))[1]
+            location = columns.format_location_for_heading_row(
+                line.label, ListEntryHeading(rest, ""), width - 3, narrow=narrow
+            )
             text = show.fit_to_width(rest, width - 3 - show.cell_width(location))
             return [bar, LineSpan(f"  {text}", _title_style(line)), LineSpan(location, "dim")]
         else:
-            location = columns.location_beside_heading(line.label, heading, room, narrow=narrow)
-            middle = [*_heading_spans(line, heading, room - show.cell_width(location)), LineSpan(location, "dim")]
+            location = columns.format_location_for_heading_row(line.label, heading, room, narrow=narrow)
+            middle = [*_build_heading_spans(line, heading, room - show.cell_width(location)), LineSpan(location, "dim")]
         marked = LineSpan(
             "+" if line.identity in self._window_state.marked else " ",
             "count",
         )
-        return [bar, LineSpan(*wording.state_symbol(line)), marked, *middle, *tail]
+        return [bar, LineSpan(*wording.get_state_symbol_and_colour(line)), marked, *middle, *tail]
 
     def _render_single_row(
         self, line: AgentListEntry, heading: ListEntryHeading, room: int, width: int
     ) -> list[LineSpan]:
         """Render an entry's heading, summary and location side by side in `room` cells. `width` is the whole row's."""
-        summary, location, narrow = self._summary_text(line), "", self.size.width < layout.BELOW_FROM
-        column = columns.shared_heading_width(self._longest, width, titled=self._any_title)
+        summary, location, narrow = self._format_entry_summary(line), "", self.size.width < layout.BELOW_FROM
+        column = columns.compute_shared_heading_width(self._longest, width, titled=self._any_title)
         if not narrow:
             briefly, asks = width < _FULL_LOCATION_FROM, line.state is State.BLOCKED
             beside = room - (min(column, heading.width + 1) if asks else column)
-            location = columns.location_beside_summary(line.label, summary, beside, briefly=briefly, asks=asks)
+            location = columns.format_location_for_summary_row(line.label, summary, beside, briefly=briefly, asks=asks)
             room -= show.cell_width(location)
         elif heading.title and not line.why and line.state in _AT_REST:  # the title is more useful than an old summary
             summary = summary if heading.width + _MIN_SUMMARY_CELLS <= room else ""
             column = max(column, heading.width + 1)
         cells = min(room, columns.choose_heading_width(heading, summary, column, room, narrow=narrow))
         shown = LineSpan(show.fit_to_width(f" {summary}", room - cells), _summary_style(line))
-        return [*_heading_spans(line, heading, cells), shown, LineSpan(location, "dim")]
+        return [*_build_heading_spans(line, heading, cells), shown, LineSpan(location, "dim")]
 
-    def _summary_text(self, line: AgentListEntry) -> str:
-        machine = self._window_state.for_entry(line)
+    def _format_entry_summary(self, line: AgentListEntry) -> str:
+        machine = self._window_state.machine_state_for_entry(line)
         answered = machine.answered_at(line.agent.handle) is not None
         merge = progress_text.format_list_summary(machine.fleet, line, machine.now())
         return show.sanitize(merge or wording.format_summary(machine.fleet, line, machine.now(), answered=answered))
 
     def _render_diff_stat(self, line: AgentListEntry) -> list[LineSpan]:
         """Render the number of lines that an agent has added and removed."""
-        fleet = self._window_state.for_entry(line).fleet
-        return [] if line.state is State.BLOCKED else status_text.format_list_suffix(fleet, line)
+        fleet = self._window_state.machine_state_for_entry(line).fleet
+        return [] if line.state is State.BLOCKED else status_text.format_pr_number_and_line_counts(fleet, line)
 
     def _render_counts_and_age(self, line: AgentListEntry) -> list[LineSpan]:
         """Render the end of an entry: queued prompts, unread messages and age, as far as they fit."""
         narrow = self.size.width < layout.BELOW_FROM
-        machine = self._window_state.for_entry(line)
+        machine = self._window_state.machine_state_for_entry(line)
         if machine.outage:
-            return [LineSpan(f" as of {show.format_age(machine.outage.since, machine.clock())} ago", "dim")]
+            return [
+                LineSpan(f" as of {show.format_age(machine.outage.since, machine.local_machine_time())} ago", "dim")
+            ]
         fleet, now = machine.fleet, machine.now()
         mail, since = fleet.get_mail(line.agent.handle), rules.display_status(fleet, line.agent, now).since
         context = usage.format_context_usage_if_high(rules.find_session(fleet, line.agent), short=narrow)
@@ -273,7 +281,7 @@ class AgentList(LineList):
             tail.append(LineSpan(f" {show.format_age(since, now):>3}", "dim"))
         return tail
 
-    def _display_name(self, row: int, line: AgentListEntry) -> str:
+    def _format_entry_name(self, row: int, line: AgentListEntry) -> str:
         """Return the name to show for an entry. A worktree listed below its repository is shown as `├ branch`."""
         project, _, branch = line.name.partition("/")
         if not branch or not project or self._list_row_at(row).section is ListSection.NEEDS:
@@ -292,10 +300,10 @@ class AgentList(LineList):
 
     # -- keyboard and mouse --------------------------------------------------------------------------------------------
 
-    def step(self, lines: int) -> None:
+    def move_by_lines(self, lines: int) -> None:
         """Move the selection down, or up for a negative number."""
         self._stepped_at = monotonic()
-        super().step(lines)
+        super().move_by_lines(lines)
 
     @on(events.MouseMove)
     @on(events.MouseDown)
@@ -309,10 +317,10 @@ class AgentList(LineList):
     on_key = on_leave
 
     def on_mouse_scroll_down(self) -> None:
-        self.step(1)
+        self.move_by_lines(1)
 
     def on_mouse_scroll_up(self) -> None:
-        self.step(-1)
+        self.move_by_lines(-1)
 
     def on_click(self, event: events.Click) -> None:
         """Filter by the clicked section heading, or expand the clicked group of hidden entries."""

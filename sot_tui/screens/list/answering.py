@@ -15,7 +15,7 @@ from sot_tui.agents.doors.request_form import PERMISSION
 from sot_tui.engine.client import ReadDialog, ReadWholeDialog
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import EngineRole, State
-from sot_tui.screens.actions import key_for
+from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.list import wording
 from sot_tui.screens.requests import guards, questions, rows, sending
 from sot_tui.screens.requests.questions import FREE_TEXT, NO_KEY, SUBMIT_KEY, TERMINAL_KEY, TICK
@@ -49,9 +49,9 @@ class QuestionAnswerer:
         """The agents whose answer is being sent."""
         self._advanced_at = 0.0
 
-    def pane_updated(self) -> None:
+    def record_question_shown_in_pane(self) -> None:
         """Record the question that the pane shows now. The screen calls this after each update of the pane."""
-        line, current = self._selection.line, self._pane.shown_question
+        line, current = self._selection.entry, self._pane.shown_question
         identity, previous, was_blocked = self._shown
         self._shown = (self._selection.identity, current, line is not None and line.state is State.BLOCKED)
         # A user who selects an entry expects its question. Any other change may come between reading and pressing a
@@ -64,11 +64,11 @@ class QuestionAnswerer:
 
     def key_hints(self) -> list[tuple[Content, str]]:
         """Return the key hints for the question's answers."""
-        line, asked = self._selection.line, self._pane.shown_question
+        line, asked = self._selection.entry, self._pane.shown_question
         if (
             line is None
-            or self._selection.machine.outage
-            or self._selection.machine.fleet.stance is not EngineRole.HOST
+            or self._selection.machine_state.outage
+            or self._selection.machine_state.fleet.stance is not EngineRole.HOST
             or self._explain_missing_question(line)
         ):
             return []
@@ -76,11 +76,11 @@ class QuestionAnswerer:
             return []
         can_tick = asked.request is not None and asked.request.several and self._are_answers_visible
         step = "" if asked.fully_visible or can_tick else "show question"
-        return rows.key_hints(asked.question, step, can_submit=self.has_ticked_options)
+        return rows.build_answer_key_hints(asked.question, step, can_submit=self.has_ticked_options)
 
     @property
     def _are_answers_visible(self) -> bool:
-        return self._pane.display and self._pane.request_view.shows_answers
+        return self._pane.display and self._pane.request_view.are_all_answers_visible
 
     @property
     def has_ticked_options(self) -> bool:
@@ -88,7 +88,7 @@ class QuestionAnswerer:
         return bool(self._window_state.ticks.ticked_keys(self._pane.shown_question.question))
 
     @property
-    def free_text_label(self) -> str:
+    def free_text_key_hint_label(self) -> str:
         """The label of the key hint for a free-text answer. Empty if the shown request accepts none."""
         request = self._pane.shown_question.request
         if request is None or not request.words:
@@ -96,24 +96,28 @@ class QuestionAnswerer:
         return "no, say why" if request.kind == PERMISSION else "own answer"
 
     def _explain_missing_question(self, line: AgentListEntry) -> str:
-        machine = self._window_state.for_entry(line)
+        machine = self._window_state.machine_state_for_entry(line)
         fleet, now, asked = machine.fleet, machine.now(), self._pane.shown_question
         if line.state is State.YOU:
-            is_asked = rules.mailed_questions(fleet, line.agent)
-            return f"Press {key_for('messages')}, then reply to the question" if is_asked else "Select an agent first"
-        if line.state is State.STALE and rules.mailed_questions(fleet, line.agent):
+            is_asked = rules.list_questions_mailed_to_user(fleet, line.agent)
             return (
-                f"{line.name} is offline and cannot get an answer. Press {key_for('snooze')} to snooze "
-                f"it, or {key_for('end')} to remove it"
+                f"Press {key_label_for('messages')}, then reply to the question"
+                if is_asked
+                else "Select an agent first"
+            )
+        if line.state is State.STALE and rules.list_questions_mailed_to_user(fleet, line.agent):
+            return (
+                f"{line.name} is offline and cannot get an answer. Press {key_label_for('snooze')} to snooze "
+                f"it, or {key_label_for('end')} to remove it"
             )
         if line.state is not State.BLOCKED:
             return f"{line.name} is not asking anything"
         by_mail = rules.get_state_with_source(fleet, line.agent, now).fact == "question" and asked.question is None
         if asked.request is None and (by_mail or rules.find_terminal(fleet, line.agent) is None):
-            return wording.answer_instructions(fleet, line, now)
+            return wording.explain_how_to_answer_question(fleet, line, now)
         return ""
 
-    def refusal_reason(self, line: AgentListEntry) -> str:
+    def explain_why_cannot_answer(self, line: AgentListEntry) -> str:
         """Return why the number keys cannot answer this agent now, or an empty string if they can."""
         if reason := self._explain_missing_question(line):
             return reason
@@ -125,7 +129,7 @@ class QuestionAnswerer:
         window_state, pane = self._window_state, self._pane
         shown_at = max(pane.question_shown_at, self._advanced_at)
         if (
-            window_state.was_clicked
+            window_state.was_last_input_a_click
             and pane.display
             and guards.is_too_soon_to_answer(window_state, pane.request_view.moved_at)
         ):
@@ -148,8 +152,8 @@ class QuestionAnswerer:
             window_state.show_error(_JUST_APPEARED)
         elif acts_now and question and answer and answer.effect == TICK:
             window_state.ticks.toggle(question, key)
-            self._screen.time_passed()
-            self._screen.update_key_line()
+            self._screen.refresh_on_clock_tick()
+            self._screen.update_key_hint_line()
         elif key == SUBMIT_KEY and not self.has_ticked_options:
             window_state.show_error(guards.NOTHING_TICKED)
         else:
@@ -162,7 +166,7 @@ class QuestionAnswerer:
             self._start_answer_worker(question, question.free_text_answer.key)
 
     def _start_answer_worker(self, question: AgentQuestion | None, key: str) -> None:
-        line = self._selection.require_entry()
+        line = self._selection.get_selected_entry_or_raise()
         self._in_flight.add(line.key)
         self._screen.run_worker(self._choose_and_send_answer(line, question, key), group="answer", exit_on_error=False)
 
@@ -173,20 +177,20 @@ class QuestionAnswerer:
                 question = await self._read_dialog(line, whole=key != NO_KEY)
             if question is None:
                 return
-            key = key or await self._choose_on_full_screen(line, question)
+            key = key or await self._ask_for_answer_on_full_screen(line, question)
             if key == TERMINAL_KEY:
                 await self._screen.action_act("open")
             elif (answer := question.answer_for_key(key)) and await self._send_answer(line, question, answer):
-                self._advance_after_answer(line, question, key)
+                self._select_next_agent_after_answer(line, question, key)
         finally:
             self._in_flight.discard(line.key)
-            self._screen.update_key_line()
+            self._screen.update_key_hint_line()
 
     async def _read_dialog(self, line: AgentListEntry, *, whole: bool) -> AgentQuestion | None:
-        machine = self._window_state.for_entry(line)
+        machine = self._window_state.machine_state_for_entry(line)
         row = rules.find_terminal(machine.fleet, line.agent)
         if row is None:
-            self._window_state.show_command_result(sending.question_closed_outcome(line))
+            self._window_state.show_command_result(sending.make_question_closed_outcome(line))
             return None
         dialog = await machine.client.run_command(ReadWholeDialog(row.id) if whole else ReadDialog(row.id))
         if dialog.fault:
@@ -194,12 +198,14 @@ class QuestionAnswerer:
             return None
         return questions.question_from_dialog(dialog)
 
-    async def _choose_on_full_screen(self, line: AgentListEntry, question: AgentQuestion) -> str:
+    async def _ask_for_answer_on_full_screen(self, line: AgentListEntry, question: AgentQuestion) -> str:
         from sot_tui.screens.dialogs.full_screen_question import FullScreenQuestion  # noqa: PLC0415  (not in the first frame)
 
-        is_still_here = self._screen.is_active and not self._is_typing() and self._selection.key == line.key
+        is_still_here = self._screen.is_active and not self._is_typing() and self._selection.entry_key == line.key
         return (
-            await self._screen.push_and_wait(FullScreenQuestion(self._window_state.for_entry(line), line, question))
+            await self._screen.push_screen_and_await_result(
+                FullScreenQuestion(self._window_state.machine_state_for_entry(line), line, question)
+            )
             if is_still_here
             else ""
         )
@@ -208,9 +214,11 @@ class QuestionAnswerer:
         """Send an answer, after confirmation if needed, and return whether it was accepted."""
         from sot_tui.screens.dialogs.own_words import TextAnswerDialog  # noqa: PLC0415  (not in the first frame)
 
-        window_state = self._window_state.for_entry(line)
+        window_state = self._window_state.machine_state_for_entry(line)
         if answer.effect == FREE_TEXT and question.request:
-            return await self._screen.push_and_wait(TextAnswerDialog(window_state, line, question, question.request))
+            return await self._screen.push_screen_and_await_result(
+                TextAnswerDialog(window_state, line, question, question.request)
+            )
         if answer.warning and not await self._confirm_answer(line, question, answer):
             return False
         keys = window_state.ticks.ticked_keys(question) if answer.key == SUBMIT_KEY else (answer.key,)
@@ -221,7 +229,7 @@ class QuestionAnswerer:
     async def _confirm_answer(self, line: AgentListEntry, question: AgentQuestion, answer: AnswerOption) -> bool:
         from sot_tui.screens.dialogs.confirm import ConfirmDialog  # noqa: PLC0415  (not in the first frame)
 
-        window_state, opened_at = self._window_state.for_entry(line), monotonic()
+        window_state, opened_at = self._window_state.machine_state_for_entry(line), monotonic()
         if answer.effect == CHANGE_MODE:
             title, verb = f"Change the mode of {line.name}?", "Change mode"
             effect = "The mode decides what it may do without asking you."
@@ -234,18 +242,18 @@ class QuestionAnswerer:
             else wording.format_summary(window_state.fleet, line, window_state.now())
         )
         facts = (("Request", about), ("Answer", " ".join(answer.label.split())), ("Effect", effect))
-        if not await self._screen.push_and_wait(ConfirmDialog(window_state, title, facts, verb)):
+        if not await self._screen.push_screen_and_await_result(ConfirmDialog(window_state, title, facts, verb)):
             return False
-        if window_state.was_clicked and guards.is_too_soon_to_answer(
+        if window_state.was_last_input_a_click and guards.is_too_soon_to_answer(
             window_state, opened_at
         ):  # the second half of a double click
             window_state.show_error("That button had only just appeared. Nothing was sent")
             return False
         return True
 
-    def _advance_after_answer(self, line: AgentListEntry, question: AgentQuestion, key: str) -> None:
+    def _select_next_agent_after_answer(self, line: AgentListEntry, question: AgentQuestion, key: str) -> None:
         """Select the next agent that needs the user, unless the agent just answered has more questions."""
-        window_state, request = self._window_state.for_entry(line), question.request
+        window_state, request = self._window_state.machine_state_for_entry(line), question.request
         current = window_state.find_entry(line.key)
         if current is None or key in question.unfinished:
             return
@@ -255,13 +263,13 @@ class QuestionAnswerer:
                 window_state.record_answer(current.agent.handle)
         elif any(
             other.id != request.id
-            for other in rules.answerable_requests(window_state.fleet, current.agent, window_state.now())
+            for other in rules.list_answerable_requests(window_state.fleet, current.agent, window_state.now())
         ):
             return
         self.select_next_waiting_agent(line.key)
 
     def select_next_waiting_agent(self, answered: str) -> None:
         """Select the next agent that needs the user, unless the user has already moved away from the answered agent."""
-        if self._selection.key == answered and self._screen.list_has_focus():
+        if self._selection.entry_key == answered and self._screen.list_has_focus():
             self._selection.select_next_after_answer()
             self._advanced_at = monotonic()

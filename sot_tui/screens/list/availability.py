@@ -8,13 +8,13 @@ from sot_tui.agents import catalog
 from sot_tui.comm.names import is_handle
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.prompts import get_prompt_queue
-from sot_tui.fleet.state import NeedReason
+from sot_tui.fleet.state import AttentionReason
 from sot_tui.fleet.values import EngineRole, State
-from sot_tui.screens.actions import key_for
+from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.changes import status_text
 from sot_tui.screens.conversation.values import transcript_for_agent
 from sot_tui.screens.list import jumping, replying, wording
-from sot_tui.screens.machines.outage import format_nobody_needs_you
+from sot_tui.screens.machines.outage import format_no_waiting_agents_text
 from sot_tui.screens.prompts.recipients import recipient_for_agent
 
 if TYPE_CHECKING:
@@ -77,65 +77,73 @@ class ActionAvailability:
     ) -> None:
         self._selection, self._pane, self._seen, self._answerer = selection, pane, seen, answerer
 
-    def refusal_reason(self, name: str) -> str:
+    def explain_why_action_unavailable(self, name: str) -> str:
         """Return why an action is refused. Empty if it is possible."""
-        window_state, selection, line = self._selection.machine, self._selection, self._selection.line
-        if window_state.outage and name in _NEED_CONNECTION and not (name in _FOR_MARKED and selection.marked):
-            return f"{window_state.outage.explain(window_state.clock())}. Nothing was sent"
+        window_state, selection, line = self._selection.machine_state, self._selection, self._selection.entry
+        if window_state.outage and name in _NEED_CONNECTION and not (name in _FOR_MARKED and selection.marked_entries):
+            return (
+                f"{window_state.outage.format_headline_and_reason(window_state.local_machine_time())}. Nothing was sent"
+            )
         if name in {"continue_agents", "account"}:
-            return self._usage_limit_refusal_reason(name)
+            return self._why_usage_limit_action_unavailable(name)
         if name == "next_waiting" and not selection.find_next_waiting_agent(shown_only=True):
             hidden = selection.find_next_waiting_agent(shown_only=False)
             return (
-                f"The filter hides those who need you; {key_for('back')} shows all"
+                f"The filter hides those who need you; {key_label_for('back')} shows all"
                 if hidden
-                else format_nobody_needs_you(window_state)
+                else format_no_waiting_agents_text(window_state)
             )
         if name == "tool_calls" and not self._pane.shows_conversation:
-            return f"No conversation is shown. Press {key_for('switch_view')} to see it"
+            return f"No conversation is shown. Press {key_label_for('switch_view')} to see it"
         if name == "undo" and not self._seen.can_undo:
             return "There is nothing to undo"
-        if name in _FOR_MARKED and selection.marked:
+        if name in _FOR_MARKED and selection.marked_entries:
             return self._marked_refusal_reason(name)
-        if name not in _NEED_LINE or (name == "reply" and self._answerer.free_text_label):
+        if name not in _NEED_LINE or (name == "reply" and self._answerer.free_text_key_hint_label):
             return ""
         if line is None or (line.state is State.YOU and name in _NEED_AGENT):
             return "Select an agent first"
         return (
-            self._terminal_refusal_reason(name, line)
+            self._why_terminal_action_unavailable(name, line)
             if name in _NEED_TERMINAL
-            else self._agent_refusal_reason(name, line)
+            else self._why_agent_action_unavailable(name, line)
         )
 
     def _marked_refusal_reason(self, name: str) -> str:
-        local, marked = self._selection.machine.local, self._selection.marked_or_selected
+        local, marked = self._selection.machine_state.local, self._selection.marked_or_selected
         if name == "end" and all(reasons := [self.why_cannot_end(line) for line in marked]):
             return f"No marked agent can be ended: {reasons[0]}"
         unreachable = [
             line.key
             for line in marked
-            if name == "reply" and not recipient_for_agent(local.for_entry(line).fleet, line)
+            if name == "reply" and not recipient_for_agent(local.machine_state_for_entry(line).fleet, line)
         ]
         if unreachable:
-            return f"{local.format_names(unreachable)} cannot get messages yet. Press {key_for('mark')} to unmark"
+            return f"{local.format_names(unreachable)} cannot get messages yet. Press {key_label_for('mark')} to unmark"
         return ""
 
     def why_cannot_end(self, line: AgentListEntry) -> str:
         """Return why an agent can be neither ended nor removed, naming the agent. Empty if it can."""
-        machine = self._selection.machine.local.for_entry(line)
+        machine = self._selection.machine_state.local.machine_state_for_entry(line)
         fleet, agent = machine.fleet, line.agent
         if machine.outage:
-            return f"{line.name}: {machine.outage.explain(machine.clock())}"
+            return f"{line.name}: {machine.outage.format_headline_and_reason(machine.local_machine_time())}"
         if fleet.stance is not EngineRole.HOST:
             return f"{line.name}: {fleet.stance_why}"
         if rules.find_terminal(fleet, agent) or not (agent.label or rules.is_live(fleet, agent, machine.now())):
             return ""
         return wording.describe_location(fleet, line)
 
-    def _usage_limit_refusal_reason(self, name: str) -> str:
-        fleet, now, line = self._selection.machine.fleet, self._selection.machine.now(), self._selection.line
+    def _why_usage_limit_action_unavailable(self, name: str) -> str:
+        fleet, now, line = (
+            self._selection.machine_state.fleet,
+            self._selection.machine_state.now(),
+            self._selection.entry,
+        )
         if name == "continue_agents":
-            stopped = rules.local_limited_agents(fleet, now) or rules.local_interrupted_agents(fleet, now)
+            stopped = rules.list_local_usage_limited_agents(fleet, now) or rules.list_local_interrupted_agents(
+                fleet, now
+            )
             return "" if stopped else "No agent on this machine is interrupted or stopped by a limit"
         row = rules.find_terminal(fleet, line.agent) if line else None
         return (
@@ -144,10 +152,10 @@ class ActionAvailability:
             else "Select a Claude Code that was started here"
         )
 
-    def _agent_refusal_reason(self, name: str, line: AgentListEntry) -> str:
-        fleet, now, agent = self._selection.machine.fleet, self._selection.machine.now(), line.agent
+    def _why_agent_action_unavailable(self, name: str, line: AgentListEntry) -> str:
+        fleet, now, agent = self._selection.machine_state.fleet, self._selection.machine_state.now(), line.agent
         if name == "answer":
-            return self._answerer.refusal_reason(line)
+            return self._answerer.explain_why_cannot_answer(line)
         if name == "feedback":
             pull = rules.find_pull_request_status(fleet, agent).pull
             return "" if pull and pull.is_open else f"{line.name} has no open pull request"
@@ -158,24 +166,26 @@ class ActionAvailability:
         if name == "mark_seen" and not self._seen.has_unseen_work(line):
             return f"{line.name} has no finished work to mark as seen"
         if name == "snooze" and rules.get_state_with_source(fleet, agent, now).has_limit_reset(now):
-            return f"Its limit has reset. Press {key_for('continue_agents')} to continue"
-        if name == "snooze" and not rules.get_need_ignoring_snooze(fleet, agent, now):
-            return f"Press {key_for('mark_seen')} to mark it as seen" if line.why else "There is nothing to snooze"
+            return f"Its limit has reset. Press {key_label_for('continue_agents')} to continue"
+        if name == "snooze" and not rules.get_attention_item_ignoring_snooze(fleet, agent, now):
+            return (
+                f"Press {key_label_for('mark_seen')} to mark it as seen" if line.why else "There is nothing to snooze"
+            )
         if name in {"shell", "changes"} and not (
             rules.is_local(fleet, agent) and (agent.root or rules.find_terminal(fleet, agent))
         ):
             return f"{line.name} has no folder on this machine"
         return "That is not a valid address" if name == "copy" and not is_handle(agent.handle) else ""
 
-    def _terminal_refusal_reason(self, name: str, line: AgentListEntry) -> str:
-        fleet, agent = self._selection.machine.fleet, line.agent
+    def _why_terminal_action_unavailable(self, name: str, line: AgentListEntry) -> str:
+        fleet, agent = self._selection.machine_state.fleet, line.agent
         row = rules.find_terminal(fleet, agent)
-        if name == "switch_view" and not transcript_for_agent(self._selection.machine, line):
+        if name == "switch_view" and not transcript_for_agent(self._selection.machine_state, line):
             return f"{line.name} has no conversation to show"
         if row is None:
             is_possible = (
                 (name == "type" and self._selection.session_in_other_terminal)
-                or (name in _READING and transcript_for_agent(self._selection.machine, line))
+                or (name in _READING and transcript_for_agent(self._selection.machine_state, line))
                 or (name == "end" and not self.why_cannot_end(line))
                 or (name in {"scroll_back", "to_terminal"} and rules.is_terminal_on_other_machine(fleet, agent))
             )
@@ -184,24 +194,24 @@ class ActionAvailability:
         if name == "run_again" and not rules.describe_how_program_ended(row):
             return f"{line.name} is still running"
         return (
-            f"{line.name} has ended. Press {key_for('run_again')} to run it again"
+            f"{line.name} has ended. Press {key_label_for('run_again')} to run it again"
             if name == "type" and rules.describe_how_program_ended(row)
             else ""
         )
 
-    def is_suggested(self, name: str) -> bool:  # noqa: C901, PLR0911  (one case for each action)
+    def should_show_key_hint(self, name: str) -> bool:  # noqa: C901, PLR0911  (one case for each action)
         """Return whether a possible action is useful enough to get a key hint."""
-        line = self._selection.line
-        window_state = self._selection.machine
+        line = self._selection.entry
+        window_state = self._selection.machine_state
         match name:
             case "open" if self._answerer.has_ticked_options:
                 return False
             case "open" | "type" if outside := self._selection.session_in_other_terminal:
                 return jumping.can_jump_to_tmux_pane(self._pane.app, outside)
             case "open":
-                return self._selection.can_type()
+                return self._selection.can_type_into_terminal()
             case "next_waiting":
-                return self._selection.find_next_waiting_agent(shown_only=True) != self._selection.key
+                return self._selection.find_next_waiting_agent(shown_only=True) != self._selection.entry_key
             case "wall":
                 fleets = [machine.fleet for machine in window_state.machines.values()]
                 sessions = (session for fleet in fleets for session in fleet.sessions.values())
@@ -216,9 +226,9 @@ class ActionAvailability:
             case "mark_seen":
                 return not (line and line.state is State.BLOCKED)
             case "feedback":
-                return line is not None and line.why is NeedReason.FEEDBACK
+                return line is not None and line.why is AttentionReason.FEEDBACK
             case "changes" | "merge":
-                fleet = window_state.for_entry(line).fleet
+                fleet = window_state.machine_state_for_entry(line).fleet
                 git = status_text.find_git_status(fleet, line)
                 pull = line and rules.find_pull_request_status(fleet, line.agent).pull
                 return bool(git and (git.top if name == "changes" else git.can_merge or pull))
@@ -227,32 +237,32 @@ class ActionAvailability:
             ):
                 return any(
                     limit.until <= window_state.now()
-                    for _, limit in rules.local_limited_agents(window_state.fleet, window_state.now())
+                    for _, limit in rules.list_local_usage_limited_agents(window_state.fleet, window_state.now())
                 )
         return name != "account" or (line is not None and line.state is State.LIMITED)
 
     def list_most_useful_actions(self) -> tuple[str, ...]:
         """Return the names of the actions that the selected agent's state calls for, the likeliest first."""
-        line = self._selection.line
-        if self._selection.marked:
+        line = self._selection.entry
+        if self._selection.marked_entries:
             return ("reply", "merge", "end", "wall", "mark")
         if line is None:
             return ()
         return ("undo", "feedback", "continue_agents", *_MOST_USEFUL.get(line.state, "").split())
 
-    def label_for_action(self, action: UserAction) -> str:
+    def get_key_hint_label(self, action: UserAction) -> str:
         """Return the label of an action's key hint, adapted to its effect on the selected agent."""
-        if action.name == "end" and (marked := self._selection.marked):
+        if action.name == "end" and (marked := self._selection.marked_entries):
             return f"end {len(marked)} marked"
-        if action.name == "end" and self._selection.line and self._selection.line.state in {State.ENDED, State.STALE}:
+        if action.name == "end" and self._selection.entry and self._selection.entry.state in {State.ENDED, State.STALE}:
             return "remove"
         if action.name in {"open", "type"} and self._selection.session_in_other_terminal:
             return "go to pane"
         if action.name == "switch_view" and self._pane.shows_conversation:
             return "terminal"
-        words = self._answerer.free_text_label
-        if action.name == "reply" and not replying.prompt_recipients(
-            self._selection.machine.local, self._selection, accepts_free_text=bool(words)
+        words = self._answerer.free_text_key_hint_label
+        if action.name == "reply" and not replying.get_recipients_for_prompt(
+            self._selection.machine_state.local, self._selection, accepts_free_text=bool(words)
         ):
-            return words if words and not self._selection.marked else "write"
+            return words if words and not self._selection.marked_entries else "write"
         return action.label

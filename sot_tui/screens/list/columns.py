@@ -57,7 +57,9 @@ class EntryHeight(NamedTuple):
     words: int
 
 
-def split_title(heading: ListEntryHeading, room: int, *, keep_whole: bool) -> tuple[ListEntryHeading, str]:
+def split_heading_over_two_rows(
+    heading: ListEntryHeading, room: int, *, keep_whole: bool
+) -> tuple[ListEntryHeading, str]:
     """Split an agent's heading over two rows. Return the first row's heading and the title text for the second."""
     if keep_whole and show.cell_width(heading.title) <= room:
         return heading._replace(title=""), heading.title
@@ -65,7 +67,7 @@ def split_title(heading: ListEntryHeading, room: int, *, keep_whole: bool) -> tu
     return heading._replace(title=start), rest
 
 
-def location_beside_heading(label: AgentLabel, heading: ListEntryHeading, room: int, *, narrow: bool) -> str:
+def format_location_for_heading_row(label: AgentLabel, heading: ListEntryHeading, room: int, *, narrow: bool) -> str:
     """Return the agent kind and location, with leading spaces, for the first row of a multi-row entry."""
     free = room - heading.width
     forms = ((label.kind_and_location, 0 if narrow else free), (label.short_kind_and_location, free))
@@ -74,7 +76,7 @@ def location_beside_heading(label: AgentLabel, heading: ListEntryHeading, room: 
     )
 
 
-def location_beside_summary(label: AgentLabel, summary: str, room: int, *, briefly: bool, asks: bool) -> str:
+def format_location_for_summary_row(label: AgentLabel, summary: str, room: int, *, briefly: bool, asks: bool) -> str:
     """Return the agent kind and location for a single-row entry, if they fit.
 
     If the summary is a question (`asks`), it is never shortened to make room for them.
@@ -91,7 +93,7 @@ def _first_text_that_fits(*forms: tuple[str, int]) -> str:
     return next((text for text, cells in texts if show.cell_width(text) <= cells), "")
 
 
-def shared_heading_width(longest: int, width: int, *, titled: bool) -> int:
+def compute_shared_heading_width(longest: int, width: int, *, titled: bool) -> int:
     """Return the heading width shared by single-row entries, so that their summaries line up."""
     share = width * 2 // 5 if width > _ROOMY_FROM else width * 5 // 9 if titled else width // 3
     return max(_NAME_CELLS, min(longest + 1, share))

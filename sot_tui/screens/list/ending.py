@@ -12,7 +12,7 @@ from sot_tui.engine.client import CommandOutcome, EndRow, RemoveStaleHandle
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.prompts import get_prompt_queue
 from sot_tui.screens import show
-from sot_tui.screens.actions import key_for
+from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.changes import status_text
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.list import wording
@@ -48,7 +48,7 @@ class _AgentToEnd(NamedTuple):
 
 
 def _look_up(window_state: WindowState, entry: AgentListEntry) -> _AgentToEnd:
-    machine = window_state.for_entry(entry)
+    machine = window_state.machine_state_for_entry(entry)
     return _AgentToEnd(machine, entry, rules.find_terminal(machine.fleet, entry.agent))
 
 
@@ -70,10 +70,10 @@ async def end_agents(
     else:
         subject, facts = agents[0].entry.label.heading, _describe_one(agents[0])
     dialog = ConfirmDialog(window_state, f"{verbs[0]} {subject}?", (*facts, *skipped), *verbs)
-    if choice := await screen.push_and_wait(dialog):
+    if choice := await screen.push_screen_and_await_result(dialog):
         remove = choice == len(verbs)
         await _end_and_report(window_state, [agent for agent in agents if remove or agent.is_running], remove=remove)
-        screen.fleet_changed()
+        screen.refresh_from_agent_snapshot()
 
 
 async def _end_and_report(window_state: WindowState, agents: Sequence[_AgentToEnd], *, remove: bool) -> None:
@@ -95,7 +95,9 @@ async def _end_and_report(window_state: WindowState, agents: Sequence[_AgentToEn
     elif remove:
         window_state.show_success(done)
     else:
-        window_state.show_success(f"{done}. Press {key_for('run_again')} to run {'one' if ended[1:] else 'it'} again")
+        window_state.show_success(
+            f"{done}. Press {key_label_for('run_again')} to run {'one' if ended[1:] else 'it'} again"
+        )
 
 
 async def _end_agent(agent: _AgentToEnd, *, remove: bool) -> CommandOutcome:

@@ -16,17 +16,17 @@ from sot_tui.screens.terminal import reserved_keys
 
 if TYPE_CHECKING:
     from sot_tui.screens.list.main_layout import MainLayout
-    from sot_tui.screens.list.terminal_focus import ReturnTarget, TerminalFocus
+    from sot_tui.screens.list.terminal_focus import TerminalFocus, TerminalLeaveDestination
 
 
-class _TerminalExit(NamedTuple):
+class _LeaveTerminalKeyPress(NamedTuple):
     """Records which key left an agent's terminal. A quick second press returns and sends that key to the agent."""
 
     key: KeyPress
     at: float
     agent: str
     full_screen: bool
-    origin: ReturnTarget
+    origin: TerminalLeaveDestination
 
 
 class KeyRouter:
@@ -35,16 +35,16 @@ class KeyRouter:
     def __init__(self, screen: BaseScreen[None], focus: TerminalFocus, cockpit: MainLayout) -> None:
         self._screen, self._window_state, self._focus = screen, screen.window_state, focus
         self._cockpit, self._view = cockpit, cockpit.pane.view
-        self._exit: _TerminalExit | None = None
+        self._exit: _LeaveTerminalKeyPress | None = None
         self._overdue: set[object] = set()
 
-    def tasks_delaying_keys(self) -> set[object]:
+    def get_tasks_blocking_next_key(self) -> set[object]:
         """Return the tasks that the next key waits for: an opening screen or terminal, or unsent terminal input."""
         view = self._view
-        waits = (self._focus.agent and view.is_opening) or (view.is_sending and not view.typing)
-        return self._screen_opening_workers() | ({view.id} if waits else set())
+        waits = (self._focus.agent and view.is_opening) or (view.is_sending and not view.is_typing)
+        return self._get_workers_opening_a_screen() | ({view.id} if waits else set())
 
-    def _screen_opening_workers(self) -> set[object]:
+    def _get_workers_opening_a_screen(self) -> set[object]:
         app = self._screen.app
         running: set[object] = {worker for worker in app.workers if worker.group == OPENING and not worker.is_finished}
         return running.difference(
@@ -60,9 +60,9 @@ class KeyRouter:
         window_state, focus, at = self._window_state, self._focus, self._window_state.typed_at
         reserved_key = None if isinstance(key, str) else window_state.keys.match_key(key)
         last, self._exit = self._exit, None
-        overdue, self._overdue = self._overdue, self._screen_opening_workers()
+        overdue, self._overdue = self._overdue, self._get_workers_opening_a_screen()
         if self._overdue - overdue and not (reserved_key or focus.is_typing or key == KeyPress("escape")):
-            focus.ignore_keys_until_pause()  # these keys timed out waiting for the screen that they were meant for
+            focus.ignore_keys_until_typing_stops()  # these keys timed out waiting for their screen
             window_state.show_error("This is taking a while, so what you typed ahead was ignored")
         if reserved_key and reserved_key == window_state.keys.next_need_key:
             focus.go_to_next_waiting_agent()
@@ -78,7 +78,9 @@ class KeyRouter:
             self._view.send_input(reserved_key)
         elif reserved_key and focus.agent and self._screen.is_active:
             if focus.is_typing:
-                self._exit = _TerminalExit(reserved_key, at, focus.agent, self._cockpit.full_screen, focus.origin)
+                self._exit = _LeaveTerminalKeyPress(
+                    reserved_key, at, focus.agent, self._cockpit.full_screen, focus.origin
+                )
             focus.leave_terminal()
         elif focus.is_typing:
             if key is not None:

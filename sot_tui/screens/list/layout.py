@@ -46,7 +46,7 @@ class WindowSplit(NamedTuple):
     has_typing_room: bool = True
     """Whether the pane is large enough to type in. If not, typing uses the full screen."""
 
-    def while_prompting(self) -> WindowSplit:
+    def with_room_for_prompt_box(self) -> WindowSplit:
         """Return the layout to use while the prompt box is open: in a short window the list yields rows to the pane."""
         is_low = self.kind == "below" and not self.has_typing_room
         return self._replace(list_cells=min(self.list_cells, _SCROLLED_ROWS)) if is_low else self
@@ -106,7 +106,7 @@ class ListRow(NamedTuple):
 EMPTY = ListRow(ListRowKind.EMPTY)
 
 
-def _tallest_layout_that_fits(sections: Sequence[list[ListRow]], height: int) -> list[ListRow]:
+def _find_tallest_layout_that_fits(sections: Sequence[list[ListRow]], height: int) -> list[ListRow]:
     """Return the most spacious arrangement in which all entries fit."""
     for limits in _ROW_LIMITS:
         if len(slots := _arrange_with_height_limits(sections, limits, spaced=True)) < height:
@@ -158,15 +158,15 @@ class RowArranger:
         rest = working + quiet
         if len(needs) + len(rest) <= height:
             needs = [need._replace(rows=max(need.rows, 1 + narrow)) for need in needs]
-            return _tallest_layout_that_fits((needs, working, quiet), height)
+            return _find_tallest_layout_that_fits((needs, working, quiet), height)
         if any(need.key == selected for need in needs):
             self._tops["rest"] = 0
-            return self._visible_rows("needs", needs + rest, height, selected)
+            return self._choose_visible_rows("needs", needs + rest, height, selected)
         self._tops["needs"] = 0
-        pinned = self._visible_rows("needs", needs, max(min(1, height - 1), height - _SCROLLED_ROWS), None)
-        return pinned + self._visible_rows("rest", rest, height - len(pinned), selected)
+        pinned = self._choose_visible_rows("needs", needs, max(min(1, height - 1), height - _SCROLLED_ROWS), None)
+        return pinned + self._choose_visible_rows("rest", rest, height - len(pinned), selected)
 
-    def _visible_rows(self, part: str, slots: list[ListRow], room: int, selected: str | None) -> list[ListRow]:
+    def _choose_visible_rows(self, part: str, slots: list[ListRow], room: int, selected: str | None) -> list[ListRow]:
         if len(slots) <= room or room <= 0:
             return slots[: max(0, room)]
         at = next((at for at, slot in enumerate(slots) if slot.key == selected), 0)
@@ -175,15 +175,15 @@ class RowArranger:
         top = self._tops[part] = max(0, min(max(self._tops[part], at - room + 2), at - 1, len(slots) - room))
         shown = slots[top : top + room]
         if top:
-            shown[0] = self._collapsed_row(slots[top::-1], "↑")
+            shown[0] = self._build_hidden_entry_count_row(slots[top::-1], "↑")
         if top + room < len(slots):
             last = (
                 room - 1 - (room > 1 and shown[-2].kind is ListRowKind.HEADING)
             )  # never show a heading without an entry
-            shown[last:] = [self._collapsed_row(slots[top + last :], "↓")]
+            shown[last:] = [self._build_hidden_entry_count_row(slots[top + last :], "↓")]
         return shown
 
-    def _collapsed_row(self, hidden: list[ListRow], arrow: str) -> ListRow:
+    def _build_hidden_entry_count_row(self, hidden: list[ListRow], arrow: str) -> ListRow:
         counts = Counter(slot.section for slot in hidden if slot.key and slot.key != self.uncounted)
         parts = []
         for section, count in sorted(counts.items()):

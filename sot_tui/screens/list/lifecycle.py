@@ -6,12 +6,12 @@ from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import GetResumeCommand, OpenShell, ResumeRow
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.state import work_folder
+from sot_tui.fleet.state import get_agent_work_folder
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.dialogs.spawn import StartAgentDialog
 from sot_tui.screens.list import wording
 from sot_tui.screens.list.start_folder import choose_start_folder
-from sot_tui.screens.list.terminal_focus import ReturnTarget
+from sot_tui.screens.list.terminal_focus import TerminalLeaveDestination
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -28,32 +28,34 @@ async def start_agent(
 ) -> None:
     """Open the start form in the project that the user last chose, and select the agent that it starts."""
     dialog = StartAgentDialog(*choose_start_folder(screen.window_state, selection, machine), size)
-    if row := await screen.push_and_wait(dialog):
-        selection.select(dialog.window_state.qualify_key(rules.terminal_list_key(row)))
+    if row := await screen.push_screen_and_await_result(dialog):
+        selection.select(dialog.window_state.prefix_key_with_machine(rules.terminal_list_key(row)))
 
 
 async def open_shell(
     window_state: WindowState, selection: AgentSelection, focus: TerminalFocus, size: tuple[int, int]
 ) -> None:
     """Open a shell in the selected agent's folder, and focus it."""
-    agent, origin = selection.require_entry().agent, ReturnTarget(line=selection.identity)
+    agent, origin = selection.get_selected_entry_or_raise().agent, TerminalLeaveDestination(line=selection.identity)
     row = rules.find_terminal(window_state.fleet, agent)
-    beside = (row.beside or row.id) if row else work_folder(window_state.fleet, agent)
+    beside = (row.beside or row.id) if row else get_agent_work_folder(window_state.fleet, agent)
     outcome = await window_state.client.run_command(OpenShell(beside, size))
-    if outcome.good and await window_state.wait_until_listed(outcome.row):
-        focus.go_to_entry(window_state.qualify_key(rules.terminal_list_key(outcome.row)))
+    if outcome.good and await window_state.wait_until_terminal_listed(outcome.row):
+        focus.go_to_entry(window_state.prefix_key_with_machine(rules.terminal_list_key(outcome.row)))
         focus.enter_terminal(origin=origin)
     else:
-        focus.ignore_keys_until_pause()
+        focus.ignore_keys_until_typing_stops()
         window_state.show_error(outcome.sentence)
 
 
-async def run_again(screen: BaseScreen[None], line: AgentListEntry, size: Callable[[], tuple[int, int]]) -> None:
+async def restart_ended_agent(
+    screen: BaseScreen[None], line: AgentListEntry, size: Callable[[], tuple[int, int]]
+) -> None:
     """Restart an agent that has ended, once the user has confirmed its command.
 
     `size` is called afterwards for the terminal size, because the window may be resized during the confirmation.
     """
-    window_state = screen.window_state.for_entry(line)
+    window_state = screen.window_state.machine_state_for_entry(line)
     if row := rules.find_terminal(window_state.fleet, line.agent):
         command = await window_state.client.run_command(GetResumeCommand(row.id))
         facts = (
@@ -63,7 +65,7 @@ async def run_again(screen: BaseScreen[None], line: AgentListEntry, size: Callab
         )
         if command.fault:
             window_state.show_error(f"{line.name}: {command.fault}")
-        elif await screen.push_and_wait(
+        elif await screen.push_screen_and_await_result(
             ConfirmDialog(window_state, f"Run {line.name} again?", facts, "Run", focus_confirm=True)
         ):
             window_state.show_success_or_error(

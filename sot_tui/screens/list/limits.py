@@ -19,33 +19,37 @@ if TYPE_CHECKING:
     from sot_tui.screens.window_state import WindowState
 
 
-async def continue_agents(screen: BaseScreen[None], line: AgentListEntry | None, identity: str) -> None:
+async def continue_stopped_agents(screen: BaseScreen[None], line: AgentListEntry | None, identity: str) -> None:
     """Tell the selected agent to continue if it was interrupted. Otherwise tell all stopped agents that can continue.
 
     Continuing all of them needs confirmation if any was interrupted, or if no usage limit has reset yet.
     """
-    window_state = screen.window_state.for_entry(line)
+    window_state = screen.window_state.machine_state_for_entry(line)
     now = window_state.now()
-    limited = rules.local_limited_agents(window_state.fleet, now)
+    limited = rules.list_local_usage_limited_agents(window_state.fleet, now)
     if line and wording.is_interrupted(window_state.fleet, line, now):
         window_state.show_success_or_error(
-            await window_state.client.run_command(ContinueStoppedAgents(only=window_state.resolve_key(identity)[1])),
+            await window_state.client.run_command(
+                ContinueStoppedAgents(only=window_state.resolve_machine_and_key(identity)[1])
+            ),
             f"Told {line.name} to continue",
         )
-    elif interrupted := rules.local_interrupted_agents(window_state.fleet, now):
+    elif interrupted := rules.list_local_interrupted_agents(window_state.fleet, now):
         ready = [agent for agent, limit in limited if limit.until <= now]
         groups = (("Interrupted", [agent for agent, _ in interrupted]), ("Limit reset", ready))
         names = tuple(
             (label, window_state.format_names(agent.handle for agent in group)) for label, group in groups if group
         )
         question = f"Continue {show.pluralize(len(interrupted) + len(ready), 'agent')}?"
-        if await screen.push_and_wait(ConfirmDialog(window_state, question, names, "Continue")):
+        if await screen.push_screen_and_await_result(ConfirmDialog(window_state, question, names, "Continue")):
             window_state.show_command_result(await window_state.client.run_command(ContinueStoppedAgents()))
     else:
         reset = min((limit.until for _, limit in limited), default=0.0)
         facts = (("Resets", usage.format_local_time(reset, now)), ("Stopped", show.pluralize(len(limited), "agent")))
         question = "The limit has not reset yet. Try anyway?"
-        if reset > now and not await screen.push_and_wait(ConfirmDialog(window_state, question, facts, "Continue")):
+        if reset > now and not await screen.push_screen_and_await_result(
+            ConfirmDialog(window_state, question, facts, "Continue")
+        ):
             return
         window_state.show_command_result(
             await window_state.client.run_command(ContinueStoppedAgents(early=reset > now))
@@ -54,7 +58,7 @@ async def continue_agents(screen: BaseScreen[None], line: AgentListEntry | None,
 
 async def change_account(screen: BaseScreen[None], line: AgentListEntry, identity: str) -> None:
     """Move an agent to another account, alone or with all agents stopped by the same usage limit."""
-    accounts = (await screen.window_state.for_entry(line).client.run_command(ListFolders(""))).accounts
+    accounts = (await screen.window_state.machine_state_for_entry(line).client.run_command(ListFolders(""))).accounts
     if len(accounts) > 1:  # use a second worker, because keys wait for this one and a move is slow
         screen.start_worker(lambda: _move_to_account(screen, line, identity, accounts))
     else:
@@ -66,18 +70,18 @@ async def change_account(screen: BaseScreen[None], line: AgentListEntry, identit
 async def _move_to_account(
     screen: BaseScreen[None], line: AgentListEntry, identity: str, accounts: tuple[str, ...]
 ) -> None:
-    window_state = screen.window_state.for_entry(line)
-    if not (account := await screen.push_and_wait(AccountPicker(window_state, line, accounts))):
+    window_state = screen.window_state.machine_state_for_entry(line)
+    if not (account := await screen.push_screen_and_await_result(AccountPicker(window_state, line, accounts))):
         return
     line = window_state.find_entry(identity) or line  # a session may have joined in its terminal meanwhile
-    agents = (line.agent, *rules.agents_sharing_limit(window_state.fleet, line.agent, window_state.now()))
+    agents = (line.agent, *rules.list_agents_at_same_usage_limit(window_state.fleet, line.agent, window_state.now()))
     rows = [row.id for agent in agents if (row := rules.find_terminal(window_state.fleet, agent))]
     facts = (
         ("Restart", "Stops the agent and all it started, and runs it again. Text in its prompt is not kept."),
         ("Kept", f"Its conversation, which is copied to {account}."),
     )
     move_all = f"Move all {len(rows)}" if rows[1:] else ""
-    if choice := await screen.push_and_wait(
+    if choice := await screen.push_screen_and_await_result(
         ConfirmDialog(window_state, f"Move {line.name} to {account}?", facts, "Move", move_all)
     ):
         # Each is checked when its turn comes: one that has continued meanwhile must not be stopped.

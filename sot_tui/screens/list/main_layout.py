@@ -12,7 +12,7 @@ from sot_tui.fleet.values import RegistryReadStatus, State
 from sot_tui.screens import show
 from sot_tui.screens.changes import status_text
 from sot_tui.screens.list import layout, wording
-from sot_tui.screens.machines.outage import describe_unseen_machines
+from sot_tui.screens.machines.outage import describe_machines_of_unknown_state
 
 if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
@@ -45,14 +45,14 @@ class MainLayout:
     @property
     def window_split(self) -> layout.WindowSplit:
         """The current division of the window between list and pane."""
-        glance, line, size = self._window_state.all_agents, self._selection.line, self._screen.app.size
+        glance, line, size = self._window_state.all_agents, self._selection.entry, self._screen.app.size
         needs = 0 if line and line.state is State.BLOCKED else glance.needs  # a question needs the space more
         shape = (
             layout.WindowSplit("whole")
             if self.full_screen
             else layout.choose_window_split(*size, len(glance.entries), needs)
         )
-        return shape.while_prompting() if self.prompt_bar.draft else shape
+        return shape.with_room_for_prompt_box() if self.prompt_bar.draft else shape
 
     def terminal_size(self, *, filtered: bool = False) -> tuple[int, int]:
         """Return the size that a terminal has while focused. `filtered` subtracts a row for the filter line."""
@@ -62,7 +62,7 @@ class MainLayout:
 
     def _refresh_git_on_selection(self, line: AgentListEntry | None) -> None:
         """Have a newly selected agent's git status read again, if its machine's engine tracks git at all."""
-        machine = self._window_state.for_entry(line)
+        machine = self._window_state.machine_state_for_entry(line)
         folder = status_text.find_agent_folder(machine.fleet, line) if machine.fleet.git else ""
         previous, self._selected_folder = self._selected_folder, (machine.machine, folder)
         if folder and previous != self._selected_folder:
@@ -80,14 +80,14 @@ class MainLayout:
             line, placeholder, shape = (
                 None,
                 wording.format_empty_list_text(
-                    window_state.for_entry(None).fleet, describe_unseen_machines(window_state)
+                    window_state.machine_state_for_entry(None).fleet, describe_machines_of_unknown_state(window_state)
                 ),
                 layout.WindowSplit("below", 1),
             )
             placeholder += f"\n\n{window_state.setup_hint_text}." if window_state.setup_hints else ""
         elif line is None:
             placeholder, shape = (
-                wording.format_no_matches(),
+                wording.format_no_filter_matches_text(),
                 layout.WindowSplit("below", 1) if shape.kind == "alone" else shape,
             )
         classes = {kind: kind == shape.kind for kind in _KINDS} | {"panel": shape.panel}

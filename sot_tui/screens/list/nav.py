@@ -17,11 +17,11 @@ from textual.events import DescendantFocus, Key, TextSelected
 
 from sot_tui.engine.client import CommandOutcome, SetAway, SnoozeNeed
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.prompts import queue_key
-from sot_tui.fleet.state import work_folder
+from sot_tui.fleet.prompts import get_prompt_queue_key
+from sot_tui.fleet.state import get_agent_work_folder
 from sot_tui.fleet.values import EngineRole, State
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext, find_action, key_for
+from sot_tui.screens.actions import KeyContext, find_action, key_label_for
 from sot_tui.screens.base_screen import OPENING, BaseScreen
 from sot_tui.screens.list import jumping, replying, wording
 from sot_tui.screens.list.agent_list import AgentList
@@ -63,12 +63,12 @@ class NavScreen(BaseScreen[None]):
     def __init__(self, window_state: WindowState) -> None:
         super().__init__(window_state)
         self.selection = AgentSelection(
-            window_state, on_move=self._show_pane, in_use=self._agent_being_read_or_typed_to
+            window_state, on_move=self._refresh_terminal_pane, in_use=self._get_agent_with_input_focus
         )
-        self.pane, self.prompt_bar = Pane(window_state), PromptBar(window_state, self._prompt_box_toggled)
+        self.pane, self.prompt_bar = Pane(window_state), PromptBar(window_state, self._handle_prompt_box_toggle)
         self._cockpit = MainLayout(self, self.selection, self.pane, self.prompt_bar)
         self._seen = SeenWorkTracker(self)
-        self.terminal = TerminalFocus(self, self.selection, self._cockpit, self._seen, self._show_pane)
+        self.terminal = TerminalFocus(self, self.selection, self._cockpit, self._seen, self._refresh_terminal_pane)
         self.router = KeyRouter(self, self.terminal, self._cockpit)
         self.answerer = QuestionAnswerer(self, self.selection, self.pane, self._is_typing)
         self._availability = ActionAvailability(self.selection, self.pane, self._seen, self.answerer)
@@ -92,11 +92,11 @@ class NavScreen(BaseScreen[None]):
     # -- state -------------------------------------------------------------------------------------------------------
 
     @property
-    def selected(self) -> AgentListEntry | None:
-        return self.selection.line
+    def selected_entry(self) -> AgentListEntry | None:
+        return self.selection.entry
 
     @property
-    def keys_go_to_agent(self) -> bool:
+    def is_typing_into_agent_terminal(self) -> bool:
         return self.terminal.is_typing
 
     @property
@@ -114,47 +114,47 @@ class NavScreen(BaseScreen[None]):
     def list_has_focus(self) -> bool:
         return not self.terminal.agent and not self.prompt_bar.draft
 
-    def typing_context(self) -> KeyContext | None:
+    def get_text_field_key_context(self) -> KeyContext | None:
         if self.prompt_bar.draft:
             return KeyContext.PROMPT
-        return KeyContext.SEARCH if self.focused is self.pane.search_field else super().typing_context()
+        return KeyContext.SEARCH if self.focused is self.pane.search_field else super().get_text_field_key_context()
 
     def _is_typing(self) -> bool:
         return self.terminal.is_typing or self.prompt_bar.draft is not None
 
-    def _agent_being_read_or_typed_to(self) -> AgentListEntry | None:
-        return None if self.list_has_focus() else self.prompt_bar.recipient_entry or self.selection.line
+    def _get_agent_with_input_focus(self) -> AgentListEntry | None:
+        return None if self.list_has_focus() else self.prompt_bar.recipient_entry or self.selection.entry
 
     # -- drawing -----------------------------------------------------------------------------------------------------
 
-    def time_passed(self) -> None:
+    def refresh_on_clock_tick(self) -> None:
         if self not in self.app.screen_stack or not self.pane.is_attached:
             return
         fleet, now = self.window_state.fleet, self.window_state.now()
         for name, text in (
-            ("stance", wording.format_role_banner(fleet)),
+            ("stance", wording.format_read_only_or_away_banner(fleet)),
             ("registry", wording.format_registry_banner(fleet, now)),
         ):
             self.get_cached_child(f"{name}-banner", show.SafeText).display = bool(text)
-            self.set_text(f"{name}-banner", text)
+            self.set_widget_text(f"{name}-banner", text)
         self.selection.refresh()
-        self._show_pane()
+        self._refresh_terminal_pane()
 
-    def fleet_changed(self) -> None:
-        self.time_passed()
+    def refresh_from_agent_snapshot(self) -> None:
+        self.refresh_on_clock_tick()
 
-    on_mount = on_resize = on_screen_resume = on_screen_suspend = fleet_changed
+    on_mount = on_resize = on_screen_resume = on_screen_suspend = refresh_from_agent_snapshot
 
-    def _show_pane(self) -> None:
+    def _refresh_terminal_pane(self) -> None:
         self._cockpit.full_screen |= bool(self.terminal.agent) and not self._cockpit.window_split.has_typing_room
         self._cockpit.refresh()
-        self.get_cached_child("message", show.SafeText).set_class(self.pane.view.typing, "one-line")
-        self.terminal.pane_updated()
+        self.get_cached_child("message", show.SafeText).set_class(self.pane.view.is_typing, "one-line")
+        self.terminal.sync_focus_with_terminal_pane()
         if not self.list_has_focus():
             self.selection.record_as_chosen()
-        self.answerer.pane_updated()
+        self.answerer.record_question_shown_in_pane()
 
-    def show_push_inline(self, words: str, *, good: bool) -> bool:
+    def show_push_notification_inline(self, words: str, *, good: bool) -> bool:
         """Show a push notification as a status message if a toast would hide a question or the user's typing."""
         would_hide = self.pane.shown_question.fully_visible or self._is_typing()
         if would_hide:
@@ -163,35 +163,35 @@ class NavScreen(BaseScreen[None]):
 
     # -- the key line and the help -----------------------------------------------------------------------------------
 
-    def refusal_reason(self, name: str) -> str:
-        machine = self.selection.machine
+    def explain_why_action_unavailable(self, name: str) -> str:
+        machine = self.selection.machine_state
         is_read_only_there = machine.machine and not machine.outage and machine.fleet.stance is not EngineRole.HOST
         if (
             is_read_only_there
             and find_action(self.WHERE, name).writes
-            and not (name == "end" and self.selection.marked)
+            and not (name == "end" and self.selection.marked_entries)
         ):
             return f"{machine.machine}: {machine.fleet.stance_why}"
-        return super().refusal_reason(name) or self._availability.refusal_reason(name)
+        return super().explain_why_action_unavailable(name) or self._availability.explain_why_action_unavailable(name)
 
-    def should_show_key(self, name: str) -> bool:
-        return self._availability.is_suggested(name) and super().should_show_key(name)
+    def should_show_key_hint(self, name: str) -> bool:
+        return self._availability.should_show_key_hint(name) and super().should_show_key_hint(name)
 
     def list_most_useful_actions(self) -> tuple[str, ...]:
         return self._availability.list_most_useful_actions() if self.list_has_focus() else ()
 
-    def label_for_action(self, action: UserAction) -> str:
-        return self._availability.label_for_action(action)
+    def get_key_hint_label(self, action: UserAction) -> str:
+        return self._availability.get_key_hint_label(action)
 
-    def leading_keys(self) -> list[tuple[Content, str]]:
+    def get_extra_leading_key_hints(self) -> list[tuple[Content, str]]:
         return self.answerer.key_hints()
 
-    def update_key_line(self) -> None:
+    def update_key_hint_line(self) -> None:
         """While keys go to an agent, show only the keys that return to the dashboard."""
-        if not self.pane.view.typing or not self.is_open:
-            super().update_key_line()
+        if not self.pane.view.is_typing or not self.is_open:
+            super().update_key_hint_line()
             return
-        keys = " or ".join(map(reserved_keys.format_key, self.window_state.keys.leave_keys)) or "click here:"
+        keys = " or ".join(map(reserved_keys.format_key, self.window_state.keys.leave_terminal_keys)) or "click here:"
         back = format_key_hint(keys, f"back to the {'grid' if self.terminal.origin.wall else 'list'}")
         rest = Content.styled(f"every other key goes to the {rules.program_kind(self.pane.view.row)}", "$faint")
         fits = back.cell_length + rest.cell_length + 4 <= self.app.size.width
@@ -200,14 +200,14 @@ class NavScreen(BaseScreen[None]):
     def shows_agent_states(self) -> bool:
         return True
 
-    def symbol_legend(self) -> tuple[tuple[str, str], ...]:
+    def get_symbol_legend(self) -> tuple[tuple[str, str], ...]:
         return (("┃", "The whole question is visible: the numbers answer it."), ("+", "Marked."), ("*", "Pinned."))
 
     # -- events ------------------------------------------------------------------------------------------------------
 
     def on_key(self) -> None:
-        if self.selection.key not in {None, self.window_state.fleet.operator}:
-            self.selection.stop_selecting_top_entry()
+        if self.selection.entry_key not in {None, self.window_state.fleet.operator}:
+            self.selection.stop_auto_selecting_top_entry()
 
     on_mouse_scroll_down = on_key
 
@@ -216,30 +216,30 @@ class NavScreen(BaseScreen[None]):
         self.on_key()
 
     @on(FilterLine.Changed)
-    def _filter_changed(self) -> None:
-        self.time_passed()
+    def _handle_filter_change(self) -> None:
+        self.refresh_on_clock_tick()
         self.selection.select_exact_match()
 
     @on(LineList.Moved, "#fleet")
-    def _cursor_moved(self) -> None:
-        self.selection.cursor_moved()
+    def _handle_list_cursor_move(self) -> None:
+        self.selection.handle_list_cursor_move()
 
     @on(LineList.Clicked, "#fleet")
-    def _entry_clicked(self, event: LineList.Clicked) -> None:
+    def _mark_clicked_entry_seen(self, event: LineList.Clicked) -> None:
         """Mark the clicked agent's finished work as seen. Selecting it by keyboard does not."""
         self.selection.record_as_chosen()
         self._seen.mark_seen(self.window_state.find_entry(event.key))
 
     @on(LineList.Opened, "#fleet")
-    async def _entry_opened(self, event: LineList.Opened) -> None:
+    async def _select_and_open_entry(self, event: LineList.Opened) -> None:
         self.select(event.key)
         await self.action_act("open")
 
     @on(AgentList.Counted)
-    def _section_heading_clicked(self, event: AgentList.Counted) -> None:
-        self.show_counted_items(event.section.label)
+    def _handle_section_heading_click(self, event: AgentList.Counted) -> None:
+        self.show_items_behind_clicked_count(event.section.label)
 
-    def show_counted_items(self, what: str) -> None:
+    def show_items_behind_clicked_count(self, what: str) -> None:
         """Show what a clicked count refers to: the user's messages, the drafts, or one section of the list."""
         self.go_to("")
         if what == "messages":
@@ -261,27 +261,27 @@ class NavScreen(BaseScreen[None]):
         if event.widget is self.focused and self.pane not in event.widget.ancestors:
             self.terminal.focus_list()
 
-    def _prompt_box_toggled(self) -> None:
+    def _handle_prompt_box_toggle(self) -> None:
         if not self.prompt_bar.draft and (self.focused is None or self.prompt_bar in self.focused.ancestors):
             self.set_focus(self.selection.lines)
-        self.time_passed()
+        self.refresh_on_clock_tick()
         self.update_status_lines()
 
     @on(Pane.Changed)
-    def _keep_question_in_sight(self) -> None:
+    def _clear_toasts_if_question_shown(self) -> None:
         if self.pane.shown_question.fully_visible:
             self.app.clear_notifications()
 
     @on(Pane.Changed)
     @on(TerminalView.Resized)
-    def _pane_changed(self) -> None:
+    def _handle_terminal_pane_change(self) -> None:
         if self.is_open:
-            self._show_pane()
-            self.update_key_line()
+            self._refresh_terminal_pane()
+            self.update_key_hint_line()
 
     @on(TerminalView.Clicked)
-    def _terminal_clicked(self) -> None:
-        if not self.pane.view.typing:
+    def _focus_terminal_on_click(self) -> None:
+        if not self.pane.view.is_typing:
             self.terminal.enter_terminal()
 
     @on(TerminalView.Refused)
@@ -289,15 +289,15 @@ class NavScreen(BaseScreen[None]):
         self.window_state.show_error(event.why)
 
     @on(TerminalView.Marked)
-    def _terminal_text_selected(self, event: TerminalView.Marked) -> None:
-        self._copy_and_report(event.text)
+    def _copy_selected_terminal_text(self, event: TerminalView.Marked) -> None:
+        self._copy_to_clipboard_with_notice(event.text)
 
     @on(TextSelected)
-    def _conversation_text_selected(self) -> None:
+    def _copy_selected_conversation_text(self) -> None:
         if text := self.pane.conversation.selected_text:
-            self._copy_and_report(text)
+            self._copy_to_clipboard_with_notice(text)
 
-    def _copy_and_report(self, text: str) -> None:
+    def _copy_to_clipboard_with_notice(self, text: str) -> None:
         self.app.copy_to_clipboard(text)
         self.window_state.show_success(show.format_clipboard_notice(show.pluralize(len(text), "character")))
 
@@ -306,7 +306,7 @@ class NavScreen(BaseScreen[None]):
     def action_open(self, *, types: bool = True) -> None:
         from sot_tui.screens.terminal.remote_row import RemoteTerminalScreen
 
-        fleet, line = self.selection.machine.fleet, self.selection.require_entry()
+        fleet, line = self.selection.machine_state.fleet, self.selection.get_selected_entry_or_raise()
         if rules.is_terminal_on_other_machine(fleet, line.agent):
             self.app.push_screen(RemoteTerminalScreen(self.window_state, line.agent.handle))
         elif rules.find_terminal(fleet, line.agent) or not types:
@@ -325,12 +325,12 @@ class NavScreen(BaseScreen[None]):
     async def _jump_to_tmux_pane(self, line: AgentListEntry, session: Session) -> None:
         if line.state is State.ENDED:
             self.window_state.show_error(
-                f"{line.name} has ended. Press {key_for('history')} to resume its conversation"
+                f"{line.name} has ended. Press {key_label_for('history')} to resume its conversation"
             )
         elif not jumping.can_jump_to_tmux_pane(self.app, session):
             if not self.pane.display and self.pane.shows_conversation:
                 self.terminal.enter_terminal()
-            self.window_state.show_success(jumping.attach_instructions(line.name, session))
+            self.window_state.show_success(jumping.explain_how_to_attach_to_session(line.name, session))
         elif (outcome := await jumping.jump_to_tmux_pane(self.app, line.name, session)).good:
             self._seen.mark_seen(line, explicit=False)
         else:
@@ -346,7 +346,7 @@ class NavScreen(BaseScreen[None]):
         self.terminal.toggle_full_screen()
 
     def action_wall(self) -> None:
-        self.terminal.open_wall()
+        self.terminal.open_terminal_grid()
 
     def action_switch_view(self) -> None:
         """Switch the pane between the agent's terminal and its conversation.
@@ -358,8 +358,8 @@ class NavScreen(BaseScreen[None]):
             self.pane.switch_view(to_conversation=not (self.pane.shows_conversation and self.pane.display))
         if is_outside or not self.pane.display:
             self.terminal.enter_terminal(types=False)
-        self._show_pane()
-        self.update_key_line()
+        self._refresh_terminal_pane()
+        self.update_key_hint_line()
 
     def action_tool_calls(self) -> None:
         self.pane.conversation.toggle_tool_calls()
@@ -372,14 +372,14 @@ class NavScreen(BaseScreen[None]):
         if not self.terminal.agent:
             super().action_copy_text()
         elif self.pane.shows_conversation:
-            self._copy_and_report(self.pane.conversation.text_to_copy)
+            self._copy_to_clipboard_with_notice(self.pane.conversation.text_to_copy)
         else:
-            self._copy_and_report(self.pane.view.selected_text or self.pane.view.unwrapped_text)
+            self._copy_to_clipboard_with_notice(self.pane.view.selected_text or self.pane.view.unwrapped_text)
 
     def action_typed(self, name: str) -> None:
-        if self.typing_context() is KeyContext.PROMPT:
+        if self.get_text_field_key_context() is KeyContext.PROMPT:
             self.prompt_bar.run_box_action(name)
-        elif self.typing_context() is KeyContext.SEARCH:
+        elif self.get_text_field_key_context() is KeyContext.SEARCH:
             self.pane.handle_search_key({"previous_match": "up", "next_match": "down", "back": "escape"}[name])
         else:
             super().action_typed(name)
@@ -391,7 +391,7 @@ class NavScreen(BaseScreen[None]):
 
     def action_filter(self) -> None:
         self.selection.filter.open()
-        self.time_passed()
+        self.refresh_on_clock_tick()
 
     def action_back(self) -> None:
         if self.pane.is_scrolled:
@@ -405,22 +405,22 @@ class NavScreen(BaseScreen[None]):
         self.selection.toggle_mark()
 
     def action_pin(self) -> None:
-        line = self.selection.require_entry()
-        self.selection.lines.release_held_entries()
+        line = self.selection.get_selected_entry_or_raise()
+        self.selection.lines.allow_immediate_reordering()
         self.window_state.update_marks(self.selection.identity, pinned=not line.mark.pinned)
         self.window_state.show_success(f"{'Unpinned' if line.mark.pinned else 'Pinned'} {line.name}")
 
     def action_mark_seen(self) -> None:
-        self._seen.mark_seen(self.selection.require_entry())
+        self._seen.mark_seen(self.selection.get_selected_entry_or_raise())
 
     def action_undo(self) -> None:
         identity = self._seen.undo()
-        self.selection.lines.release_held_entries()
+        self.selection.lines.allow_immediate_reordering()
         self.go_to(identity)
-        self.window_state.show_success(f"Marked {self.selection.require_entry().name} as not seen")
+        self.window_state.show_success(f"Marked {self.selection.get_selected_entry_or_raise().name} as not seen")
 
     def action_copy(self) -> None:
-        handle = self.selection.require_entry().agent.handle
+        handle = self.selection.get_selected_entry_or_raise().agent.handle
         self.app.copy_to_clipboard(handle)
         self.window_state.show_success(show.format_clipboard_notice(handle))
 
@@ -436,14 +436,16 @@ class NavScreen(BaseScreen[None]):
             await self.action_act("answer", SUBMIT_KEY)
 
     async def action_reply(self) -> None:
-        takes_words = bool(self.answerer.free_text_label)
-        if recipients := replying.prompt_recipients(self.window_state, self.selection, accepts_free_text=takes_words):
-            self.selection.stop_selecting_top_entry()
+        takes_words = bool(self.answerer.free_text_key_hint_label)
+        if recipients := replying.get_recipients_for_prompt(
+            self.window_state, self.selection, accepts_free_text=takes_words
+        ):
+            self.selection.stop_auto_selecting_top_entry()
             self.prompt_bar.run_box_action("back")
             self.terminal.focus_list()
             refresh = partial(refresh_recipient, self.window_state)
-            await self.prompt_bar.open(self.window_state.drafts.open_prompt(recipients, refresh))
-        elif takes_words and not self.selection.marked:
+            await self.prompt_bar.open(self.window_state.drafts.get_or_create_prompt_draft(recipients, refresh))
+        elif takes_words and not self.selection.marked_entries:
             self.answerer.open_free_text_answer()
         else:
             self.app.push_screen(replying.make_message_dialog(self.window_state, self.selection))
@@ -456,11 +458,11 @@ class NavScreen(BaseScreen[None]):
 
     @work(group="aside", exit_on_error=False)
     async def action_snooze(self) -> None:
-        line = self.selection.require_entry()
-        snooze = not rules.is_snoozed(self.selection.machine.fleet, line.agent)
+        line = self.selection.get_selected_entry_or_raise()
+        snooze = not rules.is_snoozed(self.selection.machine_state.fleet, line.agent)
         success = f"Snoozed {line.name} until something changes" if snooze else f"{line.name} needs you again"
         self.window_state.show_success_or_error(
-            await self.selection.machine.client.run_command(SnoozeNeed(line.agent.handle, snooze)), success
+            await self.selection.machine_state.client.run_command(SnoozeNeed(line.agent.handle, snooze)), success
         )
 
     @work(group="away", exit_on_error=False)
@@ -491,7 +493,7 @@ class NavScreen(BaseScreen[None]):
         state = self.window_state
         if state.connections is None or state.only_machine:
             state.show_error("This window shows one machine. Open sot-tui without --on to see them all")
-        elif name := await self.push_and_wait(MachinesDialog(state, state.connections)):
+        elif name := await self.push_screen_and_await_result(MachinesDialog(state, state.connections)):
             self.terminal.focus_list()
             await lifecycle.start_agent(self, self.selection, self.terminal_size(), state.machines[name])
 
@@ -499,7 +501,7 @@ class NavScreen(BaseScreen[None]):
     async def action_shell(self) -> None:
         from sot_tui.screens.list import lifecycle
 
-        await lifecycle.open_shell(self.selection.machine, self.selection, self.terminal, self.terminal_size())
+        await lifecycle.open_shell(self.selection.machine_state, self.selection, self.terminal, self.terminal_size())
 
     @work(group="leave", exit_on_error=False)
     async def action_end(self) -> None:
@@ -511,25 +513,25 @@ class NavScreen(BaseScreen[None]):
     async def action_run_again(self) -> None:
         from sot_tui.screens.list import lifecycle
 
-        await lifecycle.run_again(self, self.selection.require_entry(), self.terminal_size)
+        await lifecycle.restart_ended_agent(self, self.selection.get_selected_entry_or_raise(), self.terminal_size)
 
     def action_continue_agents(self) -> None:
         from sot_tui.screens.list import limits
 
-        line, identity = self.selection.line, self.selection.identity
-        self.start_worker(lambda: limits.continue_agents(self, line, identity))
+        line, identity = self.selection.entry, self.selection.identity
+        self.start_worker(lambda: limits.continue_stopped_agents(self, line, identity))
 
     @work(group=OPENING, exit_on_error=False)
     async def action_account(self) -> None:
         from sot_tui.screens.list import limits
 
-        await limits.change_account(self, self.selection.require_entry(), self.selection.identity)
+        await limits.change_account(self, self.selection.get_selected_entry_or_raise(), self.selection.identity)
 
     # -- actions: other screens --------------------------------------------------------------------------------------
 
     def action_messages(self) -> None:
-        self._seen.mark_seen(self.selection.require_entry(), explicit=False)
-        self._open_mail(self.selection.machine, self.selection.require_entry().agent.handle)
+        self._seen.mark_seen(self.selection.get_selected_entry_or_raise(), explicit=False)
+        self._open_mail(self.selection.machine_state, self.selection.get_selected_entry_or_raise().agent.handle)
 
     def _open_mail(self, machine: WindowState, handle: str) -> None:
         from sot_tui.screens.messages.mail import InboxScreen
@@ -537,18 +539,18 @@ class NavScreen(BaseScreen[None]):
         self.app.push_screen(InboxScreen(machine, handle))
 
     def action_compose(self) -> AwaitMount:
-        return self.selection.machine.open.open_new_message()
+        return self.selection.machine_state.open.open_new_message()
 
     def action_broadcast(self) -> AwaitMount:
-        return self.selection.machine.open.open_new_message(to_all=True)
+        return self.selection.machine_state.open.open_new_message(to_all=True)
 
     def action_changes(self) -> None:
         from sot_tui.screens.changes.screen import ChangesScreen
 
-        line = self.selection.require_entry()
+        line = self.selection.get_selected_entry_or_raise()
         self._seen.mark_seen(line, explicit=False)
-        folder = work_folder(self.selection.machine.fleet, line.agent)
-        self.app.push_screen(ChangesScreen(self.selection.machine, self.selection.identity, line.name, folder))
+        folder = get_agent_work_folder(self.selection.machine_state.fleet, line.agent)
+        self.app.push_screen(ChangesScreen(self.selection.machine_state, self.selection.identity, line.name, folder))
 
     def action_merge(self) -> None:
         from sot_tui.screens.merging.opening import open_merge_dialog
@@ -558,7 +560,7 @@ class NavScreen(BaseScreen[None]):
     def action_feedback(self) -> None:
         from sot_tui.screens.pulls.feedback_dialog import FeedbackDialog
 
-        self.app.push_screen(FeedbackDialog(self.selection.machine, self.selection.identity))
+        self.app.push_screen(FeedbackDialog(self.selection.machine_state, self.selection.identity))
 
     def action_merge_queue(self) -> None:
         from sot_tui.screens.merging.queue_dialog import MergeQueueDialog
@@ -568,31 +570,33 @@ class NavScreen(BaseScreen[None]):
     def action_details(self) -> None:
         from sot_tui.screens.dialogs.details import AgentDetailsDialog
 
-        self.app.push_screen(AgentDetailsDialog(self.selection.machine, self.selection.identity))
+        self.app.push_screen(AgentDetailsDialog(self.selection.machine_state, self.selection.identity))
 
     def action_rename(self) -> None:
         from sot_tui.screens.dialogs.name_and_note import NameAndNoteDialog
 
         self.app.push_screen(
-            NameAndNoteDialog(self.window_state, self.selection.identity, self.selection.require_entry().name)
+            NameAndNoteDialog(
+                self.window_state, self.selection.identity, self.selection.get_selected_entry_or_raise().name
+            )
         )
 
     def action_queue(self) -> None:
         from sot_tui.screens.prompts.queue_dialog import QueueDialog
 
-        line = self.selection.require_entry()
-        machine = self.selection.machine
-        self.app.push_screen(QueueDialog(machine, queue_key(machine.fleet, line.agent), line.name))
+        line = self.selection.get_selected_entry_or_raise()
+        machine = self.selection.machine_state
+        self.app.push_screen(QueueDialog(machine, get_prompt_queue_key(machine.fleet, line.agent), line.name))
 
     def action_locks(self) -> None:
         from sot_tui.screens.locks import LocksScreen
 
-        self.app.push_screen(LocksScreen(self.selection.machine))
+        self.app.push_screen(LocksScreen(self.selection.machine_state))
 
     def action_events(self) -> None:
         from sot_tui.screens.events import EventsScreen
 
-        self.app.push_screen(EventsScreen(self.selection.machine))
+        self.app.push_screen(EventsScreen(self.selection.machine_state))
 
     def action_history(self) -> None:
         self._open_history(finished=False)
@@ -601,7 +605,7 @@ class NavScreen(BaseScreen[None]):
         self._open_history(finished=True)
 
     def _open_history(self, *, finished: bool) -> None:
-        self.selection.machine.open.open_history(self.terminal_size(), self.go_to, finished=finished)
+        self.selection.machine_state.open.open_history(self.terminal_size(), self.go_to, finished=finished)
 
     def action_set_up_terminals(self) -> None:
         self._open_hook_or_push_setup(hooks=True)
@@ -616,4 +620,6 @@ class NavScreen(BaseScreen[None]):
         if self.window_state.home is None:
             self.window_state.show_error("Nothing can be set up from this window")
         else:
-            await (set_up.confirm_hook_setup if hooks else set_up.confirm_push_setup)(self.app, self.selection.machine)
+            await (set_up.confirm_hook_setup if hooks else set_up.confirm_push_setup)(
+                self.app, self.selection.machine_state
+            )

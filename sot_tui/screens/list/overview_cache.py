@@ -29,7 +29,7 @@ class _CachedOverview(NamedTuple):
     """The earliest second at which computing ahead is worth trying."""
 
 
-def _without_unused_fields(fleet: Fleet) -> Fleet:
+def _strip_fields_unused_by_overview(fleet: Fleet) -> Fleet:
     """Return a copy of the agents' snapshot without the fields that change often and do not affect the overview."""
     return fleet._replace(registry=fleet.registry._replace(read_at=None), lock=_FREE_LOCK, git={}, revision=0, events=0)
 
@@ -41,7 +41,11 @@ class OverviewCache:
 
     def get(self, fleet: Fleet, marks: UserMarks, now: float) -> Overview:
         last, second = self._cached, int(now)
-        if last and last.fleet is not fleet and _without_unused_fields(last.fleet) == _without_unused_fields(fleet):
+        if (
+            last
+            and last.fleet is not fleet
+            and _strip_fields_unused_by_overview(last.fleet) == _strip_fields_unused_by_overview(fleet)
+        ):
             last = self._cached = last._replace(fleet=fleet)
         if last is None or last.fleet is not fleet or last.marks is not marks or second < last.seconds.start:
             ahead_from = second + 2  # a busy fleet has changed again by then

@@ -15,17 +15,19 @@ if TYPE_CHECKING:
     from sot_tui.screens.window_state import WindowState
 
 
-def prompt_recipients(
+def get_recipients_for_prompt(
     window_state: WindowState, selection: AgentSelection, *, accepts_free_text: bool
 ) -> tuple[str, ...]:
     """Return the agents that the reply key (`r`) sends a prompt to. Empty if it writes a message or an answer."""
-    if marked := selection.marked:
-        recipients = tuple(sorted(recipient_for_agent(window_state.for_entry(line).fleet, line) for line in marked))
+    if marked := selection.marked_entries:
+        recipients = tuple(
+            sorted(recipient_for_agent(window_state.machine_state_for_entry(line).fleet, line) for line in marked)
+        )
         return () if all(map(is_mail_recipient, recipients)) else recipients
-    line = selection.line
-    if line is None or accepts_free_text or _question_answerable_by_mail(selection.machine, line):
+    line = selection.entry
+    if line is None or accepts_free_text or _find_question_answerable_by_mail(selection.machine_state, line):
         return ()
-    fleet = selection.machine.fleet
+    fleet = selection.machine_state.fleet
     return (recipient_for_agent(fleet, line),) if accepts_prompts(fleet, line.agent) else ()
 
 
@@ -33,20 +35,22 @@ def make_message_dialog(window_state: WindowState, selection: AgentSelection) ->
     """Return the dialog for writing to agents that get a message instead of a prompt."""
     from sot_tui.screens.messages import compose  # noqa: PLC0415  (not in the first frame)
 
-    if handles := tuple(sorted(line.key for line in selection.marked)):
+    if handles := tuple(sorted(line.key for line in selection.marked_entries)):
         return compose.compose_to_many_recipients(window_state, handles, "They take no prompts, so this is a message")
-    line, window_state = selection.require_entry(), selection.machine
-    if question := _question_answerable_by_mail(window_state, line):
-        return compose.compose_answer(window_state, line.agent.handle, question)
-    return compose.compose_to_handle(window_state, line.agent.handle, "It cannot be prompted, so this is a message")
+    line, window_state = selection.get_selected_entry_or_raise(), selection.machine_state
+    if question := _find_question_answerable_by_mail(window_state, line):
+        return compose.make_compose_dialog_for_answer(window_state, line.agent.handle, question)
+    return compose.make_compose_dialog_for_address(
+        window_state, line.agent.handle, "It cannot be prompted, so this is a message"
+    )
 
 
-def _question_answerable_by_mail(window_state: WindowState, line: AgentListEntry) -> str:
+def _find_question_answerable_by_mail(window_state: WindowState, line: AgentListEntry) -> str:
     """Return the question that an agent is waiting on, if a message can answer it; otherwise "".
 
     A message cannot answer a dialog in the agent's terminal.
     """
-    if line.why is not rules.NeedReason.BLOCKED or line.agent.label:
+    if line.why is not rules.AttentionReason.BLOCKED or line.agent.label:
         return ""
     verdict = rules.get_state_with_source(window_state.fleet, line.agent, window_state.now())
     return verdict.summary if verdict.fact == "question" or not accepts_prompts(window_state.fleet, line.agent) else ""

@@ -23,7 +23,7 @@ class SeenWorkTracker:
 
     def has_unseen_work(self, line: AgentListEntry) -> bool:
         """Return whether an agent has finished work that the user has not seen."""
-        machine = self._window_state.for_entry(line)
+        machine = self._window_state.machine_state_for_entry(line)
         return line.mark.unseen or rules.has_unseen_result(machine.fleet, line.agent, machine.now())
 
     @property
@@ -42,7 +42,7 @@ class SeenWorkTracker:
         `explicit` means that the user asked for it. Otherwise the agent is skipped unless its machine's engine may
         write the registry and the agent runs on that machine.
         """
-        machine = self._window_state.for_entry(line)
+        machine = self._window_state.machine_state_for_entry(line)
         fleet = machine.fleet
         if (
             line
@@ -53,7 +53,7 @@ class SeenWorkTracker:
             self._screen.start_worker(lambda: self._apply_seen_mark(line, explicit=explicit))
 
     async def _apply_seen_mark(self, line: AgentListEntry, *, explicit: bool) -> None:
-        window_state, identity = self._window_state.for_entry(line), line.identity
+        window_state, identity = self._window_state.machine_state_for_entry(line), line.identity
         self._history = [*(other for other in self._history if other != identity), identity]
         if line.mark.unseen:
             window_state.update_marks(identity, unseen=False)
@@ -69,7 +69,7 @@ class SeenWorkTracker:
         if explicit and identity in self._history:
             window_state.show_success(f"Marked {line.name} as seen")
         self._last_message = window_state.last_outcome
-        self._screen.update_key_line()
+        self._screen.update_key_hint_line()
 
     def undo(self) -> str:
         """Undo the last "seen" mark, and return the agent's id in the list (its identity).

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from sot_tui.fleet import filters, overview, state as rules
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import show
-from sot_tui.screens.actions import key_for
+from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.list import layout
 from sot_tui.screens.list.agent_list import AgentList
 from sot_tui.screens.list.next_agent import ListedAgent, NextAgentChoice, choose_next_agent
@@ -49,59 +49,59 @@ class AgentSelection:
         """The entry that was selected for being on top. The list reports that move later, just like the user's."""
 
     @property
-    def key(self) -> str | None:
+    def entry_key(self) -> str | None:
         """The key of the entry under the list's cursor."""
         return self.lines.selected
 
     @property
-    def line(self) -> AgentListEntry | None:
-        return self._window_state.find_entry(self.key) or self._window_state.find_entry(self.identity)
+    def entry(self) -> AgentListEntry | None:
+        return self._window_state.find_entry(self.entry_key) or self._window_state.find_entry(self.identity)
 
     @property
-    def machine(self) -> WindowState:
+    def machine_state(self) -> WindowState:
         """The window state of the selected agent's machine, or of the dashboard's own if nothing is selected."""
         has_choice = len(self._window_state.machines) > 1  # the key line asks hundreds of times for each update
-        return self._window_state.for_entry(self.line if has_choice else None)
+        return self._window_state.machine_state_for_entry(self.entry if has_choice else None)
 
-    def require_entry(self) -> AgentListEntry:
+    def get_selected_entry_or_raise(self) -> AgentListEntry:
         """Return the selected entry. Raises LookupError if nothing is selected."""
-        if self.line is None:
+        if self.entry is None:
             raise LookupError("nothing is selected")
-        return self.line
+        return self.entry
 
     @property
     def session_in_other_terminal(self) -> Session | None:
         """The selected agent's session, if it runs in a terminal outside the dashboard."""
-        fleet, line = self.machine.fleet, self.line
+        fleet, line = self.machine_state.fleet, self.entry
         return rules.find_session(fleet, line.agent) if line and not rules.find_terminal(fleet, line.agent) else None
 
-    def can_type(self) -> bool:
+    def can_type_into_terminal(self) -> bool:
         """Return whether the selected agent has a terminal that this window may type into."""
-        row = self.line and rules.find_terminal(self.machine.fleet, self.line.agent)
+        row = self.entry and rules.find_terminal(self.machine_state.fleet, self.entry.agent)
         return (
             row is not None
-            and not self.machine.outage
+            and not self.machine_state.outage
             and not rules.describe_how_program_ended(row)
-            and self.machine.fleet.stance is EngineRole.HOST
+            and self.machine_state.fleet.stance is EngineRole.HOST
         )
 
     @property
-    def marked(self) -> list[AgentListEntry]:
+    def marked_entries(self) -> list[AgentListEntry]:
         """The entries that the user has marked with `+`."""
         return [line for line in map(self._window_state.find_entry, self._window_state.marked) if line]
 
     @property
     def marked_or_selected(self) -> list[AgentListEntry]:
         """The marked entries in list order or, if there are none, the selected one."""
-        return sorted(self.marked, key=lambda line: line.sort_key) or [self.require_entry()]
+        return sorted(self.marked_entries, key=lambda line: line.sort_key) or [self.get_selected_entry_or_raise()]
 
     def toggle_mark(self) -> None:
         self._window_state.marked ^= {self.identity}
         self.lines.repaint()
         count = len(self._window_state.marked)
         self._window_state.show_success(
-            f"{count} marked: {key_for('reply')} writes to them, {key_for('wall')} shows them, "
-            f"{key_for('merge')} merges them, {key_for('end')} ends them, {key_for('back')} unmarks"
+            f"{count} marked: {key_label_for('reply')} writes to them, {key_label_for('wall')} shows them, "
+            f"{key_label_for('merge')} merges them, {key_label_for('end')} ends them, {key_label_for('back')} unmarks"
             if count
             else "Nothing is marked"
         )
@@ -115,18 +115,18 @@ class AgentSelection:
 
     def sync_with_cursor(self) -> AgentListEntry | None:
         """Remember the entry under the cursor as the selected agent, and return it. None if there is no such entry."""
-        line = self._window_state.find_entry(self.key)
+        line = self._window_state.find_entry(self.entry_key)
         self.identity = line.identity if line else ""
         return line
 
-    def stop_selecting_top_entry(self) -> None:
+    def stop_auto_selecting_top_entry(self) -> None:
         """Stop the selection from following whichever entry is at the top of the list."""
         self._follows_top_until, self._followed_key = 0.0, None
 
     def refresh(self) -> None:
         """Fill the list with the entries that match the filter."""
         fleet, everyone, in_use = self._window_state.fleet, self._window_state.all_agents.entries, self._in_use()
-        previous = in_use or self.line
+        previous = in_use or self.entry
         shown = self._apply_filter(everyone.values())
         if in_use is not None and all(line.key != in_use.key for line in shown):
             shown.append(in_use)
@@ -138,7 +138,7 @@ class AgentSelection:
             self.lines.select(self._followed_key)
             if shown[0].key != fleet.operator:
                 self._follows_top_until = min(self._follows_top_until, monotonic() + _FOLLOW_TOP_SECS)
-        if previous is None or previous.key != self.key:
+        if previous is None or previous.key != self.entry_key:
             self.by_user = False
         if self.filter.display:
             self._show_match_count(shown, len(everyone))
@@ -157,34 +157,34 @@ class AgentSelection:
     def _show_match_count(self, shown: list[AgentListEntry], total: int) -> None:
         hidden = self._window_state.all_agents.needs - overview.count_agents_needing_user(shown)
         text = f"{len(shown)} of {total}" + (f" · hides {hidden} that need{'s' * (hidden == 1)} you" if hidden else "")
-        error = filters.unknown_field_warning(self.filter.text)
+        error = filters.describe_unknown_filter_field(self.filter.text)
         if self.lines.screen.size.width >= layout.BELOW_FROM:
-            text = error or f"{text} · {key_for('back')} shows all"
+            text = error or f"{text} · {key_label_for('back')} shows all"
         self.filter.show_count(
-            show.safe_content(text, "$error" if error else "$state-blocked" if hidden else "$second")
+            show.make_sanitized_content(text, "$error" if error else "$state-blocked" if hidden else "$second")
         )
 
-    def cursor_moved(self) -> None:
+    def handle_list_cursor_move(self) -> None:
         """Update the selection after the list's cursor has moved."""
-        line = self._window_state.find_entry(self.key)
+        line = self._window_state.find_entry(self.entry_key)
         if line is not None and line.identity != self.identity:
-            if self.key != self._followed_key:
+            if self.entry_key != self._followed_key:
                 self.by_user, self.last_chosen = True, line
-                self.stop_selecting_top_entry()
-            if self.lines.has_held_entries:
+                self.stop_auto_selecting_top_entry()
+            if self.lines.has_postponed_reordering:
                 self.refresh()
             self._on_move()
 
     def select(self, key: str) -> None:
         """Select an entry by its key or identity, and clear a filter that hides it."""
         if line := self._window_state.find_entry(key):
-            self.stop_selecting_top_entry()
+            self.stop_auto_selecting_top_entry()
             self.refresh()
             if line.key not in self.lines.keys:
                 self.filter.clear()
                 self.refresh()
             self.lines.select(line.key)
-            self.cursor_moved()
+            self.handle_list_cursor_move()
             self.record_as_chosen()
 
     def select_exact_match(self) -> None:
@@ -195,7 +195,7 @@ class AgentSelection:
 
     def record_as_chosen(self) -> None:
         """Remember the selected entry in `last_chosen`, because the user has picked it or is working with it."""
-        self.last_chosen = self.line or self.last_chosen
+        self.last_chosen = self.entry or self.last_chosen
 
     def find_next_waiting_agent(self, *, shown_only: bool, after_this: bool = True) -> str:
         """Return the key of the next agent that needs the user, questions first. Empty if there is none."""
@@ -217,13 +217,13 @@ class AgentSelection:
         agents = [
             ListedAgent(key, line.why is not None, line.sort_key[2] if self._has_open_question(line) else None)
             for key in (self.lines.keys if shown_only else lines)
-            if (line := lines.get(key)) and (line.why or key == self.key)
+            if (line := lines.get(key)) and (line.why or key == self.entry_key)
         ]
-        selected = (after_this and self.key) or ""
+        selected = (after_this and self.entry_key) or ""
         # From anywhere but the end of the last step, the questions that were skipped come first again.
         skipped = self._last_step.skipped if selected == self._last_step.key else frozenset()
         return choose_next_agent(agents, selected, skipped)
 
     def _has_open_question(self, line: AgentListEntry) -> bool:
-        machine = self._window_state.for_entry(line)
-        return line.why is rules.NeedReason.BLOCKED and machine.answered_at(line.agent.handle) is None
+        machine = self._window_state.machine_state_for_entry(line)
+        return line.why is rules.AttentionReason.BLOCKED and machine.answered_at(line.agent.handle) is None

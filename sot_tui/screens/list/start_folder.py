@@ -28,9 +28,9 @@ def choose_start_folder(
     """
     entry = selection.last_chosen
     if entry is None or entry.machine not in window_state.machines:
-        entry = selection.line if _may_replace_working_folder(window_state, selection.line) else None
-    machine = machine or window_state.for_entry(entry)
-    if entry is None or window_state.for_entry(entry) is not machine:
+        entry = selection.entry if _may_replace_working_folder(window_state, selection.entry) else None
+    machine = machine or window_state.machine_state_for_entry(entry)
+    if entry is None or window_state.machine_state_for_entry(entry) is not machine:
         return machine, ""
     listed = window_state.find_entry(entry.identity)
     agent = (listed or entry).agent

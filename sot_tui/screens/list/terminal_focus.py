@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet.values import State
-from sot_tui.screens.actions import key_for
+from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.base_screen import Dialog
-from sot_tui.screens.machines.outage import format_nobody_needs_you
+from sot_tui.screens.machines.outage import format_no_waiting_agents_text
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -24,7 +24,7 @@ PAUSE_SECS = 0.7
 """After a pause in typing this long, the user has noticed that the terminal is gone."""
 
 
-class ReturnTarget(NamedTuple):
+class TerminalLeaveDestination(NamedTuple):
     """Where to go when the user leaves a terminal.
 
     `line` is the list entry that a shell was opened from. `wall` lists the terminals of the side-by-side view that the
@@ -50,16 +50,16 @@ class TerminalFocus:
         self._cockpit, self._pane, self._seen, self._redraw = cockpit, cockpit.pane, seen, redraw
         self.agent = ""
         """The identity of the agent whose terminal has the focus. Empty while the list has it."""
-        self.origin = ReturnTarget()
+        self.origin = TerminalLeaveDestination()
         self.ignores_keys_until = 0.0
         self._was_done = False
 
     @property
     def is_typing(self) -> bool:
         """Whether keys go to an agent."""
-        return self._pane.view.typing and self._screen.is_active
+        return self._pane.view.is_typing and self._screen.is_active
 
-    def ignore_keys_until_pause(self) -> None:
+    def ignore_keys_until_typing_stops(self) -> None:
         """Ignore keys until the user stops typing.
 
         Used when a terminal has closed, because the list would run keys meant for the terminal as commands.
@@ -67,39 +67,39 @@ class TerminalFocus:
         self.ignores_keys_until = monotonic() + PAUSE_SECS
 
     def enter_terminal(
-        self, *, types: bool = True, full_screen: bool = False, origin: ReturnTarget | None = None
+        self, *, types: bool = True, full_screen: bool = False, origin: TerminalLeaveDestination | None = None
     ) -> None:
         """Focus the selected terminal. If it cannot be typed into, focus it for reading."""
         cockpit, pane, view = self._cockpit, self._pane, self._pane.view
         cockpit.prompt_bar.run_box_action("back")
-        self._selection.stop_selecting_top_entry()
+        self._selection.stop_auto_selecting_top_entry()
         cockpit.full_screen = full_screen or cockpit.full_screen or not cockpit.window_split.has_typing_room
         self.agent, self._was_done = self._selection.identity, True
-        self._seen.mark_seen(self._selection.line, explicit=False)
+        self._seen.mark_seen(self._selection.entry, explicit=False)
         view.retry_connection()
         pane.close_search()
         pane.add_class("entered")
         view.can_focus = pane.conversation.can_focus = True
-        view.typing = types and self._selection.can_type()
+        view.is_typing = types and self._selection.can_type_into_terminal()
         self._redraw()
         if self.agent:
-            self._screen.set_focus(pane.body)
+            self._screen.set_focus(pane.visible_view)
         self._screen.update_status_lines()
         self.origin = origin or self.origin
 
     def toggle_full_screen(self) -> None:
         """Switch the terminal between the full screen and its pane."""
         full_screen, self._cockpit.full_screen = not self._cockpit.full_screen, False
-        self.enter_terminal(types=self._pane.view.typing or not self.agent, full_screen=full_screen)
+        self.enter_terminal(types=self._pane.view.is_typing or not self.agent, full_screen=full_screen)
 
     def focus_list(self) -> None:
         """Take the focus from the terminal, if one has it, and give it to the list."""
         if self.agent:
             pane = self._pane
-            self.agent, self.origin, self._cockpit.full_screen = "", ReturnTarget(), False
+            self.agent, self.origin, self._cockpit.full_screen = "", TerminalLeaveDestination(), False
             pane.close_search()
             pane.remove_class("entered")
-            pane.view.can_focus = pane.conversation.can_focus = pane.view.typing = False
+            pane.view.can_focus = pane.conversation.can_focus = pane.view.is_typing = False
             pane.view.action_last()
             self._redraw()
             self._screen.set_focus(self._selection.lines)
@@ -111,7 +111,7 @@ class TerminalFocus:
         self.focus_list()
         self._selection.select(origin.line)
         if origin.wall:
-            self.open_wall(origin.wall)
+            self.open_terminal_grid(origin.wall)
 
     def go_to_entry(self, key: str) -> None:
         """Close every screen above the list, and select an entry. Drafts and forms are kept."""
@@ -127,48 +127,50 @@ class TerminalFocus:
         if key := self._selection.advance_to_waiting_agent(shown_only=False, after_this=self._screen.is_active):
             self.go_to_entry(key)
         else:
-            self._window_state.show_success(format_nobody_needs_you(self._window_state))
+            self._window_state.show_success(format_no_waiting_agents_text(self._window_state))
 
-    def open_wall(self, previous: tuple[str, ...] = ()) -> None:
+    def open_terminal_grid(self, previous: tuple[str, ...] = ()) -> None:
         """Show several terminals side by side, and enter the one that the user picks."""
         from sot_tui.screens.terminal.wall import WallScreen  # noqa: PLC0415  (not in the first frame)
 
         def enter_picked_terminal(picked: tuple[str, list[str]] | None) -> None:
             if picked and self._window_state.find_entry(picked[0]):
                 self._selection.select(picked[0])
-                self.enter_terminal(origin=ReturnTarget(wall=tuple(picked[1])))
+                self.enter_terminal(origin=TerminalLeaveDestination(wall=tuple(picked[1])))
 
         self.focus_list()
         self._screen.app.push_screen(
             WallScreen(self._window_state, self._selection.identity, list(previous)), enter_picked_terminal
         )
 
-    def pane_updated(self) -> None:
+    def sync_focus_with_terminal_pane(self) -> None:
         """Leave the focused terminal if it has closed; otherwise keep it focused and sized to the pane."""
         if not self.agent:
             return
         screen, selection, pane, view = self._screen, self._selection, self._pane, self._pane.view
         has_moved = selection.identity != self.agent
-        if has_moved or (view.typing and not (selection.can_type() and (view.is_live or view.is_opening))):
-            if view.typing and not (has_moved and selection.by_user):
-                self.ignore_keys_until_pause()
-                is_silent = not has_moved and selection.can_type()
-                outage = selection.machine.outage
+        if has_moved or (
+            view.is_typing and not (selection.can_type_into_terminal() and (view.is_live or view.is_opening))
+        ):
+            if view.is_typing and not (has_moved and selection.by_user):
+                self.ignore_keys_until_typing_stops()
+                is_silent = not has_moved and selection.can_type_into_terminal()
+                outage = selection.machine_state.outage
                 self._window_state.show_success(
-                    outage.explain(self._window_state.clock())
+                    outage.format_headline_and_reason(self._window_state.local_machine_time())
                     if outage
-                    else f"That terminal does not answer. Press {key_for('open')} to try again"
+                    else f"That terminal does not answer. Press {key_label_for('open')} to try again"
                     if is_silent
                     else "That terminal has closed"
                 )
             self.leave_terminal()
             return
-        if screen.focused in {None, view, pane.conversation} - {pane.body}:
-            screen.set_focus(pane.body)
-        if view.typing:
+        if screen.focused in {None, view, pane.conversation} - {pane.visible_view}:
+            screen.set_focus(pane.visible_view)
+        if view.is_typing:
             owner = f"{self._window_state.fleet.operator or 'a dashboard'} (window {os.getpid()})"
             view.request_resize_to_window(self._cockpit.terminal_size(filtered=selection.filter.display), owner)
-        is_done = selection.require_entry().state is State.DONE
+        is_done = selection.get_selected_entry_or_raise().state is State.DONE
         if is_done and not self._was_done and screen.is_active and screen.app.app_focus:
-            self._seen.mark_seen(selection.line, explicit=False)  # the user watched the turn end
+            self._seen.mark_seen(selection.entry, explicit=False)  # the user watched the turn end
         self._was_done = is_done

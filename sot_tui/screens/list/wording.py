@@ -15,7 +15,7 @@ from textual.content import Content
 from sot_tui.agents.sessions.session import RESTART, SET_UP
 from sot_tui.base import paths
 from sot_tui.base.clock import format_age, parse_timestamp
-from sot_tui.base.program import executable_command
+from sot_tui.base.program import get_own_command_name_or_path
 from sot_tui.comm.home import PROTOCOL_VERSION
 from sot_tui.engine.client import MessageKind
 from sot_tui.fleet import explanation, state as rules
@@ -25,12 +25,12 @@ from sot_tui.fleet.state import (
     MISSING_REGISTRY_ADVICE,
     REGISTRY_UNREADABLE,
     UNREADABLE_REGISTRY_ADVICE,
-    NeedReason,
-    work_folder,
+    AttentionReason,
+    get_agent_work_folder,
 )
 from sot_tui.fleet.values import EngineRole, RegistryReadStatus, State
 from sot_tui.screens import show
-from sot_tui.screens.actions import key_for
+from sot_tui.screens.actions import key_label_for
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -43,25 +43,25 @@ _LINES = Content("\n")
 _DASHBOARD_SUMMARY_STATES = frozenset({State.SILENT, State.YOU, State.ELSEWHERE, State.LIMITED})
 """States whose summary is written by the dashboard, never by the agent."""
 _STATE_FOR_NEED = {
-    NeedReason.CRASHED: State.ERROR,
-    NeedReason.UNDELIVERED: State.ERROR,
-    NeedReason.FEEDBACK: State.ERROR,
-    NeedReason.INTERRUPTED: State.INTERRUPTED,
+    AttentionReason.CRASHED: State.ERROR,
+    AttentionReason.UNDELIVERED: State.ERROR,
+    AttentionReason.FEEDBACK: State.ERROR,
+    AttentionReason.INTERRUPTED: State.INTERRUPTED,
 }
 """The state symbol to use for needs that an entry's own state does not show."""
 _CODE = re.compile(r"exited with (\d+)|(signal \d+)")
 
 
-def format_no_matches() -> Content:
+def format_no_filter_matches_text() -> Content:
     """Return the text shown when the filter hides every agent."""
     return show.fill_markup_template(
         "[b]Nothing matches the filter.[/]\n\n"
         "Try any text, is:needs, state:idle, host:name or !not. Press $key to show all.",
-        key=key_for("back"),
+        key=key_label_for("back"),
     )
 
 
-def state_symbol(line: AgentListEntry) -> tuple[str, str]:
+def get_state_symbol_and_colour(line: AgentListEntry) -> tuple[str, str]:
     """Return an entry's state symbol and the name of its colour. Snoozed entries have no colour."""
     state = _STATE_FOR_NEED.get(line.why, line.state) if line.why else line.state
     state = State.WAITING if line.is_starting and not line.why else state
@@ -82,7 +82,7 @@ def describe_exit(row: RowSnapshot) -> str:
 
 def is_interrupted(fleet: Fleet, line: AgentListEntry, now: float) -> bool:
     """Return whether an agent's turn was cut off, whether or not the agent is running again."""
-    return any(agent.handle == line.agent.handle for agent, _ in rules.local_interrupted_agents(fleet, now))
+    return any(agent.handle == line.agent.handle for agent, _ in rules.list_local_interrupted_agents(fleet, now))
 
 
 def _capitalize_first(text: str) -> str:
@@ -94,12 +94,12 @@ def format_summary(fleet: Fleet, line: AgentListEntry, now: float, *, answered: 
     agent, state = line.agent, line.state
     derived = rules.display_status(fleet, agent, now)
     text = derived.summary
-    if line.why is NeedReason.UNDELIVERED:
+    if line.why is AttentionReason.UNDELIVERED:
         text = "A prompt was not delivered"
-    elif line.why in {None, NeedReason.FEEDBACK, NeedReason.DONE} and (
+    elif line.why in {None, AttentionReason.FEEDBACK, AttentionReason.DONE} and (
         news := rules.describe_pull_request_news(fleet, agent, state)
     ):
-        text = news if line.why is NeedReason.FEEDBACK or state is State.ENDED else text
+        text = news if line.why is AttentionReason.FEEDBACK or state is State.ENDED else text
     elif state is State.INTERRUPTED:
         text = "Interrupted in the middle of a turn"
     elif state is State.ENDED:
@@ -142,7 +142,7 @@ def format_pane_header(
 ) -> Content:
     """Return the header line above the terminal. `view_status` is shown at its right end."""
     agent, row, session = line.agent, rules.find_terminal(fleet, line.agent), rules.find_session(fleet, line.agent)
-    folder = work_folder(fleet, agent)
+    folder = get_agent_work_folder(fleet, agent)
     if folder == agent.root:
         folder = (row and (row.folder or row.root)) or (session and session.folder) or agent.root
     home = fleet.user_home or ("" if line.machine else os.path.expanduser("~"))
@@ -162,9 +162,9 @@ def format_pane_header(
         filter(
             None,
             (
-                show.safe_content(line.name, "b") + show.safe_content(title and SEPARATOR + title),
-                show.safe_content(line.mark.note, "i"),
-                show.safe_content(" · ".join(filter(None, details)), "$second"),
+                show.make_sanitized_content(line.name, "b") + show.make_sanitized_content(title and SEPARATOR + title),
+                show.make_sanitized_content(line.mark.note, "i"),
+                show.make_sanitized_content(" · ".join(filter(None, details)), "$second"),
             ),
         )
     )
@@ -182,15 +182,15 @@ def describe_location(fleet: Fleet, line: AgentListEntry) -> str:
     )
 
 
-def answer_instructions(fleet: Fleet, line: AgentListEntry, now: float) -> str:
+def explain_how_to_answer_question(fleet: Fleet, line: AgentListEntry, now: float) -> str:
     """Return instructions for answering a question that the number keys cannot answer."""
     if rules.get_state_with_source(fleet, line.agent, now).fact == "question":
-        return f"Press {key_for('reply')} to write your answer"
+        return f"Press {key_label_for('reply')} to write your answer"
     if rules.find_terminal(fleet, line.agent):
-        return f"Press {key_for('open')} to answer in its terminal"
+        return f"Press {key_label_for('open')} to answer in its terminal"
     session = rules.find_session(fleet, line.agent)
     if session and session.missing_step in {SET_UP, RESTART}:
-        set_up = f"press {key_for('set_up_terminals')}, then " if session.missing_step == SET_UP else ""
+        set_up = f"press {key_label_for('set_up_terminals')}, then " if session.missing_step == SET_UP else ""
         place = f" ({session.attach or session.place})" if session.attach or session.place else ""
         return f"Answer in its own terminal{place}. To answer here next time, {set_up}restart it"
     return f"Answer in its own terminal. {describe_location(fleet, line)}"
@@ -201,67 +201,70 @@ def ending_instructions(fleet: Fleet, line: AgentListEntry) -> str:
     return f"End it in its own terminal. {describe_location(fleet, line)}"
 
 
-def format_terminal_note(fleet: Fleet, line: AgentListEntry, now: float) -> Content:
+def format_note_below_terminal(fleet: Fleet, line: AgentListEntry, now: float) -> Content:
     """Return the note below a terminal: how the agent ended, a failure, or a question sent as a message."""
     verdict = rules.get_state_with_source(fleet, line.agent, now)
     if line.state is State.BLOCKED and (verdict.fact or verdict.source == REGISTRY):
         return _LINES.join(
             [
-                show.safe_content(verdict.summary, "$state-blocked"),
-                show.safe_content(answer_instructions(fleet, line, now), "$second"),
+                show.make_sanitized_content(verdict.summary, "$state-blocked"),
+                show.make_sanitized_content(explain_how_to_answer_question(fleet, line, now), "$second"),
             ]
         )
     if line.state is State.LIMITED:
         advice = (
-            f"After the reset, {key_for('continue_agents')} continues all"
+            f"After the reset, {key_label_for('continue_agents')} continues all"
             if now < verdict.until
-            else f"Press {key_for('continue_agents')} to continue all"
+            else f"Press {key_label_for('continue_agents')} to continue all"
         )
-        return show.safe_content(format_summary(fleet, line, now)) + show.safe_content(f" · {advice}", "$second")
+        return show.make_sanitized_content(format_summary(fleet, line, now)) + show.make_sanitized_content(
+            f" · {advice}", "$second"
+        )
     if line.state not in {State.ENDED, State.ERROR, State.INTERRUPTED}:
         return Content("")
     ago = f", {format_age(now - verdict.since)} ago" if verdict.since else ""
-    keys = [f"{key_for('continue_agents')} continues it"] * is_interrupted(fleet, line, now)
-    keys += [f"{key_for('run_again')} runs it again", f"{key_for('end')} removes it"] * (line.state is State.ENDED) + [
-        f"{key_for('snooze')} snoozes it"
-    ] * bool(line.why)
-    return show.safe_content(format_status(fleet, line, now) + ago, "$error" if line.why else "") + show.safe_content(
-        "".join(f" · {key}" for key in keys), "$second"
-    )
+    keys = [f"{key_label_for('continue_agents')} continues it"] * is_interrupted(fleet, line, now)
+    keys += [
+        f"{key_label_for('run_again')} runs it again",
+        f"{key_label_for('end')} removes it",
+    ] * (line.state is State.ENDED) + [f"{key_label_for('snooze')} snoozes it"] * bool(line.why)
+    return show.make_sanitized_content(
+        format_status(fleet, line, now) + ago, "$error" if line.why else ""
+    ) + show.make_sanitized_content("".join(f" · {key}" for key in keys), "$second")
 
 
 def format_terminal_placeholder(fleet: Fleet, line: AgentListEntry, now: float, reason: str) -> Content:
     """Return the text shown instead of an agent's terminal. `reason` explains why it is unavailable."""
     if line.state is State.YOU:
-        advice = f"Press {key_for('open')} to open your messages"
+        advice = f"Press {key_label_for('open')} to open your messages"
     elif line.state is State.STALE:
         advice = (
             f"{_capitalize_first(rules.display_status(fleet, line.agent, now).summary)}. Press "
-            f"{key_for('end')} to remove it"
+            f"{key_label_for('end')} to remove it"
         )
     elif is_interrupted(fleet, line, now):
-        advice = f"Press {key_for('continue_agents')} to continue it"
+        advice = f"Press {key_label_for('continue_agents')} to continue it"
     elif rules.find_terminal(fleet, line.agent):
         advice = reason and f"No terminal to show: {reason}"
     elif line.state is State.BLOCKED:
-        advice = answer_instructions(fleet, line, now)
+        advice = explain_how_to_answer_question(fleet, line, now)
     else:
         advice = describe_location(
             fleet, line
-        ) + f". Press {key_for('open')} to see its screen" * rules.is_terminal_on_other_machine(fleet, line.agent)
-    headline = show.safe_content(
-        format_summary(fleet, line, now), "$state-blocked" if line.why is NeedReason.BLOCKED else ""
+        ) + f". Press {key_label_for('open')} to see its screen" * rules.is_terminal_on_other_machine(fleet, line.agent)
+    headline = show.make_sanitized_content(
+        format_summary(fleet, line, now), "$state-blocked" if line.why is AttentionReason.BLOCKED else ""
     )
-    return _LINES.join([headline, show.safe_content(advice, "$second"), Content("")])
+    return _LINES.join([headline, show.make_sanitized_content(advice, "$second"), Content("")])
 
 
 def format_last_known_state(fleet: Fleet, line: AgentListEntry, now: float, outage: str) -> Content:
     """Return the text shown instead of the terminal of an agent whose machine cannot be reached."""
     return _LINES.join(
         [
-            show.safe_content(outage, "b $error"),
-            show.safe_content(f"Last known: {format_status(fleet, line, now)}", "$second"),
-            show.safe_content("It reconnects by itself. Until then this agent takes no input", "$second"),
+            show.make_sanitized_content(outage, "b $error"),
+            show.make_sanitized_content(f"Last known: {format_status(fleet, line, now)}", "$second"),
+            show.make_sanitized_content("It reconnects by itself. Until then this agent takes no input", "$second"),
         ]
     )
 
@@ -276,18 +279,18 @@ def format_recent_messages(recent: Sequence[InboxMessage], now: float, width: in
         )
         when = f"  {'' if message.read else 'not read yet · '}{show.format_age(parse_timestamp(message.at), now)}"
         text = show.fit_to_width(
-            f" {show.sanitize(show.preview_line(message.text))}", width - 1 - show.cell_width(sender + when)
+            f" {show.sanitize(show.extract_preview_line(message.text))}", width - 1 - show.cell_width(sender + when)
         )
         lines.append(Content.assemble((sender, "$second"), text, (when, "$faint")))
     return _LINES.join(lines)
 
 
-def format_role_banner(fleet: Fleet) -> Content:
+def format_read_only_or_away_banner(fleet: Fleet) -> Content:
     """Return the banner that says why this window is read-only, or that the user is away."""
     if fleet.stance is not EngineRole.HOST:
-        return show.safe_content(fleet.stance_why)
+        return show.make_sanitized_content(fleet.stance_why)
     return (
-        show.fill_markup_template("You are [b]away[/]. Press [b]$key[/] when you are back", key=key_for("away"))
+        show.fill_markup_template("You are [b]away[/]. Press [b]$key[/] when you are back", key=key_label_for("away"))
         if fleet.away
         else Content("")
     )
@@ -299,7 +302,7 @@ def format_registry_banner(fleet: Fleet, now: float) -> Content:
     if registry.reading is not RegistryReadStatus.UNREADABLE:
         if registry.version is None or registry.version == PROTOCOL_VERSION:
             return Content("")
-        return show.safe_content(
+        return show.make_sanitized_content(
             f"The address book uses protocol version {registry.version}, this dashboard {PROTOCOL_VERSION}. "
             "Update the older one before you trust the list"
         )
@@ -311,14 +314,17 @@ def format_registry_banner(fleet: Fleet, now: float) -> Content:
     step = "run sot-tui join in a project to create it" if registry.no_home else step
     age = f"The list below is {format_age(now - registry.read_at)} old" if registry.read_at else ""
     return _LINES.join(
-        map(show.safe_content, filter(None, (REGISTRY_UNREADABLE, " — ".join(filter(None, (registry.why, step))), age)))
+        map(
+            show.make_sanitized_content,
+            filter(None, (REGISTRY_UNREADABLE, " — ".join(filter(None, (registry.why, step))), age)),
+        )
     )
 
 
 def format_empty_list_text(fleet: Fleet, unseen_machines: Sequence[str] = ()) -> Content:
     """Return the text shown instead of a terminal while the list has no agents."""
     if unseen_machines:
-        return show.safe_content(f"No agents are known: {', '.join(unseen_machines)}.")
+        return show.make_sanitized_content(f"No agents are known: {', '.join(unseen_machines)}.")
     if fleet.registry.reading is RegistryReadStatus.NOT_YET:
         return Content("")
     if fleet.registry.reading is RegistryReadStatus.UNREADABLE:
@@ -326,6 +332,6 @@ def format_empty_list_text(fleet: Fleet, unseen_machines: Sequence[str] = ()) ->
     return show.fill_markup_template(
         "[b]No agents yet.[/] $start\n\n[$second]Claude Code and Codex sessions in other terminals appear here by "
         "themselves. To let one send and receive messages, have it run [b]$command join[/].[/]",
-        start=f"Press {key_for('new_agent')} to start one." if fleet.stance is EngineRole.HOST else "",
-        command=executable_command(os.environ),
+        start=f"Press {key_label_for('new_agent')} to start one." if fleet.stance is EngineRole.HOST else "",
+        command=get_own_command_name_or_path(os.environ),
     )

@@ -53,7 +53,7 @@ class MachineConnections:
         self._reloading = asyncio.Lock()
         self._draft_tasks: set[asyncio.Task[None]] = set()
 
-    def show_only(self, host: str) -> None:
+    def show_only_one_machine(self, host: str) -> None:
         """Show one machine's agents and no others, even if it is not in the user's machine list. Raises SotError."""
         from sot_tui.wire.machines import stored  # noqa: PLC0415  (not in the first frame)
 
@@ -61,7 +61,7 @@ class MachineConnections:
         self._connect(machine)
         self._window_state.only_machine, self.is_loaded = machine.name, True
 
-    async def follow_machine_list(self, after: asyncio.Event) -> None:
+    async def keep_in_sync_with_machine_list(self, after: asyncio.Event) -> None:
         """Wait for the event `after`, then keep the connections in step with the machine list until cancelled."""
         try:
             await after.wait()
@@ -96,7 +96,7 @@ class MachineConnections:
 
         if machines := stored.list_machines(self.home, self.environ):
             import_module("sot_tui.engine.machines.client")  # slow, so not on the thread that handles keys
-        return machines, stored.list_unshown_machines(self.home, self.environ)
+        return machines, stored.list_known_machines_not_added(self.home, self.environ)
 
     def _connect(self, machine: RemoteMachine) -> None:
         from sot_tui.engine.machines.client import RemoteEngineClient  # noqa: PLC0415  (slow, and seldom needed)
@@ -116,12 +116,12 @@ class MachineConnections:
                 state.outage = outage.Outage(client.machine.name, words, status.reason, status.since, since_there)
             self._changed()
 
-        client.listen(update_outage)
-        client.listen_for_notices(lambda notice: self._report_cut_off_command(state, notice))
+        client.subscribe_to_changes(update_outage)
+        client.listen_for_notices(lambda notice: self._show_interrupted_command_result(state, notice))
         update_outage()
         client.start()
 
-    def _report_cut_off_command(self, state: WindowState, notice: MachineNotice) -> None:
+    def _show_interrupted_command_result(self, state: WindowState, notice: MachineNotice) -> None:
         """Show the result of a command that was interrupted by a lost connection.
 
         If the command was a prompt and it reached the agent, its draft is removed.

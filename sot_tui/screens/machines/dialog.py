@@ -12,7 +12,7 @@ from textual.widgets import Input
 
 from sot_tui.base.errors import SotError, describe_error
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext, key_for
+from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.messages import editor
@@ -20,7 +20,7 @@ from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.lines import LineList, LineSpan
 from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine
 from sot_tui.wire.machines import adding, stored
-from sot_tui.wire.machines.status import LoginFailed, NotInstalledThere
+from sot_tui.wire.machines.status import LoginFailed, NotInstalledOnMachine
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -52,29 +52,31 @@ class MachinesDialog(Dialog[str]):
 
     def compose(self) -> ComposeResult:
         with Vertical(classes="frame"):
-            yield show.SafeText(show.safe_content("Machines", "b"))
+            yield show.SafeText(show.make_sanitized_content("Machines", "b"))
             yield LineList(self._paint_entry, id="machines")
             yield show.SafeText(id="machine-note")
             yield MessageLine(self.window_state)
             yield KeyLine(KeyContext.MACHINES)
 
     @property
-    def _selected_name(self) -> str:
+    def _selected_machine_name(self) -> str:
         return self.get_cached_child("machines", LineList).selected or ""
 
     @on(LineList.Moved)
-    def time_passed(self) -> None:
+    def refresh_on_clock_tick(self) -> None:
         if self.is_open:
             machines = self.get_cached_child("machines", LineList)
             machines.show((*self._connections.clients, *self._connections.not_shown))
             machines.repaint()
-            self.set_text("machine-note", show.safe_content(self._describe_selected_machine(), "$second"))
-            self.update_key_line()
+            self.set_widget_text(
+                "machine-note", show.make_sanitized_content(self._describe_selected_machine(), "$second")
+            )
+            self.update_key_hint_line()
 
-    on_resize = fleet_changed = time_passed
+    on_resize = refresh_from_agent_snapshot = refresh_on_clock_tick
 
     def _describe_selected_machine(self) -> str:
-        name, connections = self._selected_name, self._connections
+        name, connections = self._selected_machine_name, self._connections
         if self._busy_with or connections.error:
             return self._busy_with or connections.error
         if client := connections.clients.get(name):
@@ -82,10 +84,10 @@ class MachinesDialog(Dialog[str]):
         if name:
             return (
                 f"{name} exchanges messages with this machine. Press "
-                f"{key_for('add', KeyContext.MACHINES)} to list its agents too"
+                f"{key_label_for('add', KeyContext.MACHINES)} to list its agents too"
             )
         return (
-            f"Press {key_for('add', KeyContext.MACHINES)} to add a machine that you can reach with "
+            f"Press {key_label_for('add', KeyContext.MACHINES)} to add a machine that you can reach with "
             "ssh. Its agents then appear in the list"
         )
 
@@ -94,7 +96,7 @@ class MachinesDialog(Dialog[str]):
         if state is None:
             status, style = "its agents are not shown", "dim"
         elif state.outage:
-            status, style = state.outage.headline(state.clock()).removeprefix(f"{name} "), "warn"
+            status, style = state.outage.headline(state.local_machine_time()).removeprefix(f"{name} "), "warn"
         else:
             count = sum(entry.machine == name for entry in state.all_agents.entries.values())
             status, style = f"connected · {show.pluralize(count, 'agent')}", "second"
@@ -104,33 +106,35 @@ class MachinesDialog(Dialog[str]):
             LineSpan(show.fit_to_width(f" {status}", width - _NAME_CELLS - 2), style),
         )
 
-    def refusal_reason(self, name: str) -> str:
-        if (reason := super().refusal_reason(name)) or name in {"back", "help"}:
+    def explain_why_action_unavailable(self, name: str) -> str:
+        if (reason := super().explain_why_action_unavailable(name)) or name in {"back", "help"}:
             return reason
         if self._busy_with or name == "add":
             return self._busy_with
-        state = self.window_state.machines.get(self._selected_name) if self._selected_name else None
+        state = self.window_state.machines.get(self._selected_machine_name) if self._selected_machine_name else None
         if state is None:
-            return f"Press {key_for('add', KeyContext.MACHINES)} to add a machine first"
+            return f"Press {key_label_for('add', KeyContext.MACHINES)} to add a machine first"
         if name == "new_agent" and state.outage:
-            return state.outage.explain(state.clock())
+            return state.outage.format_headline_and_reason(state.local_machine_time())
         return f"{state.machine} is connected" if name == "reconnect" and not state.outage else ""
 
     def action_back(self) -> None:
         self.dismiss("")
 
     def action_new_agent(self) -> None:
-        self.dismiss(self._selected_name)
+        self.dismiss(self._selected_machine_name)
 
     def action_reconnect(self) -> None:
-        self._connections.clients[self._selected_name].reconnect_now()
-        self.window_state.show_success(f"Connecting to {self._selected_name} …")
+        self._connections.clients[self._selected_machine_name].reconnect_now()
+        self.window_state.show_success(f"Connecting to {self._selected_machine_name} …")
 
     @work(group="machine", exit_on_error=False)
     async def action_remove(self) -> None:
-        name, connections = self._selected_name, self._connections
+        name, connections = self._selected_machine_name, self._connections
         facts = (("Here", "Its agents leave the list."), ("There", "Nothing changes: its agents keep running."))
-        if await self.push_and_wait(ConfirmDialog(self.window_state, f"Remove {name}?", facts, "Remove")):
+        if await self.push_screen_and_await_result(
+            ConfirmDialog(self.window_state, f"Remove {name}?", facts, "Remove")
+        ):
             try:
                 await asyncio.to_thread(stored.remove_machine, connections.home, connections.environ, name)
             except (SotError, OSError) as error:
@@ -141,8 +145,8 @@ class MachinesDialog(Dialog[str]):
 
     @work(group="machine", exit_on_error=False)
     async def action_add(self) -> None:
-        suggestion = self._selected_name if self._selected_name in self._connections.not_shown else ""
-        if machine := await self.push_and_wait(HostDialog(self.window_state, suggestion)):
+        suggestion = self._selected_machine_name if self._selected_machine_name in self._connections.not_shown else ""
+        if machine := await self.push_screen_and_await_result(SshDestinationDialog(self.window_state, suggestion)):
             # The app owns the worker, so that closing this dialog does not abandon an installation.
             self.app.run_worker(self._add_machine(machine), group="machine", exit_on_error=False)
 
@@ -153,8 +157,8 @@ class MachinesDialog(Dialog[str]):
             await asyncio.to_thread(adding.add_machine, connections.home, connections.environ, machine, install=install)
         except (SotError, OSError) as error:
             self._show_failure(f"{machine.name} was not added", error)
-            if self.is_open and not install and isinstance(error, NotInstalledThere | LoginFailed):
-                await self._offer_next_step(machine, error)
+            if self.is_open and not install and isinstance(error, NotInstalledOnMachine | LoginFailed):
+                await self._offer_install_or_ssh_login(machine, error)
         else:
             self.window_state.show_success(f"Added {machine.name}")
         finally:
@@ -162,15 +166,17 @@ class MachinesDialog(Dialog[str]):
         if app.is_running:
             await connections.reload()
 
-    async def _offer_next_step(self, machine: RemoteMachine, error: SotError) -> None:
-        if isinstance(error, NotInstalledThere):
+    async def _offer_install_or_ssh_login(self, machine: RemoteMachine, error: SotError) -> None:
+        if isinstance(error, NotInstalledOnMachine):
             facts = (("Why", error.message), ("Install", "This version, in your home folder there."))
             dialog = ConfirmDialog(self.window_state, f"Install sot-tui on {machine.name}?", facts, "Install")
-            if await self.push_and_wait(dialog):
+            if await self.push_screen_and_await_result(dialog):
                 await self._add_machine(machine, install=True)
             return
         facts = (("Why", error.message), ("Log in", "ssh asks you in this terminal, for example for a passphrase."))
-        if await self.push_and_wait(ConfirmDialog(self.window_state, f"Log in to {machine.name}?", facts, "Log in")):
+        if await self.push_screen_and_await_result(
+            ConfirmDialog(self.window_state, f"Log in to {machine.name}?", facts, "Log in")
+        ):
             command = [sys.executable, "-P", "-m", "sot_tui", "machine", "add", machine.target]
             if await editor.run_in_terminal(self.app, command):
                 self.window_state.show_error(f"Not added. To see why, run: sot-tui machine add {machine.target}")
@@ -179,20 +185,20 @@ class MachinesDialog(Dialog[str]):
 
     def _show_progress(self, text: str) -> None:
         self._busy_with = text
-        self.time_passed()
+        self.refresh_on_clock_tick()
 
     def _show_failure(self, headline: str, error: SotError | OSError) -> None:
         reason = error.message if isinstance(error, SotError) else describe_error(error)
         self.window_state.show_error(f"{headline}: {reason}")
 
 
-class HostDialog(Dialog["RemoteMachine | None"]):
+class SshDestinationDialog(Dialog["RemoteMachine | None"]):
     """Asks for an ssh destination, and returns the machine that it names."""
 
     WHERE = KeyContext.ADD_MACHINE
     DEFAULT_CSS = """
-    HostDialog > Vertical.frame { max-width: 60; }
-    HostDialog TextField#host { background: $foreground 10%; margin: 0 0 1 0; }
+    SshDestinationDialog > Vertical.frame { max-width: 60; }
+    SshDestinationDialog TextField#host { background: $foreground 10%; margin: 0 0 1 0; }
     """
 
     def __init__(self, window_state: WindowState, suggestion: str) -> None:
@@ -201,7 +207,7 @@ class HostDialog(Dialog["RemoteMachine | None"]):
 
     def compose(self) -> ComposeResult:
         with Vertical(classes="frame"):
-            yield show.SafeText(show.safe_content("Add a machine", "b"))
+            yield show.SafeText(show.make_sanitized_content("Add a machine", "b"))
             yield TextField(self._suggestion, "What you type after ssh, such as me@atlas", id="host", compact=True)
             yield MessageLine(self.window_state)
             yield KeyLine(KeyContext.ADD_MACHINE)

@@ -29,19 +29,19 @@ class Outage(NamedTuple):
         """Return a few words for the top bar, such as "atlas offline for 4m"."""
         return f"{self.name} {self.state}" + f" for {format_age(now - self.since)}" * (self.state == OFFLINE)
 
-    def explain(self, now: float) -> str:
+    def format_headline_and_reason(self, now: float) -> str:
         return ": ".join(filter(None, (self.headline(now), self.reason.rstrip("."))))
 
 
 CONNECTING, OFFLINE, NEEDS_UPGRADE = "connecting", "offline", "needs an upgrade"
 
 
-def describe_unseen_machines(window_state: WindowState) -> list[str]:
+def describe_machines_of_unknown_state(window_state: WindowState) -> list[str]:
     """Return a short problem text, such as "atlas: locked", for each machine whose agents may be out of date.
 
     An agent on such a machine could be waiting for the user without the list showing it.
     """
-    now, connections = window_state.clock(), window_state.connections
+    now, connections = window_state.local_machine_time(), window_state.connections
     problems = ["list of machines unreadable"] if connections and connections.error else []
     for name, state in window_state.machines.items():
         if state.outage:
@@ -55,6 +55,6 @@ def describe_unseen_machines(window_state: WindowState) -> list[str]:
     return problems
 
 
-def format_nobody_needs_you(window_state: WindowState) -> str:
+def format_no_waiting_agents_text(window_state: WindowState) -> str:
     """Return the text for when no agent needs the user: "No known needs" if some machine's agents cannot be seen."""
-    return "No known needs" if describe_unseen_machines(window_state) else overview.format_need_you_count(0)
+    return "No known needs" if describe_machines_of_unknown_state(window_state) else overview.format_need_you_count(0)

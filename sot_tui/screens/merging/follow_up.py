@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 from sot_tui.engine.client import CommandOutcome, DismissMerge, MarkTurnSeen, PlanMergeUndo, UndoMerge
 from sot_tui.fleet import overview, state as rules
 from sot_tui.fleet.merges import find_unresolved_merge
-from sot_tui.screens.actions import key_for
+from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.prompts.recipients import recipient_for_agent
 from sot_tui.screens.prompts.sending import AGENT_REMOVED_MESSAGE, describe_successful_send, send_text
@@ -40,12 +40,13 @@ async def send_fix_prompt(
     if failure and not failure.is_pending:
         await machine.client.run_command(DismissMerge(failure.id, handed_back=True))
     message = (
-        f"{describe_successful_send(sent, subject, line.name)}. Press {key_for('merge')} again when it has finished"
+        f"{describe_successful_send(sent, subject, line.name)}. "
+        f"Press {key_label_for('merge')} again when it has finished"
     )
     return CommandOutcome(good=True, sentence=message)
 
 
-async def confirm_and_undo(
+async def confirm_and_undo_last_merge(
     screen: BaseScreen[Any], machine: WindowState, folder: str, commit: str = ""
 ) -> CommandOutcome | None:
     """Undo the last merge in a folder's repository, after confirmation. Call it in a worker.
@@ -58,7 +59,7 @@ async def confirm_and_undo(
         return CommandOutcome.failure(plan.fault)
     if commit and commit != plan.commit:
         return CommandOutcome.failure("Only the last merge in a project can be undone")
-    if not await screen.push_and_wait(
+    if not await screen.push_screen_and_await_result(
         ConfirmDialog(machine, machine.prefix_with_machine(plan.title), plan.facts, "Undo")
     ):
         return None

@@ -31,8 +31,8 @@ _MAX_MESSAGE_ROWS = 3
 """Must match the style sheet."""
 
 
-def _labelled_line(label: str, field: Widget) -> Horizontal:
-    label_text = show.SafeText(show.safe_content(label), classes="merge-label")
+def _build_labelled_form_row(label: str, field: Widget) -> Horizontal:
+    label_text = show.SafeText(show.make_sanitized_content(label), classes="merge-label")
     return Horizontal(label_text, field, classes="merge-line")
 
 
@@ -42,15 +42,19 @@ class MergeForm(Vertical):
     def __init__(self, proposal: MergeProposal, changed: Callable[[], None]) -> None:
         super().__init__(id="merge-form")
         self._proposal, self._changed = proposal, changed
-        self._method = RadioGroup(_METHODS[:-1], MERGE, self._set_method, self._focus_next, id="merge-how")
-        self._leftovers = RadioGroup(_LEFTOVERS, "leave", self._set_leftovers, self._focus_next, id="merge-work")
-        self._clean_up = RadioGroup(_CLEAN_UP, "clean", self._set_clean_up, self._focus_next, id="merge-then")
+        self._method = RadioGroup(_METHODS[:-1], MERGE, self._set_method, self._focus_next_field, id="merge-how")
+        self._leftovers = RadioGroup(
+            _LEFTOVERS, "leave", self._set_uncommitted_work_choice, self._focus_next_field, id="merge-work"
+        )
+        self._clean_up = RadioGroup(
+            _CLEAN_UP, "clean", self._set_worktree_clean_up_choice, self._focus_next_field, id="merge-then"
+        )
         self._target = Button(Content(""), id="merge-target", compact=True)
         self._message = TextField(placeholder="made from the commits' messages", id="merge-message", compact=True)
         self._commit_messages = VerticalScroll(id="merge-commit-messages", can_focus=False)
         self._commit_lines: dict[str, Horizontal] = {}
         self._lines = {
-            field: _labelled_line(label, field)
+            field: _build_labelled_form_row(label, field)
             for label, field in (
                 ("How", self._method),
                 ("Message", self._message),
@@ -68,20 +72,20 @@ class MergeForm(Vertical):
         """Show the fields that apply to the current plans, and return the number of lines that they take."""
         proposal = self._proposal
         is_local = proposal.method != PULL_REQUEST
-        methods = self._offered_methods()
+        methods = self._list_available_merge_methods()
         self._method.add_options(methods)
         self._method.set_selected(proposal.method)
         self._leftovers.set_selected("commit" if proposal.commits_leftovers else "leave")
         self._clean_up.set_selected("clean" if proposal.clean else "keep")
-        if (target := show.sanitize(proposal.targets) or "choose …") != str(self._target.label):
+        if (target := show.sanitize(proposal.target_branches_text) or "choose …") != str(self._target.label):
             self._target.label = Content(target)
             self._target.refresh(layout=True)
         visible = {
             self._method: proposal.has_commits,
-            self._message: proposal.has_commits and proposal.is_single and proposal.method == SQUASH,
+            self._message: proposal.has_commits and proposal.is_for_single_agent and proposal.method == SQUASH,
             self._target: any(preview.branches for preview in proposal.previews),
-            self._clean_up: is_local and proposal.has_commits and proposal.can_clean_up,
-            self._leftovers: is_local and bool(proposal.with_leftovers),
+            self._clean_up: is_local and proposal.has_commits and proposal.can_remove_a_worktree,
+            self._leftovers: is_local and bool(proposal.previews_with_uncommitted_work),
         }
         for field, line in self._lines.items():
             line.display = visible[field]
@@ -91,40 +95,44 @@ class MergeForm(Vertical):
 
     def _show_commit_messages(self) -> int:
         proposal = self._proposal
-        wanted = proposal.with_leftovers if proposal.commits_leftovers and proposal.method != PULL_REQUEST else []
+        wanted = (
+            proposal.previews_with_uncommitted_work
+            if proposal.commits_leftovers and proposal.method != PULL_REQUEST
+            else []
+        )
         for preview in wanted:
             if preview.agent not in self._commit_lines:
                 text = show.sanitize(proposal.commit_messages[preview.agent])
                 field = TextField(text, name=preview.agent, compact=True)
-                line = _labelled_line("Commit as" if proposal.is_single else preview.name, field)
+                line = _build_labelled_form_row("Commit as" if proposal.is_for_single_agent else preview.name, field)
                 self._commit_messages.mount(self._commit_lines.setdefault(preview.agent, line))
         for agent, line in self._commit_lines.items():
             line.display = any(preview.agent == agent for preview in wanted)
-        self._commit_messages.set_class(not proposal.is_single, "several")
+        self._commit_messages.set_class(not proposal.is_for_single_agent, "several")
         self._commit_messages.display = bool(wanted)
         return min(len(wanted), _MAX_MESSAGE_ROWS)
 
-    def _offered_methods(self) -> list[RadioOption]:
+    def _list_available_merge_methods(self) -> list[RadioOption]:
         return _METHODS if self._proposal.offers_pull_request else _METHODS[:-1]
 
     def select_next_method(self) -> None:
-        methods = [option.key for option in self._offered_methods()]
+        methods = [option.key for option in self._list_available_merge_methods()]
         self._set_method(dict(pairwise(methods)).get(self._proposal.method, MERGE))
 
     def _set_method(self, method: str) -> None:
         self._proposal.method = method
         self._changed()
 
-    def _set_leftovers(self, key: str) -> None:
+    def _set_uncommitted_work_choice(self, key: str) -> None:
         self._proposal.commits_leftovers = key == "commit"
         self._changed()
 
-    def _set_clean_up(self, key: str) -> None:
+    def _set_worktree_clean_up_choice(self, key: str) -> None:
         self._proposal.clean = key == "clean"
         self._changed()
 
     @on(Input.Changed)
-    def _store_message(self, event: Input.Changed) -> None:
+    def _store_typed_commit_message(self, event: Input.Changed) -> None:
         if event.input.name:
             self._proposal.commit_messages[event.input.name] = event.value
         else:
@@ -132,5 +140,5 @@ class MergeForm(Vertical):
         self._changed()
 
     @on(Input.Submitted)
-    def _focus_next(self) -> None:
+    def _focus_next_field(self) -> None:
         self.screen.focus_next()

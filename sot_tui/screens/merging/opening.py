@@ -27,7 +27,7 @@ def open_merge_dialog(app: App[None], window_state: WindowState, entries: Sequen
     """
     by_machine: dict[str, list[AgentListEntry]] = {}
     for entry in entries:
-        fleet = window_state.for_entry(entry).fleet
+        fleet = window_state.machine_state_for_entry(entry).fleet
         merge = find_unresolved_merge(fleet.merges, overview.identity(fleet, entry.agent))
         if not (merge and merge.is_pending):
             by_machine.setdefault(entry.machine, []).append(entry)
@@ -37,7 +37,7 @@ def open_merge_dialog(app: App[None], window_state: WindowState, entries: Sequen
     first, *others = by_machine.values()
     identities = [entry.identity for entry in first]
 
-    machine = window_state.for_entry(first[0])
+    machine = window_state.machine_state_for_entry(first[0])
     pull = rules.find_pull_request_status(machine.fleet, first[0].agent).pull
     if len(entries) == 1 and pull and pull.state != CLOSED:
         key = identities[0]

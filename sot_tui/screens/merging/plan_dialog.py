@@ -59,7 +59,7 @@ class MergeDialog(YesNoDialog[bool]):
         super().__init__(window_state)
         self._prefers_local = prefers_local
         self._follows_merge = follow
-        self._agents = tuple(window_state.resolve_key(key)[1] for key in keys)
+        self._agents = tuple(window_state.resolve_machine_and_key(key)[1] for key in keys)
         self._into = ""
         self._proposal = MergeProposal()
         self._form = MergeForm(self._proposal, self._handle_choice_changed)
@@ -159,52 +159,60 @@ class MergeDialog(YesNoDialog[bool]):
     # -- what is possible ----------------------------------------------------------------------------------------------
 
     @property
-    def _fix_prompt(self) -> str:
-        merges = self._proposal.merges if self._proposal.is_single else []
+    def _prompt_asking_agent_for_fix(self) -> str:
+        merges = self._proposal.planned_merges if self._proposal.is_for_single_agent else []
         return self._output.fix_prompt or (merges[0].description.fix_prompt if merges else "")
 
     @property
     def _text_width(self) -> int:
         return self.usable_width(_MAX_WIDTH) - 1
 
-    def refusal_reason(self, name: str) -> str:
+    def explain_why_action_unavailable(self, name: str) -> str:
         if name == "background":
             return "" if self._running_batch else "No merge is running"
         if name not in _CHANGES_PLAN:
             return ""
-        if reason := super().refusal_reason(name) or self._busy_text:
+        if reason := super().explain_why_action_unavailable(name) or self._busy_text:
             return reason
         proposal = self._proposal
         if name == "confirm":
             has_effect = proposal.method == PULL_REQUEST or proposal.build_requests()
-            return self._why_cannot_start() or ("" if has_effect else "There is nothing to merge")
+            return self._explain_why_merge_cannot_start() or ("" if has_effect else "There is nothing to merge")
         is_possible, reason = {
             "reload": (True, ""),
             "method": (proposal.has_commits, "There is nothing to merge"),
-            "commit": (bool(proposal.with_leftovers), "Everything is committed"),
+            "commit": (bool(proposal.previews_with_uncommitted_work), "Everything is committed"),
             "target": (any(item.branches for item in proposal.previews), "There is no other branch"),
-            "undo": (proposal.is_single and bool(proposal.previews[0].folder), "Select one agent to undo a merge"),
+            "undo": (
+                proposal.is_for_single_agent and bool(proposal.previews[0].folder),
+                "Select one agent to undo a merge",
+            ),
             "reply": (
-                bool(self._fix_prompt) and follow_up.can_receive_prompt(self.window_state, self._agents[0]),
+                bool(self._prompt_asking_agent_for_fix)
+                and follow_up.can_receive_prompt(self.window_state, self._agents[0]),
                 "There is no task that the agent could be sent",
             ),
         }[name]
         return "" if is_possible else reason
 
-    def should_show_key(self, name: str) -> bool:
+    def should_show_key_hint(self, name: str) -> bool:
         """Return whether to show an action's key hint. While a text field has focus, only confirm and back get one."""
         is_typing = isinstance(self.focused, Input) and name not in {"confirm", "back"}
-        return not is_typing and super().should_show_key(name)
+        return not is_typing and super().should_show_key_hint(name)
 
-    def _why_cannot_start(self) -> str:
+    def _explain_why_merge_cannot_start(self) -> str:
         """Return why the merge cannot start, or "" if it can.
 
         The set-up and check commands must fit on the screen, because an agent can edit them and the user must see them
         before they run.
         """
         proposal = self._proposal
-        fits = proposal.method == PULL_REQUEST or proposal.commands_fit(self._text_width, max(2, self._plan_rows - 1))
-        return proposal.blocker or "The check is too long to show here. Use sot-tui merge" * (not fits)
+        fits = proposal.method == PULL_REQUEST or proposal.do_check_commands_fit_on_screen(
+            self._text_width, max(2, self._plan_rows - 1)
+        )
+        return proposal.reason_no_merge_can_start or "The check is too long to show here. Use sot-tui merge" * (
+            not fits
+        )
 
     # -- display -------------------------------------------------------------------------------------------------------
 
@@ -214,7 +222,7 @@ class MergeDialog(YesNoDialog[bool]):
         proposal, width, height = self._proposal, self._text_width, self.app.size.height
         self.set_class(height < _GAPS_FROM, "-tight")
         title = self.window_state.prefix_with_machine(proposal.title)
-        self.set_text("merge-title", show.safe_content(title, "b"))
+        self.set_widget_text("merge-title", show.make_sanitized_content(title, "b"))
         form_rows = self._form.show_choices(width + 1)
         self._form.display = bool(form_rows) and not self._running_batch
         self._form.disabled = bool(self._busy_text)
@@ -224,7 +232,7 @@ class MergeDialog(YesNoDialog[bool]):
         self._show_plan_or_output(self._plan_rows - self._show_status(width))
         self._show_buttons()
 
-    on_resize = time_passed = _update_display
+    on_resize = refresh_on_clock_tick = _update_display
 
     def _show_status(self, width: int) -> int:
         """Show the progress, the error or a warning below the plan, and return its number of lines."""
@@ -232,24 +240,24 @@ class MergeDialog(YesNoDialog[bool]):
         warning = self.window_state.fleet.stance_why or (
             f"{show.pluralize(unsent, 'comment')} of yours not sent yet" if unsent else ""
         )
-        status = self._busy_text or self._error or self._why_cannot_start() or warning
-        text = show.hanging_indent("", status, width, 0, _MAX_STATUS_LINES)
-        self.set_text("merge-result", text.stylize("$second" if self._busy_text else "b $error"))
+        status = self._busy_text or self._error or self._explain_why_merge_cannot_start() or warning
+        text = show.format_with_hanging_indent("", status, width, 0, _MAX_STATUS_LINES)
+        self.set_widget_text("merge-result", text.stylize("$second" if self._busy_text else "b $error"))
         self.get_cached_child("merge-result", show.SafeText).display = bool(status)
         return len(text.split()) if status else 0
 
     def _show_plan_or_output(self, rows: int) -> None:
         body = self.get_cached_child("merge-body", VerticalScroll)
-        output = [show.safe_content(line, "$second") for line in self._output.lines]
+        output = [show.make_sanitized_content(line, "$second") for line in self._output.lines]
         text = Content("\n").join(output) if output else self._proposal.render_plan(self._text_width)
         body.styles.max_height, body.display = max(2, rows), bool(text)
         if text != self.get_cached_child("merge-facts", show.SafeText).content:
-            self.set_text("merge-facts", text)
+            self.set_widget_text("merge-facts", text)
             (body.scroll_end if output else body.scroll_home)(animate=False)
 
     def _show_buttons(self) -> None:
         proposal = self._proposal
-        conflicts = any(merge.description.has_conflicts for merge in proposal.merges)
+        conflicts = any(merge.description.has_conflicts for merge in proposal.planned_merges)
         request = "resolve" if conflicts else "fix" if self._output.fix_prompt else "commit"
         labels = {
             "confirm": VERBS.get(proposal.method, "") if proposal.has_commits else "Clean up",
@@ -258,7 +266,7 @@ class MergeDialog(YesNoDialog[bool]):
         }
         for name, label in labels.items():
             button = self.get_cached_child(f"merge-{name}", Button)
-            is_possible = not self.refusal_reason(name)
+            is_possible = not self.explain_why_action_unavailable(name)
             if button.has_focus and not is_possible:
                 self.set_focus(None)  # a second Enter must not land on Cancel
             button.display = is_possible
@@ -267,7 +275,7 @@ class MergeDialog(YesNoDialog[bool]):
             elif str(button.label) != label:
                 button.label = Content(label)
                 button.refresh(layout=True)
-        self.update_key_line()
+        self.update_key_hint_line()
 
     # -- merging -------------------------------------------------------------------------------------------------------
 
@@ -351,18 +359,20 @@ class MergeDialog(YesNoDialog[bool]):
     @work(group=OPENING, exit_on_error=False)
     async def action_reply(self) -> None:
         """Send the agent a prompt that asks it to fix the failed check, commit its work, or resolve the conflicts."""
-        outcome = await follow_up.send_fix_prompt(self.window_state, self._agents[0], self._fix_prompt, self._source)
-        self._finish_follow_up(outcome)
+        outcome = await follow_up.send_fix_prompt(
+            self.window_state, self._agents[0], self._prompt_asking_agent_for_fix, self._source
+        )
+        self._close_or_show_error(outcome)
 
     @work(group="undo", exclusive=True, exit_on_error=False)
     async def action_undo(self) -> None:
         self._busy_text = "Looking at the last merge …"
         self._update_display()
-        self._finish_follow_up(
-            await follow_up.confirm_and_undo(self, self.window_state, self._proposal.previews[0].folder)
+        self._close_or_show_error(
+            await follow_up.confirm_and_undo_last_merge(self, self.window_state, self._proposal.previews[0].folder)
         )
 
-    def _finish_follow_up(self, outcome: CommandOutcome | None) -> None:
+    def _close_or_show_error(self, outcome: CommandOutcome | None) -> None:
         if outcome and outcome.good:
             self._close_with_message(outcome)
         else:

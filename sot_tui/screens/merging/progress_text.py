@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING
 from sot_tui.engine.client import CommandOutcome
 from sot_tui.fleet import overview, state as rules
 from sot_tui.fleet.merges import MergeState, find_unresolved_merge
-from sot_tui.fleet.state import NeedReason
+from sot_tui.fleet.state import AttentionReason
 from sot_tui.fleet.values import State
-from sot_tui.screens.actions import key_for
+from sot_tui.screens.actions import key_label_for
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -53,7 +53,7 @@ def format_list_summary(fleet: Fleet, line: AgentListEntry, now: float) -> str:
     Return "" if the agent has no merge, or if the agent's own status is more urgent or is newer than a finished merge.
     """
     merge = _find_merge(fleet, line)
-    if merge is None or line.why not in {None, NeedReason.DONE} or line.state in {State.WORKING, State.BLOCKED}:
+    if merge is None or line.why not in {None, AttentionReason.DONE} or line.state in {State.WORKING, State.BLOCKED}:
         return ""
     has_moved_on = (rules.display_status(fleet, line.agent, now).since or 0.0) > merge.since
     return "" if has_moved_on and not merge.is_pending else merge.text
@@ -76,11 +76,13 @@ def format_queue_status(fleet: Fleet, now: float) -> CommandOutcome | None:
         parts = (
             f"Merging {pending[0].name}{position}",
             f"{failed} not merged" * bool(failed),
-            f"{key_for('merge_queue')} shows the queue",
+            f"{key_label_for('merge_queue')} shows the queue",
         )
         return CommandOutcome(good=True, sentence=" · ".join(filter(None, parts)))
     if failed:
-        return CommandOutcome(good=False, sentence=f"{format_counts(current)} · {key_for('merge_queue')} shows why")
+        return CommandOutcome(
+            good=False, sentence=f"{format_counts(current)} · {key_label_for('merge_queue')} shows why"
+        )
     if not any(merge.state is MergeState.MERGED for merge in current):
         return None
     return CommandOutcome(good=True, sentence=format_counts(current) if current[1:] else current[0].text)

@@ -29,7 +29,7 @@ class PlannedMerge(NamedTuple):
     description: MergeDescription
 
     @property
-    def has_effect(self) -> bool:
+    def has_commits_or_removes_worktree(self) -> bool:
         return self.description.has_commits or self.description.removes_worktree
 
 
@@ -56,11 +56,11 @@ class MergeProposal:
                 self.method = MERGE
             # An agent that has only uncommitted work would otherwise be left out, whether it is alone or not.
             self.commits_leftovers = not self.has_commits or any(
-                merge.shown.uncommitted and not merge.description.has_commits for merge in self.merges
+                merge.shown.uncommitted and not merge.description.has_commits for merge in self.planned_merges
             )
 
     @property
-    def merges(self) -> list[PlannedMerge]:
+    def planned_merges(self) -> list[PlannedMerge]:
         method = MERGE if self.method == PULL_REQUEST else self.method
         return [
             PlannedMerge(preview, preview.shown, description)
@@ -72,20 +72,20 @@ class MergeProposal:
         ]
 
     @property
-    def is_single(self) -> bool:
+    def is_for_single_agent(self) -> bool:
         return len(self.previews) == 1
 
     @property
     def has_commits(self) -> bool:
-        return any(merge.description.has_commits for merge in self.merges)
+        return any(merge.description.has_commits for merge in self.planned_merges)
 
     @property
-    def with_leftovers(self) -> list[MergePreview]:
+    def previews_with_uncommitted_work(self) -> list[MergePreview]:
         """The plans of the agents that have uncommitted work."""
         return [preview for preview in self.previews if preview.shown and preview.shown.uncommitted]
 
     @property
-    def can_clean_up(self) -> bool:
+    def can_remove_a_worktree(self) -> bool:
         return any(
             description.removes_worktree and (self.commits_leftovers or not description.commits_leftovers)
             for preview in self.previews
@@ -94,41 +94,48 @@ class MergeProposal:
 
     @property
     def offers_pull_request(self) -> bool:
-        return self.is_single and self.previews[0].can_open_pull_request
+        return self.is_for_single_agent and self.previews[0].can_open_pull_request
 
     @property
-    def targets(self) -> str:
-        return ", ".join(dict.fromkeys(merge.shown.target for merge in self.merges))
+    def target_branches_text(self) -> str:
+        return ", ".join(dict.fromkeys(merge.shown.target for merge in self.planned_merges))
 
     @property
     def title(self) -> str:
-        if not (merges := self.merges):
+        if not (merges := self.planned_merges):
             return "Merge"
         if self.method == PULL_REQUEST:
-            return f"Pull request from {merges[0].shown.branch} into {self.targets}"
-        if self.is_single:
+            return f"Pull request from {merges[0].shown.branch} into {self.target_branches_text}"
+        if self.is_for_single_agent:
             return merges[0].description.title
         count, total = sum(merge.description.has_commits for merge in merges), len(self.previews)
         if not count:
-            return f"The {total} branches have no commits to merge into {self.targets}"
+            return f"The {total} branches have no commits to merge into {self.target_branches_text}"
         branches = f"{total} branches" if count == total else f"{count} of {total} branches"
         preposition = "onto" if self.method == REBASE else "into"
-        return f"{VERBS[self.method]} {branches} {preposition} {self.targets}" + ", one after the other" * (count > 1)
+        return (
+            f"{VERBS[self.method]} {branches} {preposition} {self.target_branches_text}"
+            + ", one after the other" * (count > 1)
+        )
 
     @property
-    def blocker(self) -> str:
+    def reason_no_merge_can_start(self) -> str:
         """Why no merge can start, or "". With several agents, one that cannot be merged does not block the others."""
-        if self.is_single and self.previews[0].error:
+        if self.is_for_single_agent and self.previews[0].error:
             return self.previews[0].error
         if self.method == PULL_REQUEST:
             return ""
-        if self.is_single and (blocker := "".join(merge.description.blocker for merge in self.merges)):
+        if self.is_for_single_agent and (
+            blocker := "".join(merge.description.blocker for merge in self.planned_merges)
+        ):
             return blocker
-        unnamed = [item.name for item in self.with_leftovers if not self.commit_messages[item.agent].strip()]
+        unnamed = [
+            item.name for item in self.previews_with_uncommitted_work if not self.commit_messages[item.agent].strip()
+        ]
         return f"Write a commit message for {unnamed[0]}" if self.commits_leftovers and unnamed else ""
 
     def build_requests(self) -> tuple[MergeRequest, ...]:
-        message = self.message.strip() if self.is_single and self.method == SQUASH else ""
+        message = self.message.strip() if self.is_for_single_agent and self.method == SQUASH else ""
         return tuple(
             MergeRequest(
                 merge.shown,
@@ -140,22 +147,24 @@ class MergeProposal:
                     merge.description.removes_worktree,
                 ),
             )
-            for merge in self.merges
-            if merge.has_effect
+            for merge in self.planned_merges
+            if merge.has_commits_or_removes_worktree
         )
 
     # -- text ----------------------------------------------------------------------------------------------------------
 
     @property
-    def _command_facts(self) -> list[tuple[str, str]]:
-        facts = (fact for merge in self.merges for fact in merge.description.facts if fact[0] in _COMMAND_LABELS)
+    def _setup_and_check_command_lines(self) -> list[tuple[str, str]]:
+        facts = (
+            fact for merge in self.planned_merges for fact in merge.description.facts if fact[0] in _COMMAND_LABELS
+        )
         return list(dict.fromkeys(facts))
 
-    def commands_fit(self, width: int, rows: int) -> bool:
+    def do_check_commands_fit_on_screen(self, width: int, rows: int) -> bool:
         """Return whether the project's set-up and check commands are shown whole in the plan's first `rows` lines."""
         heights = [
-            len(show.hanging_indent(*fact, width, LABEL_CELLS, _MAX_FACT_LINES + 1).split())
-            for fact in self._command_facts
+            len(show.format_with_hanging_indent(*fact, width, LABEL_CELLS, _MAX_FACT_LINES + 1).split())
+            for fact in self._setup_and_check_command_lines
         ]
         return sum(heights) <= rows and max(heights, default=0) <= _MAX_FACT_LINES
 
@@ -163,52 +172,62 @@ class MergeProposal:
         """Return the plan. For several agents: the commands, a line for each agent, then each agent's details."""
 
         def render_labelled_details(facts: list[tuple[str, str]]) -> list[Content]:
-            return [show.hanging_indent(*fact, width, LABEL_CELLS, _MAX_FACT_LINES) for fact in facts]
+            return [show.format_with_hanging_indent(*fact, width, LABEL_CELLS, _MAX_FACT_LINES) for fact in facts]
 
         if self.method == PULL_REQUEST:
-            return show.safe_content("The next step shows what will be pushed, and lets you edit the text.", "$second")
-        merges, commands = self.merges, self._command_facts
-        lines = render_labelled_details(commands) + ([] if self.is_single else self._render_overview(width))
+            return show.make_sanitized_content(
+                "The next step shows what will be pushed, and lets you edit the text.", "$second"
+            )
+        merges, commands = self.planned_merges, self._setup_and_check_command_lines
+        lines = render_labelled_details(commands) + ([] if self.is_for_single_agent else self._render_overview(width))
         for merge in merges:
-            if not self.is_single:
+            if not self.is_for_single_agent:
                 heading = show.sanitize(f"{merge.preview.name}: {merge.description.title}")
                 lines += [Content(""), show.titled_divider_line(show.fit_to_width(heading, width - 4).rstrip(), width)]
-            lines += render_labelled_details([fact for fact in self._list_facts(merge) if fact not in commands])
+            lines += render_labelled_details(
+                [fact for fact in self._list_labelled_plan_details(merge) if fact not in commands]
+            )
         return _LINES.join(lines)
 
-    def _queue_warning(self, preview: MergePreview) -> str:
+    def _get_queued_conflict_warning(self, preview: MergePreview) -> str:
         return preview.warning_if_committed if self.commits_leftovers else preview.warning
 
-    def _list_facts(self, merge: PlannedMerge) -> list[tuple[str, str]]:
+    def _list_labelled_plan_details(self, merge: PlannedMerge) -> list[tuple[str, str]]:
         """Return the (label, text) lines that describe a planned merge.
 
         If the merge queue predicts a conflict, its warning replaces the conflicts found for the branch alone.
         """
         facts = list(merge.description.facts)
-        if warning := self._queue_warning(merge.preview):
+        if warning := self._get_queued_conflict_warning(merge.preview):
             return [("Conflicts", warning), *(fact for fact in facts if fact[0] != "Conflicts")]
         return facts
 
     def _render_overview(self, width: int) -> list[Content]:
-        merges = {merge.preview.agent: merge for merge in self.merges}
+        merges = {merge.preview.agent: merge for merge in self.planned_merges}
         name_cells = min(width // 3, max((show.cell_width(item.name) for item in self.previews), default=0)) + 4
         lines, position = [], 0
         for preview in self.previews:
             merge = merges.get(preview.agent)
-            if merge is None or not merge.has_effect:
+            if merge is None or not merge.has_commits_or_removes_worktree:
                 reason = merge.description.blocker or "It has no commits to merge" if merge else preview.error
                 number, text, style = "-", f"Left out. {reason}", "$second"
             else:
                 position += 1
                 blocker = merge.description.blocker
-                problem = f"Will be skipped: {blocker}" if blocker else self._queue_warning(preview)
-                number, text, style = str(position), problem or _summarize(merge), "$error" if problem else ""
+                problem = f"Will be skipped: {blocker}" if blocker else self._get_queued_conflict_warning(preview)
+                number, text, style = (
+                    str(position),
+                    problem or _summarize_planned_merge(merge),
+                    "$error" if problem else "",
+                )
             label = show.fit_to_width(f"{number:>2}  {show.sanitize(preview.name)}", name_cells)
-            lines.append(show.hanging_indent(label, text, width, name_cells + 2, 3, "b").stylize_before(style))
+            lines.append(
+                show.format_with_hanging_indent(label, text, width, name_cells + 2, 3, "b").stylize_before(style)
+            )
         return lines
 
 
-def _summarize(merge: PlannedMerge) -> str:
+def _summarize_planned_merge(merge: PlannedMerge) -> str:
     facts, description = dict(merge.description.facts), merge.description
     is_left_out = merge.shown.uncommitted and not description.commits_leftovers
     parts = (

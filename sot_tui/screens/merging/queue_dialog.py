@@ -10,7 +10,7 @@ from textual.containers import Vertical
 from sot_tui.engine.client import CancelMerges, DismissMerge, MergeOutput, ReadMergeOutput
 from sot_tui.fleet.merges import MergeState
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext, key_for
+from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import OPENING, Dialog
 from sot_tui.screens.merging import follow_up, progress_text
 from sot_tui.screens.merging.plan_dialog import OUTPUT_POLL_SECS, MergeDialog
@@ -57,7 +57,7 @@ def _describe_result(item: _ListedMerge, output: MergeOutput) -> str:
     """Return a finished merge's result, with the end of its output first: that is where the error usually is."""
     parts = ["\n".join((item.status, *output.lines[-_LAST_LINES:]))]
     if output.fix_prompt and item.merge.state is MergeState.FAILED:
-        parts += [f"{key_for('reply', KeyContext.MERGE_QUEUE)} sends this prompt:", output.fix_prompt]
+        parts += [f"{key_label_for('reply', KeyContext.MERGE_QUEUE)} sends this prompt:", output.fix_prompt]
     if len(output.lines) > _LAST_LINES:
         parts += ["More of the output:", "\n".join(output.lines)]
     return "\n\n".join(parts)
@@ -90,16 +90,16 @@ class MergeQueueDialog(Dialog[None]):
             yield KeyLine(KeyContext.MERGE_QUEUE)
 
     def on_mount(self) -> None:
-        self.fleet_changed()
+        self.refresh_from_agent_snapshot()
         self.set_interval(OUTPUT_POLL_SECS, self._poll_output)
 
     # -- display -------------------------------------------------------------------------------------------------------
 
     @property
-    def _selected(self) -> _ListedMerge | None:
+    def _selected_merge(self) -> _ListedMerge | None:
         return self._merges.get(self._list.selected or "")
 
-    def fleet_changed(self) -> None:
+    def refresh_from_agent_snapshot(self) -> None:
         if not self._list.is_attached:
             return
         self._merges = {
@@ -108,21 +108,22 @@ class MergeQueueDialog(Dialog[None]):
             for merge in machine.fleet.merges.values()
         }
         counts = progress_text.format_counts(item.merge for item in self._merges.values()) or "nothing yet"
-        self.set_text(
-            "merges-title", show.safe_content("Merge queue", "b") + show.safe_content(f"  {counts}", "$second")
+        self.set_widget_text(
+            "merges-title",
+            show.make_sanitized_content("Merge queue", "b") + show.make_sanitized_content(f"  {counts}", "$second"),
         )
         room = min(self.app.size.height, _MAX_HEIGHT) - _FRAME_ROWS
         self._list.styles.height = max(1, min(len(self._merges), room * 3 // 5))
         is_following = self._list.selected == self._followed
         self._list.show(list(self._merges))
         if is_following and self._merges:
-            self._followed = self._find_most_relevant()
+            self._followed = self._choose_merge_to_select()
             self._list.select(self._followed)
         self._show_details()
 
-    on_resize = fleet_changed
+    on_resize = refresh_from_agent_snapshot
 
-    def _find_most_relevant(self) -> str:
+    def _choose_merge_to_select(self) -> str:
         order = (MergeState.RUNNING, MergeState.WAITING, MergeState.FAILED, MergeState.HANDED_BACK)
         keys = (key for state in order for key, item in self._merges.items() if item.merge.state is state)
         return next(keys, next(reversed(self._merges)))
@@ -144,11 +145,11 @@ class MergeQueueDialog(Dialog[None]):
             LineSpan(f"{age:>4} ", "dim"),
         )
 
-    def time_passed(self) -> None:
+    def refresh_on_clock_tick(self) -> None:
         self._list.repaint()
 
     def _poll_output(self) -> None:
-        item = self._selected
+        item = self._selected_merge
         is_outdated = item and (item.merge.state is MergeState.RUNNING or item.merge != self._output_of)
         if item and is_outdated and not any(worker.group == "queue output" for worker in self.workers):
             self._read_output(item)
@@ -167,37 +168,42 @@ class MergeQueueDialog(Dialog[None]):
     def _show_details(self) -> None:
         if not self.is_open:
             return
-        item = self._selected
+        item = self._selected_merge
         if item is None:
             heading, text = (
                 "",
-                f"Mark agents with {key_for('mark')} and press {key_for('merge')} to merge them one after the other.",
+                (
+                    f"Mark agents with {key_label_for('mark')} and press {key_label_for('merge')} to merge "
+                    "them one after the other."
+                ),
             )
         else:
             output = self._output if self._output_of and self._output_of.id == item.merge.id else MergeOutput()
             heading = show.sanitize(f"{item.merge.branch} into {item.merge.target}")
             text = "\n".join(output.lines) if item.merge.is_pending else _describe_result(item, output)
         width = self.usable_width(_MAX_WIDTH)
-        self.set_text("merges-rule", show.titled_divider_line(show.fit_to_width(heading, width - 4).rstrip(), width))
+        self.set_widget_text(
+            "merges-rule", show.titled_divider_line(show.fit_to_width(heading, width - 4).rstrip(), width)
+        )
         if not (item and item.merge.is_pending):
             self._viewer.show_text(text)
         elif self._viewer.is_vertical_scroll_end or not self._viewer.has_focus:  # else the user is reading further up
             self._viewer.show_text(text)
             self._viewer.scroll_end(animate=False)
-        self.update_key_line()
+        self.update_key_hint_line()
 
     # -- actions -------------------------------------------------------------------------------------------------------
 
     async def action_act(self, name: str, key: str = "") -> None:
         """Keep the cursor on a merge that the user acts on, so that the next key does not go to another one."""
-        if name not in {"back", "help"} and not self.refusal_reason(name):
+        if name not in {"back", "help"} and not self.explain_why_action_unavailable(name):
             self._followed = None
         await super().action_act(name, key)
 
-    def refusal_reason(self, name: str) -> str:
+    def explain_why_action_unavailable(self, name: str) -> str:
         if name in {"back", "help"}:
             return ""
-        if (item := self._selected) is None:
+        if (item := self._selected_merge) is None:
             return "The merge queue is empty"
         merge = item.merge
         is_listed = item.machine.find_entry(merge.agent) is not None
@@ -212,14 +218,17 @@ class MergeQueueDialog(Dialog[None]):
             "cancel_all": (any(other.merge.is_pending for other in self._merges.values()), "No merge is pending"),
             "merge": (merge.state in _UNSUCCESSFUL and is_listed, "Select a listed agent that was not merged"),
             "undo": (merge.state is MergeState.MERGED, "Select a merge that has landed"),
-            "delete": (not merge.is_pending, f"Press {key_for('end', KeyContext.MERGE_QUEUE)} to cancel it first"),
+            "delete": (
+                not merge.is_pending,
+                f"Press {key_label_for('end', KeyContext.MERGE_QUEUE)} to cancel it first",
+            ),
         }[name]
         return "" if is_possible else reason
 
     @work(group=OPENING, exit_on_error=False)
     async def action_reply(self) -> None:
         """Ask the agent of the selected failed merge to fix its branch, and select the next failed merge."""
-        if item := self._selected:
+        if item := self._selected_merge:
             machine, merge = item
             output = await machine.client.run_command(ReadMergeOutput(merge.id))
             if not output.fix_prompt:
@@ -229,14 +238,14 @@ class MergeQueueDialog(Dialog[None]):
             machine.show_command_result(outcome)
             if outcome.good:
                 await machine.wait_until(lambda: machine.fleet.merges.get(merge.id) != merge)
-                self.fleet_changed()
+                self.refresh_from_agent_snapshot()
                 failures = (key for key, other in self._merges.items() if other.merge.state is MergeState.FAILED)
                 self._list.select(next(failures, ""))
 
     @work(group=OPENING, exit_on_error=False)
     async def action_end(self) -> None:
         """Cancel the selected merge."""
-        if item := self._selected:
+        if item := self._selected_merge:
             item.machine.show_command_result(await item.machine.client.run_command(CancelMerges((item.merge.id,))))
 
     @work(group=OPENING, exit_on_error=False)
@@ -248,18 +257,20 @@ class MergeQueueDialog(Dialog[None]):
     @work(group=OPENING, exit_on_error=False)
     async def action_delete(self) -> None:
         """Take the selected merge off the list."""
-        if item := self._selected:
+        if item := self._selected_merge:
             machine, merge = item
             machine.show_command_result(outcome := await machine.client.run_command(DismissMerge(merge.id)))
             await machine.wait_until(lambda: not outcome.good or merge.id not in machine.fleet.merges)
 
     def action_merge(self) -> None:
-        if item := self._selected:
+        if item := self._selected_merge:
             self.app.push_screen(MergeDialog(item.machine, item.merge.agent))
 
     @work(group="undo", exclusive=True, exit_on_error=False)
     async def action_undo(self) -> None:
-        if item := self._selected:
-            outcome = await follow_up.confirm_and_undo(self, item.machine, item.merge.repository, item.merge.commit)
+        if item := self._selected_merge:
+            outcome = await follow_up.confirm_and_undo_last_merge(
+                self, item.machine, item.merge.repository, item.merge.commit
+            )
             if outcome:
                 item.machine.show_command_result(outcome)

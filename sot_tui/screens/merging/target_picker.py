@@ -37,7 +37,7 @@ class TargetPicker(Dialog[str]):
 
     def compose(self) -> ComposeResult:
         with Vertical(classes="frame"):
-            yield show.SafeText(show.safe_content("Merge into which branch?", "b"))
+            yield show.SafeText(show.make_sanitized_content("Merge into which branch?", "b"))
             yield self._filter
             yield self._list
             yield KeyLine(KeyContext.PICK_TARGET)
@@ -58,10 +58,10 @@ class TargetPicker(Dialog[str]):
         )
 
     def action_up(self) -> None:
-        self._list.step(-1)
+        self._list.move_by_lines(-1)
 
     def action_down(self) -> None:
-        self._list.step(1)
+        self._list.move_by_lines(1)
 
     @on(Input.Submitted)
     @on(LineList.Opened)

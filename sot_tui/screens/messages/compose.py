@@ -19,7 +19,7 @@ from sot_tui.base.text import sanitize_lines
 from sot_tui.comm.names import is_handle
 from sot_tui.fleet import state as rules
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext, key_for
+from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.list import wording
@@ -27,10 +27,10 @@ from sot_tui.screens.messages import editor
 from sot_tui.screens.messages.drafts import (
     BROADCAST_SLOT,
     Draft,
-    draft_slot_for_handle,
-    draft_slot_for_handles,
-    draft_slot_for_reply,
     format_address,
+    make_draft_key_for_many_recipients,
+    make_draft_key_for_recipient,
+    make_draft_key_for_reply,
 )
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.lines import LineList, LineSpan
@@ -60,28 +60,32 @@ _SUGGESTION_LINES = 5
 _HANDLE_CELLS = 30
 
 
-def compose_to_handle(window_state: WindowState, handle: str, note: str = "") -> ComposeScreen:
-    return ComposeScreen(window_state, window_state.open_draft(Draft(draft_slot_for_handle(handle), handle)), note)
+def make_compose_dialog_for_address(window_state: WindowState, handle: str, note: str = "") -> ComposeScreen:
+    return ComposeScreen(
+        window_state, window_state.open_draft(Draft(make_draft_key_for_recipient(handle), handle)), note
+    )
 
 
-def compose_answer(window_state: WindowState, handle: str, question: str) -> ComposeScreen:
+def make_compose_dialog_for_answer(window_state: WindowState, handle: str, question: str) -> ComposeScreen:
     """Return a compose dialog that quotes an agent's question."""
     quote = "\n".join(f"> {show.sanitize_long_line(line)}".rstrip() for line in question.split("\n"))
     text = f"@{handle} asks:\n{quote}\n\n"
-    draft = Draft(draft_slot_for_handle(handle), handle, text, question.split("\n", 1)[0][:ABOUT_CHARS], prefill=text)
+    draft = Draft(
+        make_draft_key_for_recipient(handle), handle, text, question.split("\n", 1)[0][:ABOUT_CHARS], prefill=text
+    )
     return ComposeScreen(window_state, window_state.open_draft(draft))
 
 
 def compose_new_message(window_state: WindowState) -> ComposeScreen:
     """Return a compose dialog with no recipient filled in."""
-    return ComposeScreen(window_state, window_state.open_draft(Draft(draft_slot_for_handle(""))))
+    return ComposeScreen(window_state, window_state.open_draft(Draft(make_draft_key_for_recipient(""))))
 
 
 def compose_reply(window_state: WindowState, message: InboxMessage) -> ComposeScreen:
     """Return a compose dialog that quotes the message being replied to."""
     text = quote_message(message)
     about = message.text.lstrip("\n").split("\n", 1)[0][:ABOUT_CHARS]
-    draft = Draft(draft_slot_for_reply(message), message.sender, text, about, prefill=text)
+    draft = Draft(make_draft_key_for_reply(message), message.sender, text, about, prefill=text)
     return ComposeScreen(window_state, window_state.open_draft(draft))
 
 
@@ -93,7 +97,9 @@ def compose_to_many_recipients(window_state: WindowState, handles: tuple[str, ..
     """Return a compose dialog that sends the same message to each of several recipients."""
     return ComposeScreen(
         window_state,
-        window_state.drafts.open(Draft(draft_slot_for_handles(handles), to_all=True, recipients=handles)),
+        window_state.drafts.get_or_add_draft(
+            Draft(make_draft_key_for_many_recipients(handles), to_all=True, recipients=handles)
+        ),
         note,
     )
 
@@ -108,7 +114,7 @@ def quote_message(message: InboxMessage) -> str:
     return "\n".join([f"@{message.sender} wrote{when}:", *quote, "", ""])
 
 
-def broadcast_recipients(fleet: Fleet, draft: Draft) -> list[str]:
+def list_broadcast_recipients(fleet: Fleet, draft: Draft) -> list[str]:
     """Return a broadcast's recipients: those that an earlier attempt missed, or else everyone but the user."""
     return list(draft.recipients) or [handle for handle in fleet.agents if handle != fleet.operator]
 
@@ -179,71 +185,75 @@ class ComposeScreen(Dialog[None]):
         )
         text_area = self.get_cached_child("compose-text", SanitizedTextArea)
         text_area.border_title = Content("Message")
-        self.set_text("compose-title", self._format_title())
+        self.set_widget_text("compose-title", self._format_title())
         about = self.get_cached_child("compose-about", show.SafeText)
         about.display = bool(draft.about or self._note)
-        about.set_content(show.safe_content(f"In reply to: {draft.about}" if draft.about else self._note, "$faint"))
+        about.set_content(
+            show.make_sanitized_content(f"In reply to: {draft.about}" if draft.about else self._note, "$faint")
+        )
         text_area.move_cursor(text_area.document.end)
         # Set focus synchronously, so that a key that is already queued goes to the right field.
         self.set_focus(recipient_field if self._needs_recipient and not draft.to_all else text_area)
-        self.fleet_changed()
+        self.refresh_from_agent_snapshot()
         self._show_result()
 
     def _format_title(self) -> Content:
         draft = self._draft
-        if draft.to_several:
+        if draft.is_sent_separately_to_many:
             return Content.styled(f"Write to {show.pluralize(len(draft.recipients), 'agent')}", "b")
         where = f" on {draft.machine or 'this machine'}" if len(self.window_state.machines) > 1 else ""
         if draft.to_all:
-            return show.safe_content(f"Write to all agents{where}", "b")
+            return show.make_sanitized_content(f"Write to all agents{where}", "b")
         prefix = "Reply to" if draft.about else "Write to"
-        return show.safe_content(f"{prefix} @{draft.to}{where}" if draft.to else f"New message{where}", "b")
+        return show.make_sanitized_content(f"{prefix} @{draft.to}{where}" if draft.to else f"New message{where}", "b")
 
     def on_unmount(self) -> None:
         """Save the draft, however the dialog was closed."""
         self._draft.is_editing = False
         self.app.run_worker(self.window_state.drafts.save(self._draft), group="keep", exit_on_error=False)
 
-    def fleet_changed(self) -> None:
+    def refresh_from_agent_snapshot(self) -> None:
         """Update the address suggestions and the recipient's online status."""
         if self.is_open:
             self._show_suggestions()
-            self.set_text("compose-live", self._format_recipient_status())
+            self.set_widget_text("compose-live", self._format_recipient_status())
 
-    def time_passed(self) -> None:
+    def refresh_on_clock_tick(self) -> None:
         """Recheck the recipient, who may go offline while the user writes."""
-        self.fleet_changed()
+        self.refresh_from_agent_snapshot()
 
     # -- recipient -----------------------------------------------------------------------------------------------------
 
     def _format_recipient_status(self) -> Content:
         fleet, now = self.window_state.fleet, self.window_state.now()
         if outage := self.window_state.outage:
-            return show.safe_content(
-                f"{outage.headline(self.window_state.clock())}; {key_for('back', KeyContext.COMPOSE)} keeps the draft",
+            return show.make_sanitized_content(
+                f"{outage.headline(self.window_state.local_machine_time())}; "
+                f"{key_label_for('back', KeyContext.COMPOSE)} keeps the draft",
                 "$warning",
             )
-        if self._draft.to_several:
-            return show.safe_content(", ".join(map(format_address, self._draft.recipients)), "$second")
+        if self._draft.is_sent_separately_to_many:
+            return show.make_sanitized_content(", ".join(map(format_address, self._draft.recipients)), "$second")
         if self._draft.to_all:
             return _format_broadcast_status(
-                fleet, broadcast_recipients(fleet, self._draft), now, again=bool(self._draft.recipients)
+                fleet, list_broadcast_recipients(fleet, self._draft), now, again=bool(self._draft.recipients)
             )
         to = _parse_handle(self.get_cached_child("compose-to", Input).value)
         if self._suggestions.is_open:
-            return show.safe_content(
-                f"Press {key_for('complete', KeyContext.COMPOSE)} to accept the selected address", "$faint"
+            return show.make_sanitized_content(
+                f"Press {key_label_for('complete', KeyContext.COMPOSE)} to accept the selected address",
+                "$faint",
             )
         if not to:
             return Content(" ")
         agent = fleet.agents.get(to)
         if to == fleet.operator:
-            return show.safe_content("This is your own address", "$warning")
+            return show.make_sanitized_content("This is your own address", "$warning")
         if agent is None:
-            return show.safe_content(f"@{to} is not known here; other machines will be tried", "$warning")
+            return show.make_sanitized_content(f"@{to} is not known here; other machines will be tried", "$warning")
         if not rules.is_live(fleet, agent, now):
-            return show.safe_content(f"@{to} is offline and cannot get messages", "$warning")
-        return show.safe_content(f"@{to} is online", "$state-done")
+            return show.make_sanitized_content(f"@{to} is offline and cannot get messages", "$warning")
+        return show.make_sanitized_content(f"@{to} is online", "$state-done")
 
     def _sync_recipient_field(self) -> None:
         """Update the suggestions from the field's current value, without waiting for its `Changed` event."""
@@ -282,7 +292,7 @@ class ComposeScreen(Dialog[None]):
 
     def on_descendant_focus(self) -> None:
         """Show or hide the suggestions as the recipient field gains or loses focus."""
-        self.fleet_changed()
+        self.refresh_from_agent_snapshot()
 
     def _handle_recipient_key(self, key: str) -> bool:
         """Handle Up, Down, Tab and Enter in the recipient field."""
@@ -323,7 +333,7 @@ class ComposeScreen(Dialog[None]):
     @on(Input.Changed, "#compose-to")
     def _handle_recipient_change(self, event: Input.Changed) -> None:
         self._draft.to = _parse_handle(event.value)
-        self.fleet_changed()
+        self.refresh_from_agent_snapshot()
         self._schedule_autosave()
 
     # -- message text --------------------------------------------------------------------------------------------------
@@ -364,7 +374,9 @@ class ComposeScreen(Dialog[None]):
         if self._draft.sending:
             result.set_content(Content.styled("Sending …", "$faint"))
         else:
-            result.set_content(Content("\n").join([show.safe_content(line, "b $error") for line in error.split("\n")]))
+            result.set_content(
+                Content("\n").join([show.make_sanitized_content(line, "b $error") for line in error.split("\n")])
+            )
 
     def _show_error(self, error: str) -> None:
         self._error = error
@@ -387,7 +399,7 @@ class ComposeScreen(Dialog[None]):
         self._show_error(validate_draft(draft))
         if self._error:
             return
-        if draft.to_all and not draft.to_several:
+        if draft.to_all and not draft.is_sent_separately_to_many:
             self._confirm_and_broadcast()
         else:
             # The app owns the worker, so that closing this dialog does not cancel the send.
@@ -396,16 +408,18 @@ class ComposeScreen(Dialog[None]):
     @work(group="ask", exclusive=True, exit_on_error=False)
     async def _confirm_and_broadcast(self) -> None:
         fleet, now = self.window_state.fleet, self.window_state.now()
-        recipients = broadcast_recipients(fleet, self._draft)
+        recipients = list_broadcast_recipients(fleet, self._draft)
         if not recipients:
             self._show_error("Not sent: there is nobody to write to")
             return
         question = f"Send this to {show.pluralize(len(recipients), 'agent')}?"
-        offline = [handle for handle in recipients if not _is_live(fleet, handle, now)]
+        offline = [handle for handle in recipients if not _is_agent_live(fleet, handle, now)]
         lines = [("Online", f"{len(recipients) - len(offline)} will get it")]
         if offline:
             lines.append(("Offline", f"{len(offline)} will not ({', '.join(offline)})"))
-        if await self.push_and_wait(ConfirmDialog(self.window_state, question, tuple(lines), "Send to all")):
+        if await self.push_screen_and_await_result(
+            ConfirmDialog(self.window_state, question, tuple(lines), "Send to all")
+        ):
             self.app.run_worker(self._send_draft(), group="send", exit_on_error=False)
 
     async def _send_draft(self) -> None:
@@ -414,7 +428,7 @@ class ComposeScreen(Dialog[None]):
         succeeded = await sending
         if self.is_open:
             self._show_result()
-            self.fleet_changed()
+            self.refresh_from_agent_snapshot()
         if succeeded and self.is_current and self.window_state.drafts.get(self._draft.slot) is not self._draft:
             self.dismiss()
 
@@ -431,15 +445,15 @@ def suggest_recipient_handles(fleet: Fleet, typed: str, now: float) -> list[str]
 
 
 def _format_broadcast_status(fleet: Fleet, recipients: list[str], now: float, *, again: bool) -> Content:
-    offline = sum(not _is_live(fleet, handle, now) for handle in recipients)
+    offline = sum(not _is_agent_live(fleet, handle, now) for handle in recipients)
     who = f"To {show.pluralize(len(recipients), 'remaining agent' if again else 'agent')}"
     if not offline:
-        return show.safe_content(f"{who}, all online", "$state-done")
+        return show.make_sanitized_content(f"{who}, all online", "$state-done")
     are = "is" if offline == 1 else "are"
-    return show.safe_content(f"{who} · {offline} {are} offline and will not get it", "$warning")
+    return show.make_sanitized_content(f"{who} · {offline} {are} offline and will not get it", "$warning")
 
 
-def _is_live(fleet: Fleet, handle: str, now: float) -> bool:
+def _is_agent_live(fleet: Fleet, handle: str, now: float) -> bool:
     agent = fleet.agents.get(handle)
     return agent is not None and rules.is_live(fleet, agent, now)
 

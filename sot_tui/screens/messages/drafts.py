@@ -30,9 +30,9 @@ from sot_tui.engine.client import (
     SendBroadcast,
     SendMessage,
 )
-from sot_tui.fleet.machine_keys import qualify_key, split_key
+from sot_tui.fleet.machine_keys import prefix_key_with_machine, split_machine_and_key
 from sot_tui.screens import show
-from sot_tui.screens.actions import key_for
+from sot_tui.screens.actions import key_label_for
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -45,22 +45,22 @@ BROADCAST_SLOT = "all"
 """The draft slot for a broadcast."""
 
 
-def draft_slot_for_handle(handle: str) -> str:
+def make_draft_key_for_recipient(handle: str) -> str:
     """Return the key (slot) under which the draft to an address is stored. It is "" if there is no recipient yet."""
     return f"to:{handle}" if handle else ""
 
 
 def format_address(key: str) -> str:
     """Format an address as "@api", or as "@api on atlas" if its key names another machine."""
-    machine, handle = split_key(key)
+    machine, handle = split_machine_and_key(key)
     return f"@{handle} on {machine}" if machine else f"@{handle}"
 
 
-def draft_slot_for_reply(message: InboxMessage) -> str:
+def make_draft_key_for_reply(message: InboxMessage) -> str:
     return f"re:{message.inbox}:{message.line}:{message.mark}"
 
 
-def draft_slot_for_handles(handles: tuple[str, ...]) -> str:
+def make_draft_key_for_many_recipients(handles: tuple[str, ...]) -> str:
     return f"{_SEVERAL}{zlib.crc32(' '.join(sorted(handles)).encode())}"
 
 
@@ -105,7 +105,7 @@ class Draft:
     @property
     def machine(self) -> str:
         """The name of the machine through which the message is sent; empty for the local machine."""
-        return split_key(self.slot)[0]
+        return split_machine_and_key(self.slot)[0]
 
     @property
     def is_empty(self) -> bool:
@@ -113,7 +113,7 @@ class Draft:
         return not self.text.strip() or (self.text.strip() == self.prefill.strip() and not self.send_error)
 
     @property
-    def to_several(self) -> bool:
+    def is_sent_separately_to_many(self) -> bool:
         """Whether the draft is sent as a separate direct message to each address in `recipients`."""
         return self.slot.startswith(_SEVERAL)
 
@@ -122,7 +122,7 @@ class Draft:
         return self.slot.startswith((_PROMPT, _EDIT, UNSENT_PROMPT))
 
     @property
-    def source_id(self) -> str:
+    def id_shared_across_windows(self) -> str:
         """An id for this draft that is the same in every window and after a restart."""
         return self.slot.rstrip(_WINDOW_SEPARATOR)
 
@@ -155,19 +155,19 @@ class DraftStore:
         """Serializes saving, deleting and checking drafts, because commands on the socket can overtake each other."""
         self._deleting: set[str] = set()
 
-    async def _run_on(self, machine: str, command: Command[T]) -> T:
+    async def _run_command_on_machine(self, machine: str, command: Command[T]) -> T:
         client = self._reachable().get(machine) if machine else self._client
-        return await client.run_command(command) if client else command.refused(f"{machine} is not connected")
+        return await client.run_command(command) if client else command.build_refusal(f"{machine} is not connected")
 
     def get(self, slot: str) -> Draft | None:
         return self._by_slot.get(slot)
 
-    def open(self, fresh: Draft) -> Draft:
+    def get_or_add_draft(self, fresh: Draft) -> Draft:
         """Return the existing draft with the same key (slot) as `fresh`. If there is none, add and return `fresh`."""
         fresh.name = f"{fresh.slot}{_WINDOW_SEPARATOR}{self._window_id}"
         return self._by_slot.setdefault(fresh.slot, fresh)
 
-    def open_prompt(self, recipients: tuple[str, ...], refresh: Callable[[str], str] = str) -> Draft:
+    def get_or_create_prompt_draft(self, recipients: tuple[str, ...], refresh: Callable[[str], str] = str) -> Draft:
         """Return the newest unsent prompt for exactly these recipients, or else a new, empty one.
 
         `refresh` maps each recipient in a stored draft to its current value, which may differ if the agent was
@@ -179,9 +179,9 @@ class DraftStore:
                 return draft
         return self._create_prompt_draft(recipients)
 
-    def open_edit(self, prompt_id: str, recipient: str, text: str) -> Draft:
+    def get_or_create_queued_prompt_edit(self, prompt_id: str, recipient: str, text: str) -> Draft:
         """Return the unfinished edit of a queued prompt, else a new one that starts with its text."""
-        return self.open(Draft(f"{_EDIT}{prompt_id}", text=text, prefill=text, recipients=(recipient,)))
+        return self.get_or_add_draft(Draft(f"{_EDIT}{prompt_id}", text=text, prefill=text, recipients=(recipient,)))
 
     async def convert_to_prompt(self, draft: Draft, recipient: str) -> Draft:
         """Turn any draft into a prompt for one recipient. The old one is removed once the new one is on disk."""
@@ -196,7 +196,7 @@ class DraftStore:
 
     def _create_prompt_draft(self, recipients: tuple[str, ...]) -> Draft:
         # The random slot goes into the prompt's id, so the same text can be sent again as a new prompt.
-        return self.open(Draft(f"{_PROMPT}{os.urandom(8).hex()}", recipients=recipients))
+        return self.get_or_add_draft(Draft(f"{_PROMPT}{os.urandom(8).hex()}", recipients=recipients))
 
     def list_unsent(self) -> list[Draft]:
         """Return the unsent drafts: failed ones first, then unfinished ones, each newest first."""
@@ -220,7 +220,7 @@ class DraftStore:
         idle = {draft.name: draft.stored for draft in drafts_on_machine() if not (draft.is_editing or draft.sending)}
         # A draft that is sent during the request may still be in the response, and must not reappear.
         names = self._deleting | {draft.name for draft in drafts_on_machine()}
-        loaded = await self._run_on(machine, LoadDrafts())
+        loaded = await self._run_command_on_machine(machine, LoadDrafts())
         names |= {draft.name for draft in drafts_on_machine()}
         for stored in loaded.drafts:
             if stored.slot not in names and (not machine or stored.slot.startswith(UNSENT_PROMPT)):
@@ -245,7 +245,7 @@ class DraftStore:
             slot += _WINDOW_SEPARATOR
         to = stored.to if is_handle(stored.to) else ""
         text = show.sanitize_for_editing(stored.text)
-        recipients = tuple(qualify_key(machine, key) for key in stored.left)
+        recipients = tuple(prefix_key_with_machine(machine, key) for key in stored.left)
         draft = Draft(slot, to, text, stored.about, stored.refused, stored.to_all, recipients, name=stored.slot)
         draft.saved_at, draft.stored, draft.stored_on = stored.at, replace(stored, at="", left=recipients), machine
         self._by_slot[slot] = draft
@@ -282,7 +282,7 @@ class DraftStore:
         self._deleting.add(name)
         try:
             if machine:  # without the lock: saving must not wait for the network
-                return await self._run_on(machine, DeleteDraft(name))
+                return await self._run_command_on_machine(machine, DeleteDraft(name))
             async with self._storage_lock:
                 return await self._client.run_command(DeleteDraft(name))
         finally:
@@ -299,7 +299,7 @@ class DraftStore:
         """Send a draft and return whether it reached the inbox. On failure the draft stays stored."""
         if draft.sending:
             return False
-        if await self.was_handled_elsewhere(draft):
+        if await self.was_sent_or_deleted_elsewhere(draft):
             self._report(CommandOutcome(good=False, sentence=draft.send_error))
             return False
         sent_text, draft.sending, draft.send_error = draft.text, True, ""
@@ -319,12 +319,12 @@ class DraftStore:
         self._report(
             CommandOutcome(
                 succeeded or is_partial,
-                f"{summary} Press {key_for('drafts')} for those it did not reach." if is_partial else summary,
+                f"{summary} Press {key_label_for('drafts')} for those it did not reach." if is_partial else summary,
             )
         )
         return succeeded
 
-    async def was_handled_elsewhere(self, draft: Draft) -> bool:
+    async def was_sent_or_deleted_elsewhere(self, draft: Draft) -> bool:
         """Return whether another dashboard window has already sent or deleted the draft.
 
         If so, set the draft's send error and mark it as not stored. This check then passes next time, so the user can
@@ -333,24 +333,24 @@ class DraftStore:
         if draft.stored is None:
             return False
         async with nullcontext() if draft.stored_on else self._storage_lock:
-            loaded = await self._run_on(draft.stored_on, LoadDrafts())
+            loaded = await self._run_command_on_machine(draft.stored_on, LoadDrafts())
         if loaded.faults or draft.name in {stored.slot for stored in loaded.drafts}:
             return False
         draft.stored, draft.send_error = None, _SENT_ELSEWHERE
         return True
 
     async def _send_to_one_recipient(self, draft: Draft) -> tuple[bool, str, list[str]]:
-        outcome = await self._run_on(draft.machine, SendMessage(draft.to, draft.text))
+        outcome = await self._run_command_on_machine(draft.machine, SendMessage(draft.to, draft.text))
         if outcome.good:
-            self._filed_callback(qualify_key(draft.machine, draft.to))
-            return True, f"Delivered to {format_address(qualify_key(draft.machine, draft.to))}", []
+            self._filed_callback(prefix_key_with_machine(draft.machine, draft.to))
+            return True, f"Delivered to {format_address(prefix_key_with_machine(draft.machine, draft.to))}", []
         return False, outcome.sentence, [outcome.sentence]
 
     async def _send_as_broadcast(self, draft: Draft) -> tuple[bool, str, list[str]]:
         result = await (
             self._send_to_each_recipient(draft)
-            if draft.to_several
-            else self._run_on(draft.machine, SendBroadcast(draft.text, draft.recipients))
+            if draft.is_sent_separately_to_many
+            else self._run_command_on_machine(draft.machine, SendBroadcast(draft.text, draft.recipients))
         )
         draft.recipients, draft.reached = result.left, result.reached
         tried = result.reached + len(result.failed)
@@ -360,8 +360,8 @@ class DraftStore:
     async def _send_to_each_recipient(self, draft: Draft) -> BroadcastResult:
         text, recipients, failed = draft.text, draft.recipients, {}
         for recipient in recipients:
-            machine, handle = split_key(recipient)
-            outcome = await self._run_on(machine, SendMessage(handle, text))
+            machine, handle = split_machine_and_key(recipient)
+            outcome = await self._run_command_on_machine(machine, SendMessage(handle, text))
             if not outcome.good:
                 failed[recipient] = outcome.sentence
         reached = len(recipients) - len(failed)

@@ -18,10 +18,10 @@ from textual import work
 from sot_tui.engine.client import AdvanceCursor, MessageKind, MessagePage, ReadInbox
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext, key_for
+from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import MEDIUM_FROM
 from sot_tui.screens.messages.message_list import MessageListScreen
-from sot_tui.screens.widgets.lines import LineList, NumberedKeys
+from sot_tui.screens.widgets.lines import LineList, LineNumberKeys
 
 if TYPE_CHECKING:
     from sot_tui.engine.client import InboxMessage
@@ -58,22 +58,22 @@ class InboxScreen(MessageListScreen):
         return self.handle == self.window_state.fleet.operator
 
     @property
-    def _viewing_marks_read(self) -> bool:
+    def _should_mark_viewed_messages_read(self) -> bool:
         """Whether viewing this inbox marks its messages as read, by advancing its read cursor."""
         return self.is_own_inbox and self.window_state.fleet.stance is EngineRole.HOST
 
-    def owner_handle(self) -> str:
+    def mailbox_owner_handle(self) -> str:
         return self.handle
 
-    def symbol_legend(self) -> tuple[tuple[str, str], ...]:
+    def get_symbol_legend(self) -> tuple[tuple[str, str], ...]:
         """Return the legend of status symbols: new or opened in the user's inbox, read or unread in an agent's."""
-        yours, others = super().symbol_legend()[:2], super().symbol_legend()[2:]
+        yours, others = super().get_symbol_legend()[:2], super().get_symbol_legend()[2:]
         return yours if self.is_own_inbox else others
 
-    def refusal_reason(self, name: str) -> str:
+    def explain_why_action_unavailable(self, name: str) -> str:
         if name == "next_unread":
-            return "" if self._unopened_lines() else "You have no unread messages here"
-        return "" if name == "pane_left" else super().refusal_reason(name)
+            return "" if self._list_unopened_message_lines() else "You have no unread messages here"
+        return "" if name == "pane_left" else super().explain_why_action_unavailable(name)
 
     def action_pane_left(self) -> None:
         """Move from the reading pane to the list, or from the list back to the agents."""
@@ -90,7 +90,7 @@ class InboxScreen(MessageListScreen):
         # Wait for layout: the list needs its size before it can scroll to the end.
         self.call_after_refresh(self._load_inbox)
 
-    def fleet_changed(self) -> None:
+    def refresh_from_agent_snapshot(self) -> None:
         """Reload the inbox when its message counts change."""
         if self.is_open and self._counts_at_load not in {None, self.window_state.fleet.get_mail(self.handle)}:
             self._load_inbox()
@@ -101,7 +101,9 @@ class InboxScreen(MessageListScreen):
     @work(group="read", exclusive=True, exit_on_error=False)
     async def _load_inbox(self) -> None:
         self._counts_at_load = self.window_state.fleet.get_mail(self.handle)
-        page = await self.window_state.client.run_command(ReadInbox(self.handle, PAGE_SIZE, self._viewing_marks_read))
+        page = await self.window_state.client.run_command(
+            ReadInbox(self.handle, PAGE_SIZE, self._should_mark_viewed_messages_read)
+        )
         if page.busy:
             # A locked inbox is retried, never skipped. The list and the cursor stay as they are.
             self.window_state.show_error(" ".join(page.notes) or "The inbox is busy; trying again in a moment")
@@ -114,10 +116,10 @@ class InboxScreen(MessageListScreen):
         for note in page.notes:
             self.window_state.show_error(note)
         if page.batch:
-            self.call_after_refresh(self._advance_cursor, page)
+            self.call_after_refresh(self._advance_read_cursor, page)
 
     @work(group="listed", exit_on_error=False)
-    async def _advance_cursor(self, page: MessagePage) -> None:
+    async def _advance_read_cursor(self, page: MessagePage) -> None:
         """Mark a batch of messages as read by advancing the read cursor. Call only once all of them are listed."""
         outcome = await self.window_state.client.run_command(AdvanceCursor(page.batch))
         self.window_state.show_command_result(outcome)
@@ -140,22 +142,22 @@ class InboxScreen(MessageListScreen):
         self._page, self._has_loaded = page, True
         self._cache_message_page(page)
         index = self.get_cached_child("index", LineList)
-        index.show(NumberedKeys(page.total), first=str(self._initial_line_to_select(page)))
+        index.show(LineNumberKeys(page.total), first=str(self._choose_initially_selected_line(page)))
         self.update_title()
         self.show_selected_message()
 
-    def _initial_line_to_select(self, page: MessagePage) -> int:
+    def _choose_initially_selected_line(self, page: MessagePage) -> int:
         if self._initial_line:
             return min(self._initial_line, page.total)
         new = [message for message in page.letters if not (message.opened if self.is_own_inbox else message.read)]
         if len(new) == len(page.letters) < page.total:
             return page.total  # the whole page is new, so the first new message may be earlier: start at the end
-        unopened = self._unopened_lines()
+        unopened = self._list_unopened_message_lines()
         if unopened:
             return unopened[0]  # direct messages take priority over broadcasts
         return new[0].line if new else page.total
 
-    def _unopened_lines(self) -> list[int]:
+    def _list_unopened_message_lines(self) -> list[int]:
         """Return the inbox line numbers of the known direct messages that the user has not opened."""
         if not self.is_own_inbox:
             return []
@@ -168,7 +170,7 @@ class InboxScreen(MessageListScreen):
         """Describe how many unopened messages are above and below the visible lines, or return "" if none are."""
         index = self.get_cached_child("index", LineList)
         top = index.scroll_offset.y
-        lines = self._unopened_lines() if self._has_loaded else []
+        lines = self._list_unopened_message_lines() if self._has_loaded else []
         above = sum(line <= top for line in lines)
         below = sum(line > top + index.size.height for line in lines)
         parts = [f"{above} unread above"] if above else []
@@ -177,7 +179,7 @@ class InboxScreen(MessageListScreen):
 
     def action_next_unread(self) -> None:
         """Select the user's next unopened message, wrapping around at the end."""
-        index, lines = self.get_cached_child("index", LineList), self._unopened_lines()
+        index, lines = self.get_cached_child("index", LineList), self._list_unopened_message_lines()
         current = int(index.selected or 0)
         index.select(str(next((line for line in lines if line > current), lines[0])))
         self.focus_message_list()
@@ -238,7 +240,7 @@ class InboxScreen(MessageListScreen):
     def update_title(self) -> None:
         count = show.pluralize(self._page.total, "message")
         state = "unreadable" if self._page.fault else "" if self._has_loaded else "loading …"
-        unread_note = "" if self._viewing_marks_read else "they stay unread"
+        unread_note = "" if self._should_mark_viewed_messages_read else "they stay unread"
         if self.is_own_inbox:
             heading, details = "Your inbox" if state else f"{count} in your inbox", [state, unread_note]
         elif self.size.width < MEDIUM_FROM:
@@ -253,22 +255,22 @@ class InboxScreen(MessageListScreen):
             badge = show.fill_markup_template(
                 " [b $accent]● $away[/]  [$faint]$key[/]",
                 away=offscreen,
-                key=key_for("next_unread", KeyContext.MESSAGES),
+                key=key_label_for("next_unread", KeyContext.MESSAGES),
             )
             title = badge if title.cell_length + badge.cell_length > self.size.width else title.append(badge)
-        self.set_text("mail-title", title)
+        self.set_widget_text("mail-title", title)
 
     def placeholder_text(self) -> str:
         if self._page.total and self.get_cached_child("index", LineList).selected is not None:
             return "Loading …"
         if self._page.fault:
             return (
-                f"{self._page.fault} · Press {key_for('reload', KeyContext.MESSAGES)} to try again, or "
+                f"{self._page.fault} · Press {key_label_for('reload', KeyContext.MESSAGES)} to try again, or "
                 "run sot-tui doctor"
             )
         return "No messages" if self._has_loaded else ""
 
-    def update_opened_message(self, message: InboxMessage) -> None:
+    def replace_cached_message(self, message: InboxMessage) -> None:
         cached = self._messages.get(message.line)
         if message.inbox == self.handle and cached is not None and cached.mark == message.mark:
             self._messages[message.line] = message

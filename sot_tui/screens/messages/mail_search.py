@@ -53,11 +53,11 @@ class MailResultsScreen(MessageListScreen):
 
     # -- hooks for subclasses ------------------------------------------------------------------------------------------
 
-    def build_search(self) -> SearchMail | None:
+    def build_mail_search_command(self) -> SearchMail | None:
         """Return the search to run, or None if there is nothing to search for."""
         raise NotImplementedError
 
-    def ordered_keys(self) -> list[str]:
+    def list_result_keys_in_display_order(self) -> list[str]:
         """Return the list keys, newest message first."""
         return sorted(self._messages, key=lambda key: _newest_first_sort_key(self._messages[key]))
 
@@ -75,13 +75,13 @@ class MailResultsScreen(MessageListScreen):
         self.update_title()
         self.search()
 
-    def fleet_changed(self) -> None:
+    def refresh_from_agent_snapshot(self) -> None:
         """Repeat the search if any mail has changed."""
         self._search_if_mail_changed()
 
-    def time_passed(self) -> None:
+    def refresh_on_clock_tick(self) -> None:
         """Refresh the message ages, and run a search that was postponed by the rate limit."""
-        super().time_passed()
+        super().refresh_on_clock_tick()
         self._search_if_mail_changed()
 
     def action_reload(self) -> None:
@@ -112,7 +112,7 @@ class MailResultsScreen(MessageListScreen):
             self._searching = False
 
     async def _collect_results(self, results: dict[str, InboxMessage], *, fresh: bool) -> None:
-        command = self.build_search()
+        command = self.build_mail_search_command()
         self._progress = "searching …" if command is not None and fresh else self._progress
         if fresh:
             self._messages = results
@@ -136,7 +136,7 @@ class MailResultsScreen(MessageListScreen):
     def _show_results(self) -> None:
         if not self.is_open:
             return
-        self.get_cached_child("index", LineList).show(self.ordered_keys())
+        self.get_cached_child("index", LineList).show(self.list_result_keys_in_display_order())
         self.update_title()
         self.show_selected_message()
 
@@ -145,7 +145,7 @@ class MailResultsScreen(MessageListScreen):
     def message_for_key(self, key: str) -> InboxMessage | None:
         return self._messages.get(key)
 
-    def update_opened_message(self, message: InboxMessage) -> None:
+    def replace_cached_message(self, message: InboxMessage) -> None:
         if _message_key(message) in self._messages:
             self._messages[_message_key(message)] = message
 
@@ -153,7 +153,7 @@ class MailResultsScreen(MessageListScreen):
         """Set the title, followed by the details and the search progress."""
         parts = [piece for piece in (details, self._progress) if piece]
         title = show.fill_markup_template(" [b]$what[/]  [$faint]$told[/]", what=heading, told=" · ".join(parts))
-        self.set_text("mail-title", title)
+        self.set_widget_text("mail-title", title)
 
     def placeholder_text(self) -> str:
         return self._progress or "Nothing found"
@@ -172,22 +172,22 @@ class MailSearchScreen(MailResultsScreen):
 
     def header_widgets(self) -> list[Widget]:
         field = TextField(id="search-words", placeholder="words · from:name · to:name", compact=True, max_length=200)
-        field.intercepted_keys, field.key_handler = frozenset({"enter", "down"}), self._leave_field
+        field.intercepted_keys, field.key_handler = frozenset({"enter", "down"}), self._move_focus_to_result_list
         return [field]
 
-    def _leave_field(self, _: str) -> bool:
+    def _move_focus_to_result_list(self, _: str) -> bool:
         self.set_focus(self.get_cached_child("index", LineList))
         return True
 
     def set_initial_focus(self) -> None:
         self.set_focus(self.get_cached_child("search-words", TextField))
 
-    def ordered_keys(self) -> list[str]:
+    def list_result_keys_in_display_order(self) -> list[str]:
         """Return the list keys, newest first, with all copies of a broadcast merged into one entry."""
         me = self.window_state.fleet.operator
         self._copies = {}
         newest: dict[object, tuple[str, float, set[str]]] = {}
-        for key in super().ordered_keys():
+        for key in super().list_result_keys_in_display_order():
             message = self._messages[key]
             entry_key = key
             if message.kind is MessageKind.BROADCAST:
@@ -214,18 +214,20 @@ class MailSearchScreen(MailResultsScreen):
         key = _message_key(message)
         return next((len(copies) for copies in self._copies.values() if key in copies), 1)
 
-    def typing_context(self) -> KeyContext | None:
+    def get_text_field_key_context(self) -> KeyContext | None:
         """Use the text-entry keys while the search field has focus."""
-        return KeyContext.MESSAGE_SEARCH if isinstance(self.focused, TextField) else super().typing_context()
+        return (
+            KeyContext.MESSAGE_SEARCH if isinstance(self.focused, TextField) else super().get_text_field_key_context()
+        )
 
     def action_typed(self, name: str) -> None:
         """Handle a click on a key hint while the search field has focus."""
         if name == "accept":
-            self._leave_field(name)
+            self._move_focus_to_result_list(name)
         else:
             self.action_back()
 
-    def build_search(self) -> SearchMail | None:
+    def build_mail_search_command(self) -> SearchMail | None:
         words = tuple(self.get_cached_child("search-words", Input).value.split())
         self.search_terms = tuple(word for word in words if not word.startswith(("from:", "to:")))
         return SearchMail(words) if words else None
@@ -278,10 +280,10 @@ class SingleAddressMailScreen(MailResultsScreen):
         super().__init__(window_state)
         self._owner = owner
 
-    def owner_handle(self) -> str:
+    def mailbox_owner_handle(self) -> str:
         return self._owner
 
-    def build_search(self) -> SearchMail:
+    def build_mail_search_command(self) -> SearchMail:
         """Return a search for the messages that this screen's address has received or sent."""
         return SearchMail(owner=self._owner)
 
@@ -289,7 +291,7 @@ class SingleAddressMailScreen(MailResultsScreen):
 class SentMessagesScreen(SingleAddressMailScreen):
     """Lists the messages sent from one address (handle), and whether each was read."""
 
-    def build_search(self) -> SearchMail:
+    def build_mail_search_command(self) -> SearchMail:
         return SearchMail(sender=self._owner)
 
     def update_title(self) -> None:
@@ -302,7 +304,7 @@ class SentMessagesScreen(SingleAddressMailScreen):
         """Return the recipient, which this screen shows in the name column."""
         return f"→ {message.inbox}{' (all)' if message.kind is MessageKind.BROADCAST else ''}"
 
-    def symbol_legend(self) -> tuple[tuple[str, str], ...]:
+    def get_symbol_legend(self) -> tuple[tuple[str, str], ...]:
         return ((show.UNREAD, "Not read yet."), (show.READ, "Read."))
 
     def action_sent(self) -> None:
@@ -317,11 +319,11 @@ class ThreadListScreen(SingleAddressMailScreen):
         self._threads: dict[str, list[str]] = {}
         """The message keys for each peer, newest first."""
 
-    def ordered_keys(self) -> list[str]:
+    def list_result_keys_in_display_order(self) -> list[str]:
         """Group the messages by correspondent, and return the correspondents' addresses as list keys."""
         self._threads = {}
-        for key in super().ordered_keys():
-            self._threads.setdefault(correspondent_address(self._messages[key], self._owner), []).append(key)
+        for key in super().list_result_keys_in_display_order():
+            self._threads.setdefault(get_other_party_address(self._messages[key], self._owner), []).append(key)
         return list(self._threads)
 
     def message_for_key(self, key: str) -> InboxMessage | None:
@@ -331,7 +333,7 @@ class ThreadListScreen(SingleAddressMailScreen):
 
     def format_entry(self, message: InboxMessage, width: int) -> tuple[LineSpan, ...]:
         """Return the spans of a thread's list entry: unread symbol, correspondent, message count and latest message."""
-        peer = correspondent_address(message, self._owner)
+        peer = get_other_party_address(message, self._owner)
         thread = [self._messages[key] for key in self._threads.get(peer, ())]
         new = sum(item.inbox == self._owner and not item.opened for item in thread)
         _, name_span, text, *rest = super().format_entry(message, width - 5)
@@ -343,7 +345,7 @@ class ThreadListScreen(SingleAddressMailScreen):
             *rest,
         )
 
-    def symbol_legend(self) -> tuple[tuple[str, str], ...]:
+    def get_symbol_legend(self) -> tuple[tuple[str, str], ...]:
         return ((show.NEW, "It has unread messages."), ("a number", "How many messages were sent and received."))
 
     def update_title(self) -> None:
@@ -378,12 +380,12 @@ class ThreadScreen(SingleAddressMailScreen):
             index.select(index.keys[-1])
             index.repaint()
 
-    def ordered_keys(self) -> list[str]:
+    def list_result_keys_in_display_order(self) -> list[str]:
         """Return the keys of the messages exchanged with the peer, newest last."""
         with_peer = [
             key
-            for key in super().ordered_keys()
-            if correspondent_address(self._messages[key], self._owner) == self._peer
+            for key in super().list_result_keys_in_display_order()
+            if get_other_party_address(self._messages[key], self._owner) == self._peer
         ]
         return with_peer[::-1]
 
@@ -402,7 +404,7 @@ class ThreadScreen(SingleAddressMailScreen):
         self.dismiss()
 
 
-def correspondent_address(message: InboxMessage, owner: str) -> str:
+def get_other_party_address(message: InboxMessage, owner: str) -> str:
     """Return the other party of a message, from `owner`'s point of view."""
     if message.inbox != owner:
         return message.inbox

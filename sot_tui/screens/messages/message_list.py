@@ -30,7 +30,7 @@ from sot_tui.engine.client import (
 )
 from sot_tui.fleet import explanation
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext, key_for
+from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import MEDIUM_FROM, BaseScreen
 from sot_tui.screens.messages import compose, editor
 from sot_tui.screens.widgets.lines import LineList, LineSpan
@@ -86,7 +86,7 @@ class MessageListScreen(BaseScreen[None]):
     def update_title(self) -> None: ...
 
     @abstractmethod
-    def update_opened_message(self, message: InboxMessage) -> None:
+    def replace_cached_message(self, message: InboxMessage) -> None:
         """Replace the cached copy of a message that has just been marked as opened."""
 
     def header_widgets(self) -> list[Widget]:
@@ -103,7 +103,7 @@ class MessageListScreen(BaseScreen[None]):
             return "" if message.opened else show.NEW
         return show.READ if message.read else show.UNREAD
 
-    def symbol_legend(self) -> tuple[tuple[str, str], ...]:
+    def get_symbol_legend(self) -> tuple[tuple[str, str], ...]:
         """Return the status symbols and their meanings, for the help screen."""
         return (
             (show.NEW, "A message to you that you have not opened."),
@@ -127,14 +127,14 @@ class MessageListScreen(BaseScreen[None]):
     # -- layout --------------------------------------------------------------------------------------------------------
 
     def compose(self) -> ComposeResult:
-        yield MailTitle(id="mail-title")
+        yield MessageScreenTitle(id="mail-title")
         yield StuckLockBanner(self.window_state)
         yield from self.header_widgets()
-        yield build_list_with_reader(LineList(self._paint_entry, id="index"))
+        yield build_list_and_reading_pane(LineList(self._paint_entry, id="index"))
         yield MessageLine(self.window_state)
         yield KeyLine(KeyContext.MESSAGES)
 
-    def time_passed(self) -> None:
+    def refresh_on_clock_tick(self) -> None:
         """Refresh the message ages, and mark the displayed message as opened after `MARK_OPENED_SECS`."""
         if not self.is_open:
             return
@@ -169,7 +169,7 @@ class MessageListScreen(BaseScreen[None]):
                 show.fit_to_width(show.sanitize(self.name_column_text(message)), name_width), self._name_style(message)
             ),
             LineSpan(
-                "  " + show.fit_to_width(show.sanitize(show.preview_line(message.text)), text_width),
+                "  " + show.fit_to_width(show.sanitize(show.extract_preview_line(message.text)), text_width),
                 "dim" if self._should_dim_message(message) else "",
             ),
             LineSpan(
@@ -200,7 +200,7 @@ class MessageListScreen(BaseScreen[None]):
         message = self.selected_message()
         if message is None:
             self._shown = None
-            self.set_text("letter-head", show.safe_content(self.placeholder_text(), "$faint"))
+            self.set_widget_text("letter-head", show.make_sanitized_content(self.placeholder_text(), "$faint"))
             self.get_cached_child("letter-text", TextViewer).show_text("")
             return
         if not self._is_message_displayed(message):
@@ -233,7 +233,7 @@ class MessageListScreen(BaseScreen[None]):
         omitted = body.chars - len(body.text)
         note = body.fault or (
             (
-                f"… and {omitted:,} more characters. Press {key_for('open_editor', KeyContext.MESSAGES)} "
+                f"… and {omitted:,} more characters. Press {key_label_for('open_editor', KeyContext.MESSAGES)} "
                 "to open it all in your editor"
             )
             if omitted
@@ -263,8 +263,11 @@ class MessageListScreen(BaseScreen[None]):
         if message.kind in _NOTES:
             fields.append(("note" if fields[0][0] else "", _NOTES[message.kind]))
         width = max(10, self.get_cached_child("letter-head", show.SafeText).size.width)
-        lines = [show.hanging_indent(label, value, width, _LABEL_CELLS if label else 0, 2) for label, value in fields]
-        self.set_text("letter-head", Content("\n").join(lines))
+        lines = [
+            show.format_with_hanging_indent(label, value, width, _LABEL_CELLS if label else 0, 2)
+            for label, value in fields
+        ]
+        self.set_widget_text("letter-head", Content("\n").join(lines))
 
     # -- marking as opened ---------------------------------------------------------------------------------------------
 
@@ -276,7 +279,7 @@ class MessageListScreen(BaseScreen[None]):
     async def _store_opened_flag(self, message: InboxMessage) -> None:
         self.window_state.show_command_result(await self.window_state.client.run_command(MarkMessageOpened(message)))
         opened = replace(message, opened=True)
-        self.update_opened_message(opened)
+        self.replace_cached_message(opened)
         if self._is_message_displayed(message):
             self._shown = opened
         if self.is_open:
@@ -295,8 +298,8 @@ class MessageListScreen(BaseScreen[None]):
 
     # -- actions -------------------------------------------------------------------------------------------------------
 
-    def refusal_reason(self, name: str) -> str:
-        if reason := super().refusal_reason(name):
+    def explain_why_action_unavailable(self, name: str) -> str:
+        if reason := super().explain_why_action_unavailable(name):
             return reason
         if name == "pane_left" and not self.get_cached_child("letter-text", TextViewer).has_focus:
             return "There is nothing further left"
@@ -305,13 +308,13 @@ class MessageListScreen(BaseScreen[None]):
         if name == "next_unread":
             return "That works in an inbox only"
         if name in {"threads", "sent"}:
-            return "" if self.owner_handle() else "You have no address here yet"
+            return "" if self.mailbox_owner_handle() else "You have no address here yet"
         if name not in _NEEDS_SELECTION:
             return ""
         message = self.selected_message()
         if message is None:
             return "No message is selected"
-        return _why_cannot_reply(message, self.window_state.fleet.operator) if name == "reply" else ""
+        return _reply_refusal_reason(message, self.window_state.fleet.operator) if name == "reply" else ""
 
     def action_open_message(self) -> None:
         self.focus_reading_pane()
@@ -348,12 +351,12 @@ class MessageListScreen(BaseScreen[None]):
         return self.window_state.open.open_mail_search()
 
     def action_threads(self) -> None:
-        self.window_state.open.open_threads(self.owner_handle())
+        self.window_state.open.open_threads(self.mailbox_owner_handle())
 
     def action_sent(self) -> None:
-        self.window_state.open.open_sent_messages(self.owner_handle())
+        self.window_state.open.open_sent_messages(self.mailbox_owner_handle())
 
-    def owner_handle(self) -> str:
+    def mailbox_owner_handle(self) -> str:
         """Return the address (handle) whose mail is shown; by default, the user's own."""
         return self.window_state.fleet.operator
 
@@ -411,12 +414,12 @@ class MessageListScreen(BaseScreen[None]):
             self.dismiss()
 
 
-class MailTitle(show.SafeText):
+class MessageScreenTitle(show.SafeText):
     """The title line of a message screen. Clicking it selects the next unopened message."""
 
     def on_click(self) -> None:
         screen = self.screen
-        if isinstance(screen, MessageListScreen) and not screen.refusal_reason("next_unread"):
+        if isinstance(screen, MessageListScreen) and not screen.explain_why_action_unavailable("next_unread"):
             screen.action_next_unread()
 
 
@@ -424,14 +427,14 @@ _NEEDS_SELECTION = frozenset({"open_message", "pane_right", "reply", "copy", "op
 """Actions that need a selected message."""
 
 
-def build_list_with_reader(index: LineList) -> SplitView:
+def build_list_and_reading_pane(index: LineList) -> SplitView:
     """Return a split view of the message list and a reading pane."""
     return SplitView(
         index, Vertical(show.SafeText(id="letter-head"), TextViewer(id="letter-text"), id="letter"), id="mail"
     )
 
 
-def _why_cannot_reply(message: InboxMessage, me: str) -> str:
+def _reply_refusal_reason(message: InboxMessage, me: str) -> str:
     if not is_handle(message.sender):
         return "The sender has no valid address to reply to"
     return "This is your own message" if message.sender == me else ""

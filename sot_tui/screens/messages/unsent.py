@@ -11,10 +11,10 @@ from textual import on, work
 from textual.content import Content
 
 from sot_tui.base.clock import parse_timestamp
-from sot_tui.fleet.machine_keys import qualify_key
+from sot_tui.fleet.machine_keys import prefix_key_with_machine
 from sot_tui.fleet.prompts import accepts_prompts
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext, key_for
+from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import OPENING, BaseScreen
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.messages import compose, message_list
@@ -49,7 +49,7 @@ class DraftsScreen(BaseScreen[None]):
     def compose(self) -> ComposeResult:
         yield show.SafeText(id="mail-title")
         yield StuckLockBanner(self.window_state)
-        yield message_list.build_list_with_reader(LineList(self._paint_entry, id="index"))
+        yield message_list.build_list_and_reading_pane(LineList(self._paint_entry, id="index"))
         yield MessageLine(self.window_state)
         yield KeyLine(KeyContext.DRAFTS)
 
@@ -74,7 +74,7 @@ class DraftsScreen(BaseScreen[None]):
         super().update_status_lines()
         self._show_drafts()
 
-    def time_passed(self) -> None:
+    def refresh_on_clock_tick(self) -> None:
         """Refresh the ages of the drafts."""
         if self.is_open:
             self.get_cached_child("index", LineList).repaint()
@@ -90,12 +90,12 @@ class DraftsScreen(BaseScreen[None]):
             refused=f"{failed}",
             begun=f"{count - failed}",
         )
-        self.set_text("mail-title", title)
+        self.set_widget_text("mail-title", title)
         index = self.get_cached_child("index", LineList)
         index.show(tuple(self._drafts))
         index.repaint()
         self._show_preview()
-        self.update_key_line()
+        self.update_key_hint_line()
 
     def _selected_draft(self) -> Draft | None:
         return self._drafts.get(self.get_cached_child("index", LineList).selected or "")
@@ -108,19 +108,25 @@ class DraftsScreen(BaseScreen[None]):
         )
         draft = self._selected_draft()
         if draft is None:
-            head.set_content(show.safe_content("No drafts", "$faint"))
+            head.set_content(show.make_sanitized_content("No drafts", "$faint"))
             text.show_text("")
             return
         state = "Sending …" if draft.sending else "" if draft.send_error else "Draft"
         title = f"{'Prompt for' if draft.is_prompt else 'To'} {self._recipient_label(draft)}"
-        lines = [show.safe_content(draft.about or title if self._is_orphaned_prompt(draft) else title, "b")]
-        lines += [show.safe_content(line, "b $error") for line in draft.send_error.split("\n") if line]
-        lines += [show.safe_content(state, "$faint")] if state else []
+        lines = [
+            show.make_sanitized_content(
+                draft.about or title if self._is_prompt_for_removed_agents(draft) else title, "b"
+            )
+        ]
+        lines += [show.make_sanitized_content(line, "b $error") for line in draft.send_error.split("\n") if line]
+        lines += [show.make_sanitized_content(state, "$faint")] if state else []
         if draft.about and not draft.is_prompt:
-            lines.append(show.safe_content(f"In reply to: {draft.about}", "$faint"))
-        elif self._is_orphaned_prompt(draft):
+            lines.append(show.make_sanitized_content(f"In reply to: {draft.about}", "$faint"))
+        elif self._is_prompt_for_removed_agents(draft):
             lines.append(
-                show.safe_content(f"Press {key_for('reply', KeyContext.DRAFTS)} to choose an agent for it", "$faint")
+                show.make_sanitized_content(
+                    f"Press {key_label_for('reply', KeyContext.DRAFTS)} to choose an agent for it", "$faint"
+                )
             )
         head.set_content(Content("\n").join(lines))
         text.show_text(draft.text)
@@ -132,7 +138,7 @@ class DraftsScreen(BaseScreen[None]):
             else describe_recipients(draft)
         )
 
-    def _is_orphaned_prompt(self, draft: Draft) -> bool:
+    def _is_prompt_for_removed_agents(self, draft: Draft) -> bool:
         """Return whether a draft is a prompt whose recipients have all been removed from the agent list."""
         return draft.is_prompt and not format_recipient_names(self.window_state, draft.recipients)
 
@@ -167,32 +173,32 @@ class DraftsScreen(BaseScreen[None]):
         if self.check_action_allowed("open_draft"):
             self.action_open_draft()
 
-    def refusal_reason(self, name: str) -> str:
-        if (reason := super().refusal_reason(name)) or name in {"back", "clear_lock"}:
+    def explain_why_action_unavailable(self, name: str) -> str:
+        if (reason := super().explain_why_action_unavailable(name)) or name in {"back", "clear_lock"}:
             return reason
         draft = self._selected_draft()
         if draft is None:
             return "There are no drafts"
-        if name == "reply" or (name == "open_draft" and self._is_orphaned_prompt(draft)):
+        if name == "reply" or (name == "open_draft" and self._is_prompt_for_removed_agents(draft)):
             if not any(
-                accepts_prompts(self.window_state.for_entry(line).fleet, line.agent)
+                accepts_prompts(self.window_state.machine_state_for_entry(line).fleet, line.agent)
                 for line in self.window_state.all_agents.entries.values()
             ):
                 return (
                     "No agent in the list takes prompts. Start one, or press "
-                    f"{key_for('copy', KeyContext.DRAFTS)} to copy the text"
+                    f"{key_label_for('copy', KeyContext.DRAFTS)} to copy the text"
                 )
-        elif name == "send" and self._is_orphaned_prompt(draft):
-            return f"Its agent is gone. Press {key_for('reply', KeyContext.DRAFTS)} to choose another"
+        elif name == "send" and self._is_prompt_for_removed_agents(draft):
+            return f"Its agent is gone. Press {key_label_for('reply', KeyContext.DRAFTS)} to choose another"
         elif name == "send" and not draft.send_error:
-            return f"Open this draft with {key_for('open_draft', KeyContext.DRAFTS)}, and send it from there"
+            return f"Open this draft with {key_label_for('open_draft', KeyContext.DRAFTS)}, and send it from there"
         return "It is being sent" if draft.sending else ""
 
     def action_open_draft(self) -> None:
         draft = self._selected_draft()
         if draft is None:
             return
-        if self._is_orphaned_prompt(draft):
+        if self._is_prompt_for_removed_agents(draft):
             self._choose_agent(draft)
         elif draft.is_prompt:
             self._open_prompt(draft)
@@ -207,7 +213,7 @@ class DraftsScreen(BaseScreen[None]):
 
     @work(group=OPENING, exit_on_error=False)
     async def _choose_agent(self, draft: Draft) -> None:
-        if recipient := await self.push_and_wait(AgentPicker(self.window_state)):
+        if recipient := await self.push_screen_and_await_result(AgentPicker(self.window_state)):
             self._open_prompt(await self.window_state.drafts.convert_to_prompt(draft, recipient))
 
     def _open_prompt(self, draft: Draft) -> None:
@@ -247,7 +253,7 @@ class DraftsScreen(BaseScreen[None]):
             ("Text", f"“{first}”"),
             ("Size", f"{len(draft.text):,} characters; this cannot be undone"),
         )
-        if await self.push_and_wait(
+        if await self.push_screen_and_await_result(
             ConfirmDialog(
                 self.window_state, f"Delete this unsent {'prompt' if draft.is_prompt else 'message'}?", lines, "Delete"
             )
@@ -255,7 +261,7 @@ class DraftsScreen(BaseScreen[None]):
             await self.window_state.drafts.delete(draft)
             self._show_drafts()
 
-    def symbol_legend(self) -> tuple[tuple[str, str], ...]:
+    def get_symbol_legend(self) -> tuple[tuple[str, str], ...]:
         return ((show.FAILED, "Sending failed. All others are drafts."),)
 
 
@@ -263,4 +269,4 @@ def describe_recipients(draft: Draft) -> str:
     """Describe a message draft's recipients: "@handle", "3 agents", "all" or "nobody yet"."""
     if draft.to_all:
         return show.pluralize(len(draft.recipients), "agent") if draft.recipients else "all"
-    return format_address(qualify_key(draft.machine, draft.to)) if draft.to else "nobody yet"
+    return format_address(prefix_key_with_machine(draft.machine, draft.to)) if draft.to else "nobody yet"

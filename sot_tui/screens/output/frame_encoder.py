@@ -33,7 +33,7 @@ _MAX_REDRAWN_GAP = 4
 _MIN_SCROLLED_LINES = 3
 
 
-def terminal_erases_in_colour(environ: Mapping[str, str]) -> bool:
+def has_background_colour_erase(environ: Mapping[str, str]) -> bool:
     """Return whether erased cells get the current background colour. By default they do not in GNU Screen."""
     return "STY" not in environ and ("TMUX" in environ or not environ.get("TERM", "").startswith("screen"))
 
@@ -67,7 +67,7 @@ class FrameEncoder:
         if changed_lines := self._apply_update(update, color_system):
             (left, right), lines = max(changed_lines.items(), key=lambda item: len(item[1]))
             if len(lines) >= _MIN_SCROLLED_LINES:
-                self._scroll_if_shorter(range(min(lines), max(lines) + 1), left, right)
+                self._scroll_if_it_saves_bytes(range(min(lines), max(lines) + 1), left, right)
         for y, (old, new) in enumerate(zip(self._shown, self._wanted, strict=True)):
             if old is not new and old != new:
                 for start, end in _find_changed_spans(old, new):
@@ -84,7 +84,7 @@ class FrameEncoder:
         The result maps a (start, end) range of columns, which corresponds to one widget, to its changed line numbers.
         """
         changed_lines = defaultdict(list)
-        for x, y, strip in _positioned_strips(update):
+        for x, y, strip in _iter_strips_with_positions(update):
             line = self._wanted[y]
             cells = split_into_cells(strip, color_system)[: max(0, len(line) - x)]
             if cells != line[x : x + len(cells)]:
@@ -92,7 +92,7 @@ class FrameEncoder:
                 changed_lines[x, x + len(cells)].append(y)
         return changed_lines
 
-    def _scroll_if_shorter(self, lines: range, left: int, right: int) -> None:
+    def _scroll_if_it_saves_bytes(self, lines: range, left: int, right: int) -> None:
         region = scrolling.find_moved_region(self._shown, self._wanted, lines, left, right)
         if region is None:
             return
@@ -112,7 +112,7 @@ def _screen_size(update: ScreenUpdate) -> tuple[int, int]:
     return (update.chop_ends[0][-1] if update.chops else 0), len(update.chops)
 
 
-def _positioned_strips(update: ScreenUpdate) -> Iterator[tuple[int, int, Strip]]:
+def _iter_strips_with_positions(update: ScreenUpdate) -> Iterator[tuple[int, int, Strip]]:
     """Yield the column, line and content of each strip that an update draws."""
     if isinstance(update, LayoutUpdate):
         for y, strips in enumerate(update.strips):
@@ -140,7 +140,7 @@ def _overwrite_cells(line: list[OutputCell], x: int, cells: list[OutputCell]) ->
 
 def _find_changed_spans(old: Sequence[OutputCell], new: Sequence[OutputCell]) -> Iterator[tuple[int, int]]:
     """Yield the column ranges of a line that must be redrawn. A range never splits a wide character."""
-    if scrolling.may_be_misaligned(old) or scrolling.may_be_misaligned(new):
+    if scrolling.has_uncertain_width_character(old) or scrolling.has_uncertain_width_character(new):
         yield 0, len(new)
         return
     changed = compress(count(), map(is_not, old, new))

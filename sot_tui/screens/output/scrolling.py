@@ -35,7 +35,7 @@ class ScrollRegion(NamedTuple):
     distance: int
 
 
-def may_be_misaligned(line: Sequence[OutputCell]) -> bool:
+def has_uncertain_width_character(line: Sequence[OutputCell]) -> bool:
     """Return whether the terminal may disagree about this line's character widths, and so draw it shifted."""
     return any(map(_HAS_UNCERTAIN_WIDTH, line))
 
@@ -70,7 +70,7 @@ def simulate_scroll(screen: Lines, region: ScrollRegion) -> list[list[OutputCell
     unknown = [UNKNOWN_CELL] * len(screen[0])
     lines = list(screen[top:bottom])
     if right - left < len(unknown):
-        lines = [unknown if may_be_misaligned(line) else line for line in lines]
+        lines = [unknown if has_uncertain_width_character(line) else line for line in lines]
     sources = [lines[y + distance] if 0 <= y + distance < len(lines) else unknown for y in range(len(lines))]
     return [line[:left] + source[left:right] + line[right:] for line, source in zip(lines, sources, strict=True)]
 

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 from textual import on
 from textual.containers import Vertical
 
-from sot_tui.fleet.machine_keys import qualify_key
-from sot_tui.fleet.prompts import queue_key
+from sot_tui.fleet.machine_keys import prefix_key_with_machine
+from sot_tui.fleet.prompts import get_prompt_queue_key
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import Dialog
@@ -35,14 +35,14 @@ class AgentPicker(Dialog[str]):
         super().__init__(window_state)
         lines = sorted(window_state.all_agents.entries.values(), key=lambda line: line.name)
         self._lines = {
-            qualify_key(line.machine, target): line
+            prefix_key_with_machine(line.machine, target): line
             for line in lines
-            if (target := queue_key(window_state.for_entry(line).fleet, line.agent))
+            if (target := get_prompt_queue_key(window_state.machine_state_for_entry(line).fleet, line.agent))
         }
 
     def compose(self) -> ComposeResult:
         with Vertical(classes="frame"):
-            yield show.SafeText(show.safe_content("Which agent is this prompt for?", "b"))
+            yield show.SafeText(show.make_sanitized_content("Which agent is this prompt for?", "b"))
             yield LineList(self._paint_entry, id="agents")
             yield KeyLine(KeyContext.PICK_AGENT)
 
@@ -51,7 +51,7 @@ class AgentPicker(Dialog[str]):
 
     def _paint_entry(self, target: str, width: int, selected: bool) -> tuple[LineSpan, ...]:
         line, cells = self._lines[target], width // 2
-        machine = self.window_state.for_entry(line)
+        machine = self.window_state.machine_state_for_entry(line)
         status = show.sanitize(wording.format_status(machine.fleet, line, machine.now()))
         return (
             LineSpan("▌ " if selected else "  ", "bar"),

@@ -16,7 +16,7 @@ from textual.content import Content
 from sot_tui.fleet.prompts import NO_QUEUE, get_prompt_queue
 from sot_tui.fleet.values import State
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext, key_for
+from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.prompts import wording
 from sot_tui.screens.prompts.recipients import find_recipient_entry, format_recipient_names, is_mail_recipient
 
@@ -81,19 +81,21 @@ class PromptBar(Vertical):
 
     def show(self, line: AgentListEntry | None) -> None:
         """Show an agent's queue summary, and update the prompt box's labels."""
-        queue = get_prompt_queue(self._window_state.for_entry(line).fleet, line.agent) if line else NO_QUEUE
+        queue = (
+            get_prompt_queue(self._window_state.machine_state_for_entry(line).fleet, line.agent) if line else NO_QUEUE
+        )
         self._queue_line.display = bool(queue.prompts)
         if queue.prompts:
             parts = (
-                show.safe_content(f"{len(queue.prompts)} queued", "b"),
-                show.safe_content(wording.describe_queue_delay(queue), "b" if queue.paused else ""),
-                show.safe_content("" if self.draft else f"{key_for('queue')} opens it", "$second"),
+                show.make_sanitized_content(f"{len(queue.prompts)} queued", "b"),
+                show.make_sanitized_content(wording.describe_queue_delay(queue), "b" if queue.paused else ""),
+                show.make_sanitized_content("" if self.draft else f"{key_label_for('queue')} opens it", "$second"),
             )
             self._queue_line.set_content(Content(" · ").join(filter(None, parts)))
         if self._box and self.draft:
-            self._box.set_labels(*self._title_and_hint(self.draft))
+            self._box.set_labels(*self._format_title_and_hint(self.draft))
 
-    def _title_and_hint(self, draft: Draft) -> tuple[str, str]:
+    def _format_title_and_hint(self, draft: Draft) -> tuple[str, str]:
         if len(draft.recipients) > 1:
             mailed = format_recipient_names(self._window_state, filter(is_mail_recipient, draft.recipients))
             title = (
@@ -103,7 +105,10 @@ class PromptBar(Vertical):
             return title, mailed and f"as a message to {mailed}"
         line = self.recipient_entry
         if line is None:
-            return draft.about, f"it has left the list; {key_for('back', KeyContext.PROMPT)} keeps the draft"
+            return (
+                draft.about,
+                f"it has left the list; {key_label_for('back', KeyContext.PROMPT)} keeps the draft",
+            )
         if is_mail_recipient(draft.recipients[0]):
             return f"Message to {line.name}", "it cannot be prompted"
         if line.state is State.ENDED:

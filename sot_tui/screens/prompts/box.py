@@ -78,14 +78,16 @@ class PromptBox(Vertical):
         if self._labels != (title, hint):
             self._labels = (title, hint)
             self.field.border_title, self.field.border_subtitle = (
-                show.safe_content(title),
-                show.safe_content(hint) or None,
+                show.make_sanitized_content(title),
+                show.make_sanitized_content(hint) or None,
             )
 
     def show_error(self, error: str) -> None:
         """Show an error above the field. An empty string hides the error line."""
         self._note.display = bool(error)
-        self._note.set_content(Content("\n").join(show.safe_content(line, "b $error") for line in error.split("\n")))
+        self._note.set_content(
+            Content("\n").join(show.make_sanitized_content(line, "b $error") for line in error.split("\n"))
+        )
 
     def run_box_action(self, action: str) -> None:
         """Run the action of a key or a clicked hint: `new_line`, `open_editor` or `back`. Any other one submits."""

@@ -60,7 +60,7 @@ class QueueDialog(Dialog[None]):
 
     def compose(self) -> ComposeResult:
         with Vertical(classes="frame"):
-            yield show.SafeText(show.safe_content(f"Queue of {self._agent_name}", "b"), id="queue-title")
+            yield show.SafeText(show.make_sanitized_content(f"Queue of {self._agent_name}", "b"), id="queue-title")
             yield show.SafeText(id="queue-state")
             yield self._list
             yield self._preview
@@ -82,14 +82,14 @@ class QueueDialog(Dialog[None]):
     def _selected_prompt(self) -> QueuedPrompt:
         return self._queue.prompts[self._selected_index or 0]
 
-    def fleet_changed(self) -> None:
+    def refresh_from_agent_snapshot(self) -> None:
         if not self._list.is_attached:
             return
         queue = self._queue
         default_status = "One is sent after each finished turn" if queue.prompts else "Nothing is queued"
-        self.set_text(
+        self.set_widget_text(
             "queue-state",
-            show.safe_content(
+            show.make_sanitized_content(
                 wording.describe_queue_delay(queue) or default_status, "b" if queue.paused else "$second"
             ),
         )
@@ -99,9 +99,9 @@ class QueueDialog(Dialog[None]):
         if self._box.draft:
             is_queued = any(prompt.id == self._edited_id and not prompt.sending for prompt in queue.prompts)
             self._box.set_labels("Edit prompt", "" if is_queued else "it has left the queue")
-        self.update_key_line()
+        self.update_key_hint_line()
 
-    on_mount = fleet_changed
+    on_mount = refresh_from_agent_snapshot
 
     @on(LineList.Moved)
     def _show_preview(self) -> None:
@@ -124,16 +124,16 @@ class QueueDialog(Dialog[None]):
                 )
         return ()
 
-    def typing_context(self) -> KeyContext | None:
+    def get_text_field_key_context(self) -> KeyContext | None:
         """Switch to the prompt editor's key bindings while a prompt is being edited."""
         return KeyContext.EDIT_PROMPT if self._box.draft else None
 
-    def label_for_action(self, action: UserAction) -> str:
+    def get_key_hint_label(self, action: UserAction) -> str:
         """Label the pause key "resume" while the queue is paused."""
         return "resume" if action.name == "pause" and self._queue.paused else action.label
 
-    def refusal_reason(self, name: str) -> str:
-        if (reason := super().refusal_reason(name)) or name in {"back", "help"}:
+    def explain_why_action_unavailable(self, name: str) -> str:
+        if (reason := super().explain_why_action_unavailable(name)) or name in {"back", "help"}:
             return reason
         if self._selected_index is None:
             return "Nothing is queued"
@@ -147,15 +147,15 @@ class QueueDialog(Dialog[None]):
             else ""
         )
 
-    def should_show_key(self, name: str) -> bool:
+    def should_show_key_hint(self, name: str) -> bool:
         """Return whether to show a key hint.
 
         "Move up" and "move down" show even on the first and last prompt, so that the hints do not shift under the
         pointer.
         """
         if name in {"move_up", "move_down"}:
-            return len(self._queue.prompts) > 1 and super().should_show_key("edit")
-        return super().should_show_key(name)
+            return len(self._queue.prompts) > 1 and super().should_show_key_hint("edit")
+        return super().should_show_key_hint(name)
 
     # -- editing -----------------------------------------------------------------------------------------------------
 
@@ -166,13 +166,13 @@ class QueueDialog(Dialog[None]):
     def action_edit(self) -> None:
         """Edit the selected prompt. The edit is a draft until the engine has accepted it."""
         prompt = self._selected_prompt()
-        draft = self.window_state.drafts.open_edit(
-            prompt.id, self.window_state.qualify_key(self._target), show.sanitize_for_editing(prompt.text)
+        draft = self.window_state.drafts.get_or_create_queued_prompt_edit(
+            prompt.id, self.window_state.prefix_key_with_machine(self._target), show.sanitize_for_editing(prompt.text)
         )
         draft.about = f"Prompt for {self._agent_name}"
         self._box.open(draft)
         self._edited_id = prompt.id
-        self.fleet_changed()
+        self.refresh_from_agent_snapshot()
 
     def action_typed(self, name: str) -> None:
         """Run a prompt box action when its key hint is clicked."""
@@ -191,7 +191,7 @@ class QueueDialog(Dialog[None]):
 
     def _handle_editor_closed(self) -> None:
         self.set_focus(self._list)
-        self.fleet_changed()
+        self.refresh_from_agent_snapshot()
 
     def _submit_edit(self, draft: Draft) -> None:
         self.app.run_worker(self._save_edit(self._edited_id, draft), group=OPENING, exit_on_error=False)
@@ -236,7 +236,7 @@ class QueueDialog(Dialog[None]):
     @work(group="delete", exit_on_error=False)
     async def _confirm_and_remove_prompt(self, prompt: QueuedPrompt) -> None:
         lines = (("For", self._agent_name), ("Text", " ".join(prompt.text.split())))
-        if await self.push_and_wait(
+        if await self.push_screen_and_await_result(
             ConfirmDialog(self.window_state, "Remove this prompt from the queue?", lines, "Remove")
         ):
             self.window_state.show_success_or_error(

@@ -1,8 +1,8 @@
 """Pure functions that convert between agents in the list and recipients, the strings that say whom a draft is for.
 
-For an agent that takes prompts, the recipient is its prompt queue's key (`fleet.prompts.queue_key`). For one that only
-has an inbox, it is its address (handle). A queue key belongs to one agent, whereas an address passes on to the next
-agent in the same folder.
+For an agent that takes prompts, the recipient is its prompt queue's key (`fleet.prompts.get_prompt_queue_key`). For one
+that only has an inbox, it is its address (handle). A queue key belongs to one agent, whereas an address passes on to
+the next agent in the same folder.
 
 A queue key that names a process is followed by a space and the conversation's key, so that a draft still finds the
 agent after a restart. A recipient on another machine starts with that machine's name (`fleet/machine_keys.py`).
@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING
 
 from sot_tui.comm.names import is_handle
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.machine_keys import qualify_key, split_key
-from sot_tui.fleet.prompts import is_process_queue_key, queue_key
+from sot_tui.fleet.machine_keys import prefix_key_with_machine, split_machine_and_key
+from sot_tui.fleet.prompts import get_prompt_queue_key, is_process_queue_key
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -27,10 +27,10 @@ if TYPE_CHECKING:
 
 def recipient_for_agent(fleet: Fleet, line: AgentListEntry) -> str:
     """Return the key of an agent's prompt queue, else its mail address. Empty if it can receive neither."""
-    key = queue_key(fleet, line.agent)
+    key = get_prompt_queue_key(fleet, line.agent)
     if is_process_queue_key(key):
         key = f"{key} {rules.outside_conversation_key(fleet, line.agent)}"
-    return qualify_key(line.machine, key or ("" if line.agent.label else line.agent.handle))
+    return prefix_key_with_machine(line.machine, key or ("" if line.agent.label else line.agent.handle))
 
 
 def refresh_recipient(window_state: WindowState, recipient: str) -> str:
@@ -39,21 +39,23 @@ def refresh_recipient(window_state: WindowState, recipient: str) -> str:
     A mail address, or the recipient of an agent that is no longer listed, is returned unchanged.
     """
     line = None if is_mail_recipient(recipient) else find_recipient_entry(window_state, recipient)
-    return recipient_for_agent(window_state.for_entry(line).fleet, line) if line else recipient
+    return recipient_for_agent(window_state.machine_state_for_entry(line).fleet, line) if line else recipient
 
 
 def is_mail_recipient(recipient: str) -> bool:
     """Return whether a recipient is a mail address rather than a prompt queue's key, which always has a colon."""
-    return is_handle(split_key(recipient)[1])
+    return is_handle(split_machine_and_key(recipient)[1])
 
 
 def find_recipient_entry(window_state: WindowState, recipient: str) -> AgentListEntry | None:
     """Return a recipient's entry in the agent list, or None if it has been removed."""
-    state, key = window_state.resolve_key(recipient)
+    state, key = window_state.resolve_machine_and_key(recipient)
     if state is None:
         return None
     queue, _, conversation = key.partition(" ") if is_process_queue_key(key) else (key, "", "")
-    owners = (line for line in state.overview.entries.values() if queue_key(state.fleet, line.agent) == queue)
+    owners = (
+        line for line in state.overview.entries.values() if get_prompt_queue_key(state.fleet, line.agent) == queue
+    )
     return state.find_entry(queue) or next(owners, None) or state.find_entry(conversation)
 
 

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
 from sot_tui.engine.client import CommandOutcome, PromptOutcome, SendMessage, SendPrompt
-from sot_tui.fleet.machine_keys import split_key
+from sot_tui.fleet.machine_keys import split_machine_and_key
 from sot_tui.screens import show
 from sot_tui.screens.prompts.recipients import find_recipient_entry, is_mail_recipient
 from sot_tui.wire.machines.status import format_failure
@@ -27,7 +27,7 @@ async def send_text(window_state: WindowState, recipient: str, text: str, source
     `source` identifies the text's origin, such as a draft. The same text from the same source reaches an agent only
     once, so it is safe to retry after a lost reply.
     """
-    state, key = window_state.resolve_key(recipient)
+    state, key = window_state.resolve_machine_and_key(recipient)
     if state is None:
         return PromptOutcome(good=False, sentence=AGENT_REMOVED_MESSAGE)
     try:
@@ -81,7 +81,8 @@ class PromptSender:
             arrived = {
                 key
                 for key in draft.recipients
-                if split_key(key)[0] == machine and _make_prompt_id(draft.source_id, key, draft.text) == prompt_id
+                if split_machine_and_key(key)[0] == machine
+                and _make_prompt_id(draft.id_shared_across_windows, key, draft.text) == prompt_id
             }
             if arrived and draft.close_box:
                 draft.close_box()
@@ -108,7 +109,7 @@ class PromptSender:
 
     async def _send_draft(self, draft: Draft) -> CommandOutcome:
         window_state = self._window_state
-        if await window_state.drafts.was_handled_elsewhere(draft):
+        if await window_state.drafts.was_sent_or_deleted_elsewhere(draft):
             return CommandOutcome(good=False, sentence=draft.send_error)
         draft.send_error = ""
         await window_state.drafts.save(draft)
@@ -117,7 +118,7 @@ class PromptSender:
             for key in draft.recipients
         }
         sent = await asyncio.gather(
-            *(send_text(window_state, key, draft.text, draft.source_id) for key in draft.recipients)
+            *(send_text(window_state, key, draft.text, draft.id_shared_across_windows) for key in draft.recipients)
         )
         outcomes = dict(zip(draft.recipients, sent, strict=True))
         if failed := {key: outcome.sentence for key, outcome in outcomes.items() if not outcome.good}:

@@ -18,7 +18,7 @@ from textual.widgets import Button, Input
 from sot_tui.engine.client import CancelPullRequestJob, CommandOutcome, PlanPullRequest, RunPullRequestStep
 from sot_tui.github.values import NOT_ON_GITHUB
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext, key_for
+from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
 from sot_tui.screens.merging import follow_up
 from sot_tui.screens.messages.compose import SanitizedTextArea
@@ -131,7 +131,7 @@ class PullRequestDialog(YesNoDialog[None]):
         if (line := self.window_state.find_entry(self._key)) is None:
             self._plan, self._error = None, jobs.AGENT_GONE
         else:
-            job = await jobs.run_job(self.window_state, PlanPullRequest(line.agent.handle, self._into))
+            job = await jobs.run_pull_request_job(self.window_state, PlanPullRequest(line.agent.handle, self._into))
             self._plan, self._error = job.plan, "" if job.plan else job.sentence
         if self._error == NOT_ON_GITHUB and not self._was_chosen and self.is_active:
             self.action_merge()
@@ -148,25 +148,25 @@ class PullRequestDialog(YesNoDialog[None]):
         self._progress = ""
         self._update_display()
 
-    def _chosen(self, name: str) -> str:
+    def _get_selected_option(self, name: str) -> str:
         return self.get_cached_child(f"pull-{name}", RadioGroup).selected_key
 
-    def refusal_reason(self, name: str) -> str:
+    def explain_why_action_unavailable(self, name: str) -> str:
         if name not in {"confirm", "reply", "merge", "reload"}:
             return ""
         if name == "merge":
             is_possible = self._merge_locally and not self._running_job and not (self._plan and self._plan.is_merged)
             return "" if is_possible else "There is nothing to merge here"
-        if (reason := super().refusal_reason(name) or self._progress) or name == "reload":
+        if (reason := super().explain_why_action_unavailable(name) or self._progress) or name == "reload":
             return reason
         if name == "reply":
             can_send = self._fix_prompt and follow_up.can_receive_prompt(self.window_state, self._key)
             return "" if can_send else "There is no task that the agent could be sent"
         if self._plan is None or self._output:
-            return f"{self._error}. Press {key_for('reload', KeyContext.PULL_REQUEST)} to look again"
+            return f"{self._error}. Press {key_label_for('reload', KeyContext.PULL_REQUEST)} to look again"
         return self._plan.blocker
 
-    def typing_context(self) -> KeyContext | None:
+    def get_text_field_key_context(self) -> KeyContext | None:
         return KeyContext.PULL_REQUEST_TEXT if isinstance(self.focused, Input | SanitizedTextArea) else None
 
     # -- display -------------------------------------------------------------------------------------------------------
@@ -176,7 +176,7 @@ class PullRequestDialog(YesNoDialog[None]):
             return
         plan, width = self._plan, self.usable_width(_MAX_WIDTH) - 1
         heading = self.window_state.prefix_with_machine(plan.heading if plan else "Pull request")
-        self.set_text("pull-heading", show.safe_content(heading, "b"))
+        self.set_widget_text("pull-heading", show.make_sanitized_content(heading, "b"))
         editable = plan if not self._output else None
         shown = dict.fromkeys(("title", "body", "as"), bool(editable and editable.opens))
         shown |= {"how": bool(editable and editable.merge_methods), "then": bool(editable and editable.details_if_kept)}
@@ -184,8 +184,8 @@ class PullRequestDialog(YesNoDialog[None]):
             self.get_cached_child(f"pull-{name}-line", Horizontal).display = is_shown
         error = self._error or (plan.blocker if plan else "")
         text = self._progress or error or self._hint
-        status = show.hanging_indent("", text, width, 0, _STATUS_LINES)
-        self.set_text("pull-status", status.stylize("b $error" if error and not self._progress else "$second"))
+        status = show.format_with_hanging_indent("", text, width, 0, _STATUS_LINES)
+        self.set_widget_text("pull-status", status.stylize("b $error" if error and not self._progress else "$second"))
         free_rows = self.app.size.height - _FRAME_ROWS - max(1, len(status.split())) - sum(shown.values())
         extra_body_rows = max(1, free_rows // 3) if shown["body"] else 0
         self.get_cached_child("pull-body", SanitizedTextArea).styles.height = 1 + extra_body_rows
@@ -198,23 +198,28 @@ class PullRequestDialog(YesNoDialog[None]):
 
     def _render_details(self, width: int) -> Content:
         if self._output or self._plan is None:
-            return Content("\n").join(show.safe_content(line, "$second") for line in self._output)
-        details = (self._chosen("then") == "keep" and self._plan.details_if_kept) or self._plan.details
+            return Content("\n").join(show.make_sanitized_content(line, "$second") for line in self._output)
+        details = (self._get_selected_option("then") == "keep" and self._plan.details_if_kept) or self._plan.details
         return Content("\n").join(
-            show.hanging_indent(label * (at == 0), text[at : at + _CHUNK_CHARS], width, _LABEL_CELLS, _CHUNK_CHARS)
+            show.format_with_hanging_indent(
+                label * (at == 0), text[at : at + _CHUNK_CHARS], width, _LABEL_CELLS, _CHUNK_CHARS
+            )
             for label, text in details
             for at in range(0, len(text), _CHUNK_CHARS)
         )
 
     def _update_buttons(self) -> None:
         for name in ("confirm", "reply"):
-            button, is_refused = self.get_cached_child(f"pull-{name}", Button), bool(self.refusal_reason(name))
+            button, is_refused = (
+                self.get_cached_child(f"pull-{name}", Button),
+                bool(self.explain_why_action_unavailable(name)),
+            )
             if button.has_focus and is_refused:
                 self.set_focus(None)  # a second Enter must not land on Cancel
             button.display = not is_refused
         if self._plan:
             self.get_cached_child("pull-confirm", ConfirmationButton).set_text(self._plan.button)
-        self.update_key_line()
+        self.update_key_hint_line()
 
     # -- actions -------------------------------------------------------------------------------------------------------
 
@@ -234,10 +239,11 @@ class PullRequestDialog(YesNoDialog[None]):
                 line.agent.handle, self._plan.fingerprint, self._into,
                 title=self.get_cached_child("pull-title", Input).value,
                 body=self.get_cached_child("pull-body", SanitizedTextArea).text,
-                draft=self._chosen("as") == "draft", method=self._chosen("how"), clean=self._chosen("then") == "clean",
+                draft=self._get_selected_option("as") == "draft", method=self._get_selected_option("how"),
+                clean=self._get_selected_option("then") == "clean",
             )  # fmt: skip
             self._progress, self._error, self._hint = "Working …", "", ""
-            self.app.run_worker(self._take_step(command), exit_on_error=False)  # it outlives the dialog
+            self.app.run_worker(self._run_pull_request_step(command), exit_on_error=False)  # it outlives the dialog
         self._update_display()
 
     def _show_progress(self, job: PullRequestJob) -> None:
@@ -248,24 +254,24 @@ class PullRequestDialog(YesNoDialog[None]):
             self._cancel_running_job()
         self._update_display()
 
-    async def _take_step(self, command: RunPullRequestStep) -> None:
-        job = await jobs.run_job(self.window_state, command, self._show_progress)
+    async def _run_pull_request_step(self, command: RunPullRequestStep) -> None:
+        job = await jobs.run_pull_request_job(self.window_state, command, self._show_progress)
         self._running_job = ""
         if job.good:
             await jobs.mark_turn_seen(self.window_state, self._key)
         self._fix_prompt, self._output = job.fix_prompt, job.output
-        self._finish(CommandOutcome(job.good, job.sentence))
+        self._close_or_show_error(CommandOutcome(job.good, job.sentence))
 
     def action_reply(self) -> None:
         """Send the agent a prompt that asks it to commit, resolve the conflicts or fix the failure."""
 
         async def send(task: str) -> None:
-            self._finish(await follow_up.send_fix_prompt(self.window_state, self._key, task, self._source))
+            self._close_or_show_error(await follow_up.send_fix_prompt(self.window_state, self._key, task, self._source))
 
         self._progress = "Sending …"
         self.app.run_worker(send(self._fix_prompt), exit_on_error=False)
 
-    def _finish(self, outcome: CommandOutcome) -> None:
+    def _close_or_show_error(self, outcome: CommandOutcome) -> None:
         """Return to the agent list after a success. After a failure, show the error and keep the title and body."""
         if self.is_open and not outcome.good:
             self._progress, self._error = "", outcome.sentence

@@ -65,12 +65,12 @@ class FeedbackDialog(YesNoDialog[None]):
         if (line := self.window_state.find_entry(self._key)) is None:
             self._show_status(jobs.AGENT_GONE, is_error=True)
             return
-        job = await jobs.run_job(self.window_state, ReadPullRequestFeedback(line.agent.handle))
+        job = await jobs.run_pull_request_job(self.window_state, ReadPullRequestFeedback(line.agent.handle))
         self._feedback = job.feedback
         if job.feedback is None:
             self._show_status(job.sentence, is_error=True)
             return
-        self.set_text("feedback-heading", show.safe_content(f"Send this to {line.name}?", "b"))
+        self.set_widget_text("feedback-heading", show.make_sanitized_content(f"Send this to {line.name}?", "b"))
         lines = map(show.sanitize, job.feedback.text.split("\n"))
         content = Content("\n").join(Content.styled(text, "" if text.startswith(">") else "$second") for text in lines)
         self.get_cached_child("feedback-text", PagedText).set_content(content)
@@ -79,15 +79,15 @@ class FeedbackDialog(YesNoDialog[None]):
     def _show_status(self, text: str, *, is_error: bool) -> None:
         self._is_busy = False
         if self.is_open:
-            status = show.hanging_indent("", text, self.usable_width(_MAX_WIDTH), 0, _STATUS_LINES)
-            self.set_text("feedback-status", status.stylize("b $error" if is_error else "$second"))
+            status = show.format_with_hanging_indent("", text, self.usable_width(_MAX_WIDTH), 0, _STATUS_LINES)
+            self.set_widget_text("feedback-status", status.stylize("b $error" if is_error else "$second"))
             self.set_class(self._feedback is not None, "-loaded")
-            self.update_key_line()
+            self.update_key_hint_line()
 
-    def refusal_reason(self, name: str) -> str:
+    def explain_why_action_unavailable(self, name: str) -> str:
         if name in {"confirm", "mark_seen", "copy"} and (self._is_busy or self._feedback is None):
             return "Still working" if self._is_busy else "There is no feedback"
-        return super().refusal_reason(name)
+        return super().explain_why_action_unavailable(name)
 
     @on(Button.Pressed)
     async def _handle_button_press(self, event: Button.Pressed) -> None:
@@ -98,18 +98,18 @@ class FeedbackDialog(YesNoDialog[None]):
         if self.get_cached_child("feedback-text", PagedText).show_unseen_page():
             self._show_status("Read to the end, then send again", is_error=False)
         else:
-            self._start_finishing(send=True)
+            self._start_handling_feedback(send=True)
 
     def action_mark_seen(self) -> None:
         """Mark the feedback as handled without sending it."""
-        self._start_finishing(send=False)
+        self._start_handling_feedback(send=False)
 
-    def _start_finishing(self, *, send: bool) -> None:
+    def _start_handling_feedback(self, *, send: bool) -> None:
         if self._feedback:
             self._is_busy = True
-            self.app.run_worker(self._finish(self._feedback, send=send), exit_on_error=False)
+            self.app.run_worker(self._send_or_mark_feedback_seen(self._feedback, send=send), exit_on_error=False)
 
-    async def _finish(self, feedback: FeedbackPreview, *, send: bool) -> None:
+    async def _send_or_mark_feedback_seen(self, feedback: FeedbackPreview, *, send: bool) -> None:
         window_state, subject = self.window_state, f"the feedback on #{feedback.number}"
         outcome = CommandOutcome(good=True, sentence=f"Marked {subject} as seen")
         if send:

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 AGENT_GONE = "That agent is no longer in the list"
 
 
-async def run_job(
+async def run_pull_request_job(
     window_state: WindowState,
     command: Command[PullRequestJob],
     on_progress: Callable[[PullRequestJob], None] = lambda _: None,

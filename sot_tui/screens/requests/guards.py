@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.screens.actions import key_for
+from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.requests.questions import NO_KEY
 from sot_tui.screens.terminal import question as dialogs
 
@@ -23,5 +23,5 @@ def is_too_soon_to_answer(window_state: WindowState, shown_at: float) -> bool:
 def invalid_answer_message(question: AgentQuestion, key: str) -> str:
     """Return the error message for a key that matches none of a question's answers."""
     if not question.answers:
-        return f"No number answers this. Press {key_for('open')} to go to its terminal"
+        return f"No number answers this. Press {key_label_for('open')} to go to its terminal"
     return f"This question has no answer {key}. Press {', '.join(question.number_keys)}, or {NO_KEY} for No"

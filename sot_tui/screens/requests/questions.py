@@ -30,7 +30,7 @@ class AnswerOption(NamedTuple):
     @property
     def warning(self) -> str:
         """Return why this answer must be confirmed. Empty if it need not be."""
-        if not effects.needs_confirmation(self.effect):
+        if not effects.effect_needs_confirmation(self.effect):
             return ""
         return "changes the mode" if self.effect == effects.CHANGE_MODE else "allows later requests"
 
@@ -76,7 +76,7 @@ def question_from_request(request: Request) -> AgentQuestion:
         return AgentQuestion(request.lines or (request.title,), (), request)
     is_question = request.kind == QUESTION
     answers = [
-        AnswerOption(key, label, TICK if request.several else _option_effect(request, index))
+        AnswerOption(key, label, TICK if request.several else _get_option_effect(request, index))
         for index, (key, label) in enumerate(zip(_OPTION_KEYS[:-1], request.options, strict=False))
     ]
     if request.words:
@@ -87,7 +87,7 @@ def question_from_request(request: Request) -> AgentQuestion:
     return AgentQuestion(request.lines, tuple(answers), request)
 
 
-def _option_effect(request: Request, index: int) -> str:
+def _get_option_effect(request: Request, index: int) -> str:
     if index < len(request.effects):
         return request.effects[index]
     return effects.CHOICE if request.kind == QUESTION else effects.classify_option_label(request.options[index])

@@ -14,7 +14,7 @@ from textual.content import Content
 
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.screens import show
-from sot_tui.screens.actions import key_for_answer
+from sot_tui.screens.actions import describe_key_for_answer
 from sot_tui.screens.requests.questions import NO_KEY, SUBMIT_KEY, TERMINAL_KEY, TICK
 
 if TYPE_CHECKING:
@@ -38,7 +38,7 @@ class QuestionRow(NamedTuple):
 
 
 @lru_cache(16)
-def render_text(question: AgentQuestion, width: int, *, tinted: bool = True) -> tuple[QuestionRow, ...]:
+def render_question_text(question: AgentQuestion, width: int, *, tinted: bool = True) -> tuple[QuestionRow, ...]:
     """Render a question's text. `tinted` is false for themes that have no translucent backgrounds."""
     room, request = max(8, width - len(_INDENT) - 1), question.request
     body_format = request.body_format if request else ""
@@ -129,7 +129,7 @@ def _render_option(answer: AnswerOption, room: int, ticks: Collection[str], *, i
 
 
 def _prefix_with_key(key: str, label: Content) -> Content:
-    return Content.assemble(" ", (key_for_answer(key), _KEY_STYLE), "  ", label)
+    return Content.assemble(" ", (describe_key_for_answer(key), _KEY_STYLE), "  ", label)
 
 
 def render_footer(question: AgentQuestion, width: int) -> list[QuestionRow]:
@@ -139,7 +139,7 @@ def render_footer(question: AgentQuestion, width: int) -> list[QuestionRow]:
     lacks_no = question.listed_answers == question.answers
     rows = render_answers(question._replace(answers=question.answers[-1:]), width) if lacks_no else []
     warnings = ", ".join(
-        f"{key_for_answer(answer.key)} {answer.warning}" for answer in question.answers if answer.warning
+        f"{describe_key_for_answer(answer.key)} {answer.warning}" for answer in question.answers if answer.warning
     )
     if not warnings:
         return rows or [
@@ -165,7 +165,7 @@ def render_rule(text: str, width: int, style: str) -> QuestionRow:
     )
 
 
-def key_hints(
+def build_answer_key_hints(
     question: AgentQuestion | None, next_step: str = "", *, can_submit: bool = False
 ) -> list[tuple[Content, str]]:
     """Return the key hints for a question's answers.
@@ -185,7 +185,8 @@ def key_hints(
     hints: list[tuple[Content, str]] = []
     for keys, text in [*groups, ((NO_KEY,), "no")]:
         hints += [
-            (Content.styled(f"{key_for_answer(key)} ", _KEY_STYLE), f"screen.act('answer', '{key}')") for key in keys
+            (Content.styled(f"{describe_key_for_answer(key)} ", _KEY_STYLE), f"screen.act('answer', '{key}')")
+            for key in keys
         ]
         hints.append((Content.styled(f"{text}  ", "$state-blocked"), ""))
     return hints

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.window_state import WindowState
 
 
-def is_still_open(window_state: WindowState, line: AgentListEntry, question: AgentQuestion) -> bool:
+def is_question_still_open(window_state: WindowState, line: AgentListEntry, question: AgentQuestion) -> bool:
     """Return whether a question is still open and unchanged.
 
     For a dialog in a terminal, this only checks that the agent is still blocked. The engine compares the screen itself.
@@ -30,7 +30,7 @@ def is_still_open(window_state: WindowState, line: AgentListEntry, question: Age
     return current is not None and current.state is State.BLOCKED
 
 
-def question_closed_outcome(line: AgentListEntry) -> CommandOutcome:
+def make_question_closed_outcome(line: AgentListEntry) -> CommandOutcome:
     """Return the outcome for a question that is no longer waiting."""
     return CommandOutcome(
         good=False, sentence=f"Too late: {line.name}'s question was settled or changed. Nothing was sent"
@@ -42,8 +42,8 @@ async def send_answer(
 ) -> CommandOutcome:
     """Send the chosen keys or free text as the answer, unless the question has changed or closed."""
     row = rules.find_terminal(window_state.fleet, line.agent)
-    if not is_still_open(window_state, line, question):
-        return question_closed_outcome(line)
+    if not is_question_still_open(window_state, line, question):
+        return make_question_closed_outcome(line)
     try:
         if question.request:
             outcome = await window_state.client.run_command(
@@ -52,7 +52,7 @@ async def send_answer(
         elif row and question.dialog:
             outcome = await window_state.client.run_command(AnswerDialog(row.id, keys[0], question.dialog.lines))
         else:
-            return question_closed_outcome(line)
+            return make_question_closed_outcome(line)
     except SotError as error:
         return CommandOutcome(good=False, sentence=error.message)
     return CommandOutcome(outcome.good, _substitute_display_name(outcome.sentence, line, row.label if row else ""))

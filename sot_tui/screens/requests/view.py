@@ -61,7 +61,7 @@ class RequestView(show.SafeText):
 
     def rows_needed(self, question: AgentQuestion, width: int) -> int:
         """Return the height at which nothing has to scroll."""
-        return len(self._text_rows(question, width)) + 1 + len(rows.render_answers(question, width))
+        return len(self._render_question_text(question, width)) + 1 + len(rows.render_answers(question, width))
 
     def show_question(
         self,
@@ -77,7 +77,7 @@ class RequestView(show.SafeText):
 
         `waiting` is the number of other open requests, shown as "2 more waiting".
         """
-        text, answers = self._text_rows(question, width), rows.render_answers(question, width, ticks)
+        text, answers = self._render_question_text(question, width), rows.render_answers(question, width, ticks)
         if room - 1 - len(answers) < min(len(text), _MIN_TEXT_ROWS):
             text, answers = (*text, rows.render_rule("", width, ""), *answers), []
         if question != self._question:
@@ -93,8 +93,8 @@ class RequestView(show.SafeText):
         rule = rows.render_rule(" · ".join(remarks), width, "b $state-blocked" if end < len(text) else "$second")
         self._show_rows([*[rows.QuestionRow(Content(""))] * gap, *text[self.top : end], rule, *answers])
 
-    def _text_rows(self, question: AgentQuestion, width: int) -> Sequence[QuestionRow]:
-        return rows.render_text(question, width, tinted=not self.app.native_ansi_color)
+    def _render_question_text(self, question: AgentQuestion, width: int) -> Sequence[QuestionRow]:
+        return rows.render_question_text(question, width, tinted=not self.app.native_ansi_color)
 
     def _show_rows(self, visible: Sequence[QuestionRow]) -> None:
         self._visible, self.display = visible, True
@@ -109,7 +109,7 @@ class RequestView(show.SafeText):
         return self.size.height == len(self._visible)
 
     @property
-    def shows_answers(self) -> bool:
+    def are_all_answers_visible(self) -> bool:
         """Whether all answers are on the screen."""
         shown = {row.key for row in self._visible}
         return self._question is not None and all(answer.key in shown for answer in self._question.listed_answers)
@@ -121,7 +121,7 @@ class RequestView(show.SafeText):
             self._seen_rows, self.seen_at = end, monotonic()
         self.all_seen |= self._question is not None and self._seen_rows >= self.total_rows
 
-    def step(self, lines: int) -> None:
+    def move_by_lines(self, lines: int) -> None:
         """Scroll down, or up for a negative number, by at most a page."""
         self.top += max(-self.page_rows, min(lines, self.page_rows))
         self.post_message(self.Scrolled())
@@ -133,11 +133,11 @@ class RequestView(show.SafeText):
 
     def on_mouse_scroll_down(self, event: MouseScrollDown) -> None:
         event.stop()
-        self.step(WHEEL_LINES)
+        self.move_by_lines(WHEEL_LINES)
 
     def on_mouse_scroll_up(self, event: MouseScrollUp) -> None:
         event.stop()
-        self.step(-WHEEL_LINES)
+        self.move_by_lines(-WHEEL_LINES)
 
     def on_click(self, event: Click) -> None:
         """Press the key of the clicked answer, so that a click passes the same checks as a key."""

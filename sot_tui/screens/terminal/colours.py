@@ -37,10 +37,10 @@ class TerminalPalette(NamedTuple):
             below = ground or self.background
         if isinstance(text, Color):
             keep_exact = isinstance(ground, Color) or (self.dark and ground is None)
-            return text if keep_exact else make_readable(text, below), below
+            return text if keep_exact else ensure_readable_contrast(text, below), below
         above = self.text if text is None else self.ansi_colours[text]
         if contrast_ratio(above, below) < MIN_CONTRAST:
-            above = make_readable(
+            above = ensure_readable_contrast(
                 max(self.background, self.text, key=lambda candidate: contrast_ratio(candidate, below)), below
             )
         return above, below
@@ -50,18 +50,19 @@ def make_palette(ground: str, text: str, bars: str, *, dark: bool) -> TerminalPa
     """Build the terminal palette from a theme's background, text and panel colours."""
     background = Color.parse(ground)
     sixteen = tuple(
-        make_readable(Color.parse(f"#{digits}"), background) for digits in (_DARK if dark else _LIGHT).split()
+        ensure_readable_contrast(Color.parse(f"#{digits}"), background)
+        for digits in (_DARK if dark else _LIGHT).split()
     )
     return TerminalPalette(
         background,
-        make_readable(background + Color.parse(text), background),
+        ensure_readable_contrast(background + Color.parse(text), background),
         background + Color.parse(bars),
         dark,
         sixteen,
     )
 
 
-def make_readable(colour: Color, background: Color) -> Color:
+def ensure_readable_contrast(colour: Color, background: Color) -> Color:
     """Lighten or darken a colour just enough to be readable on `background`."""
     extreme = max(BLACK, WHITE, key=lambda candidate: contrast_ratio(candidate, background))
     steps = (colour.blend(extreme, step / 20) for step in range(20))

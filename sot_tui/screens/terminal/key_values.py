@@ -45,7 +45,7 @@ _LOCKS = 64 | 128
 """Caps Lock and Num Lock bits, which are ignored."""
 
 
-def parse_sequence(sequence: str, *, complete: bool = False) -> KeyPress | None:
+def parse_key_sequence(sequence: str, *, complete: bool = False) -> KeyPress | None:
     """Return the key for a terminal's escape sequence, or None if it is unknown.
 
     `complete` means that no more bytes follow, so ESC plus `[` or `O` is an Alt key, not the start of a sequence.

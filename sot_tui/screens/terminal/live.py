@@ -44,7 +44,7 @@ class LiveTerminal(TerminalDisplay):
         self._switched_at = 0.0
 
     @property
-    def typing(self) -> bool:
+    def is_typing(self) -> bool:
         """Whether the user's key presses are sent to the agent."""
         return False
 
@@ -55,7 +55,7 @@ class LiveTerminal(TerminalDisplay):
 
     def _forward_clipboard_request(self, viewer: TerminalViewer, text: str) -> None:
         """Forward the program's clipboard request, but only while the user is typing to it rather than watching."""
-        if viewer is self._viewer and self.typing and self.app.app_focus and self.app.focused is self:
+        if viewer is self._viewer and self.is_typing and self.app.app_focus and self.app.focused is self:
             self.post_message(self.Copied(text))
 
     def follow_agent_terminal(self, row: RowSnapshot | None, client: EngineClient | None = None) -> None:

@@ -122,19 +122,19 @@ class Pane(Horizontal):
     def show_agent(self, line: AgentListEntry | None, placeholder: Content, *, watched: bool) -> None:
         """Show an agent, or `placeholder` if there is none. Its terminal is connected only while `watched` is true."""
         self._line, self._placeholder, self._watched = line, placeholder, watched
-        self._window_state = machine = self._window_state.for_entry(line)
+        self._window_state = machine = self._window_state.machine_state_for_entry(line)
         is_reachable = watched and not machine.outage
         self.view.follow_agent_terminal(
             rules.find_terminal(machine.fleet, line.agent) if line and is_reachable else None, machine.client
         )
         self._choose_terminal_or_transcript()
         if any(session.transcript and not session.row for session in self._window_state.fleet.sessions.values()):
-            self.conversation.preload()
+            self.conversation.preload_renderer_in_background()
 
     # -- terminal or conversation --------------------------------------------------------------------------------------
 
     @property
-    def body(self) -> TerminalView | ConversationView:
+    def visible_view(self) -> TerminalView | ConversationView:
         """The view that is shown now: the terminal or the conversation."""
         return self.conversation if self.shows_conversation else self.view
 
@@ -147,7 +147,7 @@ class Pane(Horizontal):
 
     def go_to_end(self) -> None:
         """Scroll to the end, and return to the terminal if scrolling had switched to the conversation."""
-        self.body.action_last()
+        self.visible_view.action_last()
         if self._scrolled_back:
             self.switch_view(to_conversation=False)
 
@@ -162,7 +162,7 @@ class Pane(Horizontal):
         if self._line and not self.shows_conversation:
             self._scrolled_back = self._line.key
             self._choose_terminal_or_transcript()
-        self.conversation.step(event.lines)
+        self.conversation.move_by_lines(event.lines)
 
     @on(ConversationView.ScrolledPastEnd)
     def _scroll_back_to_terminal(self) -> None:
@@ -172,15 +172,15 @@ class Pane(Horizontal):
     def _choose_terminal_or_transcript(self) -> None:
         fleet, line = self._window_state.fleet, self._line
         transcript = None if self._window_state.outage else transcript_for_agent(self._window_state, line)
-        if line is None or line.key != self._scrolled_back or self.view.typing:
+        if line is None or line.key != self._scrolled_back or self.view.is_typing:
             self._scrolled_back = ""
         if line and transcript and rules.find_terminal(fleet, line.agent):
             # A dialog that only keys can answer is read on the terminal itself.
-            has_dialog = line.state is State.BLOCKED and not rules.answerable_requests(
+            has_dialog = line.state is State.BLOCKED and not rules.list_answerable_requests(
                 fleet, line.agent, self._window_state.now()
             )
-            self.view.has_conversation = not (self.view.typing or has_dialog)
-            may_replace = self.view.has_conversation or (self.has_class("entered") and not self.view.typing)
+            self.view.has_conversation = not (self.view.is_typing or has_dialog)
+            may_replace = self.view.has_conversation or (self.has_class("entered") and not self.view.is_typing)
             transcript = transcript if may_replace and (self._prefers_conversation or self._scrolled_back) else None
         else:
             self.view.has_conversation = False
@@ -208,9 +208,11 @@ class Pane(Horizontal):
         if self._keys_by_row != option_rows:
             self.request_view.moved_at = monotonic()
         placeholder = self._placeholder
-        has_body = self.shows_conversation or view.screen_shown or view.is_opening or view.is_live
+        has_body = self.shows_conversation or view.current_snapshot or view.is_opening or view.is_live
         if line is not None and (outage := self._window_state.outage):
-            placeholder = wording.format_last_known_state(fleet, line, now, outage.explain(self._window_state.clock()))
+            placeholder = wording.format_last_known_state(
+                fleet, line, now, outage.format_headline_and_reason(self._window_state.local_machine_time())
+            )
         elif line is not None and not asked.request and not has_body:
             reason = view.not_live.sentence if view.not_live else ""
             placeholder = Content("\n").join(
@@ -223,7 +225,7 @@ class Pane(Horizontal):
         if placeholder:  # otherwise every change of an age would repaint the whole pane
             needed = placeholder.get_height({}, max(1, self._labels["card"].size.width - 1)) + 1
             self._labels["known"].styles.max_height = max(needed, _PLACEHOLDER_ROWS)
-        git_details = status_text.format_pane_summary(fleet, line, now) if line else ()
+        git_details = status_text.format_git_summary_for_pane(fleet, line, now) if line else ()
         header = (
             wording.format_pane_header(fleet, line, now, self._format_view_status(asked), width, git_details)
             if line
@@ -238,7 +240,7 @@ class Pane(Horizontal):
             self._labels["panel"].set_content(
                 status_text.render_changes_panel(fleet, line, width, messages) if line else messages(width)
             )
-        current, hits = view.match_position
+        current, hits = view.match_number_and_total
         search_status = f" {current} of {hits}" if hits else " No matches" if self.search_field.value else ""
         if self.shows_conversation:
             search_status = f" {self.conversation.frame.search_state}"
@@ -260,7 +262,7 @@ class Pane(Horizontal):
             return "" if self.conversation.frame.at_end else "more below ↓"
         if snapshot is None or not view.display:
             return "last screen" if view.not_live and view.not_live.screen else ""
-        if asked.request and view.typing:
+        if asked.request and view.is_typing:
             return "its question is in the list"
         if view.rows_scrolled_up:
             return f"{show.pluralize(view.rows_scrolled_up, 'line')} back"
@@ -283,7 +285,7 @@ class Pane(Horizontal):
         if line and self.shows_conversation:
             return self._show_question_below_conversation(line, request, width)
         self.conversation.display = False
-        has_terminal = entered or view.screen_shown is not None or view.is_opening or view.is_live
+        has_terminal = entered or view.current_snapshot is not None or view.is_opening or view.is_live
         if request and not entered:
             is_mail = request.request is not None and request.request.door == MAIL
             view.display = (
@@ -292,12 +294,12 @@ class Pane(Horizontal):
             view.hide_rows_from(dialog.rows.start if dialog else None)
             return self._fill_question_view(request, width)
         view.display = has_terminal
-        if dialog and not view.typing:
+        if dialog and not view.is_typing:
             return self._show_dialog(dialog, width)
         view.hide_rows_from(None)
-        is_watching = view.screen_shown and not view.typing
+        is_watching = view.current_snapshot and not view.is_typing
         self.request_view.show_note(
-            wording.format_terminal_note(fleet, line, now) if line and is_watching else Content("")
+            wording.format_note_below_terminal(fleet, line, now) if line and is_watching else Content("")
         )
         # A hook may hold a request that the agent does not draw.
         return ShownQuestion(None if dialog else request), range(0)
@@ -333,22 +335,26 @@ class Pane(Horizontal):
                 request, width, gap=int(self._question_fits_with_spare_rows(request, width, 1))
             )
         if line.state is State.BLOCKED:
-            asks = show.safe_content(wording.format_summary(fleet, line, now), "$state-blocked")
-            note(asks + "\n" + show.safe_content(wording.answer_instructions(fleet, line, now), "$second"))
+            asks = show.make_sanitized_content(wording.format_summary(fleet, line, now), "$state-blocked")
+            note(
+                asks
+                + "\n"
+                + show.make_sanitized_content(wording.explain_how_to_answer_question(fleet, line, now), "$second")
+            )
         elif rules.find_terminal(fleet, line.agent) or line.state is not State.ENDED:
-            note(wording.format_terminal_note(fleet, line, now))
+            note(wording.format_note_below_terminal(fleet, line, now))
         else:
-            note(show.safe_content(wording.format_status(fleet, line, now)))
+            note(show.make_sanitized_content(wording.format_status(fleet, line, now)))
         return ShownQuestion(), range(0)
 
     def _find_questions(self, line: AgentListEntry | None) -> tuple[AgentQuestion | None, ScreenDialog | None]:
         """Return an agent's first open request, and the dialog on its screen."""
         if line is None or line.state is not State.BLOCKED or self._window_state.outage:
             return None, None
-        waiting = rules.answerable_requests(self._window_state.fleet, line.agent, self._window_state.now())
+        waiting = rules.list_answerable_requests(self._window_state.fleet, line.agent, self._window_state.now())
         self._further_requests = max(0, len(waiting) - 1)
         if not waiting:
-            return None, None if self.view.typing else self._find_screen_dialog()
+            return None, None if self.view.is_typing else self._find_screen_dialog()
         request = questions.question_from_request(waiting[0])
         if waiting[0].door == MAIL:  # it blocks nothing in the terminal
             return None if self.has_class("entered") else request, None
@@ -384,12 +390,12 @@ class Pane(Horizontal):
     def _answer_by_click(self, event: TerminalView.Clicked) -> None:
         """Answer with the clicked option of the agent's own dialog. Any other click focuses the terminal."""
         key = self._keys_by_row.get(event.screen_row)
-        if key and event.on_text and not self.view.typing:
+        if key and event.on_text and not self.view.is_typing:
             event.stop()
             self.app.call_later(self.app.run_action, f"act('answer', '{key}')", self.screen)
 
     def _find_screen_dialog(self) -> ScreenDialog | None:
-        screen = self.view.screen_shown if self.view.is_live else None
+        screen = self.view.current_snapshot if self.view.is_live else None
         if screen is not self._parsed_dialog[0]:
             self._parsed_dialog = (screen, screen and question.find_dialog(screen))
         return self._parsed_dialog[1]
@@ -417,7 +423,7 @@ class Pane(Horizontal):
 
     @work(group="letters", exclusive=True, exit_on_error=False)
     async def _load_recent_messages(self, line: AgentListEntry) -> None:
-        client = self._window_state.for_entry(line).client
+        client = self._window_state.machine_state_for_entry(line).client
         self._recent_messages = (
             line.key,
             (await client.run_command(ReadInbox(line.agent.handle, newest=RECENT_MESSAGES))).letters,
@@ -432,7 +438,7 @@ class Pane(Horizontal):
 
     def close_search(self) -> None:
         if self._search_line.display:
-            self.screen.set_focus(self.body)
+            self.screen.set_focus(self.visible_view)
             self._search_line.display = False
             self.search_field.value = ""
             self.view.end_search()
@@ -443,7 +449,7 @@ class Pane(Horizontal):
         if key == "escape":
             self.close_search()
         elif self.shows_conversation:
-            self.conversation.next_match(1 if key == "down" else -1)
+            self.conversation.go_to_next_match(1 if key == "down" else -1)
         else:
             self._go_to_next_match(1 if key == "down" else -1)
         return True
@@ -453,7 +459,7 @@ class Pane(Horizontal):
         await self.view.go_to_next_match(direction)
 
     @on(Input.Changed)
-    def _search_text_changed(self, event: Input.Changed) -> None:
+    def _handle_search_text_change(self, event: Input.Changed) -> None:
         if self.shows_conversation:
             self.conversation.search(event.value)
         else:

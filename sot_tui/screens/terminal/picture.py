@@ -170,7 +170,7 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         return self._viewer is not None
 
     @property
-    def screen_shown(self) -> ScreenSnapshot | None:
+    def current_snapshot(self) -> ScreenSnapshot | None:
         """The terminal's current screen, even while the user is scrolled up."""
         return self._screen
 
@@ -180,7 +180,7 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         return 0 if self._scroll_top is None else max(0, self._top_row_when_unscrolled - self._scroll_top)
 
     @property
-    def match_position(self) -> tuple[int, int]:
+    def match_number_and_total(self) -> tuple[int, int]:
         """The number of the current search match, counted from 1, and the total number of matches."""
         return self._hit + 1, len(self._hits)
 
@@ -374,7 +374,7 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
 
     def action_first(self) -> None:
         """Scroll to the start of the scrollback."""
-        self.step(-_BEYOND_HISTORY)
+        self.move_by_lines(-_BEYOND_HISTORY)
 
     def action_last(self) -> None:
         """Scroll to the bottom."""
@@ -387,7 +387,7 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         if self._scroll_top is not None:
             self._scroll_top = self._selected_range = None
 
-    def step(self, lines: int) -> None:
+    def move_by_lines(self, lines: int) -> None:
         """Scroll down by `lines`, or up for a negative number."""
         if self._screen is None or (self._scroll_top is None and lines > 0):
             return
@@ -430,7 +430,7 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         """Update the scrollback's size, and fetch the visible rows that are not cached yet."""
         visible = range(0) if self._scroll_top is None else range(self._scroll_top, self._scroll_top + self.size.height)
         missing = next((row_index for row_index in visible if row_index not in self._history_cache), _BEYOND_HISTORY)
-        history = await viewer.history(missing, self.size.height)
+        history = await viewer.read_scrollback(missing, self.size.height)
         self._first, self._total = history.first, history.total
         if len(self._history_cache) > HISTORY_CACHE_ROWS:
             self._clear_history_cache()
@@ -478,7 +478,7 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         if viewer is not None:
             at, total = 0, 1
             while at < total:
-                history = await viewer.history(at, HISTORY_BATCH_ROWS)
+                history = await viewer.read_scrollback(at, HISTORY_BATCH_ROWS)
                 self._first, self._total = history.first, history.total
                 total = history.total
                 rows += enumerate(history.rows, history.start)

@@ -39,11 +39,16 @@ def find_dialog(screen: ScreenSnapshot) -> ScreenDialog | None:
     if offer is None:
         return None
     dialog = RowDialog(
-        offer.lines, offer.keys, "", () if offer.numbered else offer.labels, offer.is_truncated, offer.effects
+        offer.lines,
+        offer.option_number_keys,
+        "",
+        () if offer.numbered else offer.labels,
+        offer.is_truncated,
+        offer.option_effects,
     )
-    unfinished = frozenset(key for key in offer.keys if offer.option_keeps_dialog_open(int(key) - 1))
-    texts = prompt.screen_lines(screen)
-    row_of_line = _locate_lines(offer.lines, texts)
+    unfinished = frozenset(key for key in offer.option_number_keys if offer.option_keeps_dialog_open(int(key) - 1))
+    texts = prompt.read_screen_lines(screen)
+    row_of_line = _map_lines_to_screen_rows(offer.lines, texts)
     if row_of_line:
         rows = range(min(row_of_line.values()), max(row_of_line.values()) + 1)
     else:
@@ -57,7 +62,7 @@ def find_dialog(screen: ScreenSnapshot) -> ScreenDialog | None:
     )
 
 
-def _locate_lines(lines: tuple[str, ...], texts: tuple[str, ...]) -> dict[int, int]:
+def _map_lines_to_screen_rows(lines: tuple[str, ...], texts: tuple[str, ...]) -> dict[int, int]:
     """Map the index of each non-empty line of a dialog to the screen row that shows it.
 
     `texts` holds the screen's rows, which are searched from the bottom. The result is empty if any line is not found.

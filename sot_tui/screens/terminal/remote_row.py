@@ -67,10 +67,10 @@ class RemoteTerminalScreen(BaseScreen[None]):
                 self._fetched_at = self.window_state.now()
             self._last_result = result
             self.get_cached_child("far-text", TextViewer).show_text("\n".join(result.lines), note=result.fault)
-            self.time_passed()
+            self.refresh_on_clock_tick()
             await asyncio.sleep(POLL_SECS)
 
-    def time_passed(self) -> None:
+    def refresh_on_clock_tick(self) -> None:
         """Update the label that says how long ago the remote screen was fetched."""
         if self.is_open:
             self._show_header()
@@ -91,7 +91,7 @@ class RemoteTerminalScreen(BaseScreen[None]):
         title = show.fill_markup_template(
             " [b]@$handle[/] on [b]$host[/]  [$faint]$told[/]", handle=self.handle, host=host, told=status
         )
-        self.set_text("far-head", title)
+        self.set_widget_text("far-head", title)
 
     def action_messages(self) -> None:
         self.app.push_screen(InboxScreen(self.window_state, self.handle))

@@ -30,12 +30,12 @@ class ReservedKeys(NamedTuple):
     next_need_key: KeyPress | None = _F9
 
     @property
-    def leave_keys(self) -> tuple[KeyPress, ...]:
+    def leave_terminal_keys(self) -> tuple[KeyPress, ...]:
         """The keys that stop typing into an agent's terminal and return to the dashboard."""
         return tuple(key for key in (self.leave_key, self.second_leave_key) if key)
 
     @property
-    def next_need_keys(self) -> tuple[KeyPress, ...]:
+    def next_waiting_agent_keys(self) -> tuple[KeyPress, ...]:
         """The keys that jump to the next agent that needs the user. Macs get a second key, as F9 needs the Fn key."""
         if sys.platform == "darwin" and self.next_need_key == _F9 and _BACKSLASH not in self:
             return (_BACKSLASH, _F9)
@@ -43,7 +43,7 @@ class ReservedKeys(NamedTuple):
 
     def match_key(self, key: KeyPress | None) -> KeyPress | None:
         """Return the reserved key that a pressed key stands for, or None if it is not reserved."""
-        if key in self.next_need_keys:
+        if key in self.next_waiting_agent_keys:
             return self.next_need_key
         if key in _ALSO_BRACKET and key not in self:
             key = _BRACKET
@@ -61,7 +61,7 @@ def read_reserved_keys(config: Config) -> tuple[ReservedKeys, str]:
             keys[name] = key
         else:
             error = f'{config.path}: {name} = "{setting}" is not used; write a key like "f12" or "ctrl+g"'
-    if (next_need_key := keys["next_need_key"]) in ReservedKeys(**keys).leave_keys:
+    if (next_need_key := keys["next_need_key"]) in ReservedKeys(**keys).leave_terminal_keys:
         keys["next_need_key"] = None
         error = (
             f"{config.path}: {format_key(next_need_key)} leaves a terminal, "

@@ -104,20 +104,20 @@ class TerminalView(LiveTerminal):
         super().repaint()
         self._place_cursor()
 
-    def step(self, lines: int) -> None:
+    def move_by_lines(self, lines: int) -> None:
         """Scroll down, or up for a negative number."""
         if lines < 0 and self.has_conversation and self._scroll_top is None and self._screen and self._screen.alternate:
             self.post_message(self.NoScrollback(lines))
         else:
-            super().step(lines)
+            super().move_by_lines(lines)
 
     @property
-    def typing(self) -> bool:
+    def is_typing(self) -> bool:
         """Whether the user's key presses are sent to the agent."""
         return self._is_typing
 
-    @typing.setter
-    def typing(self, typing: bool) -> None:
+    @is_typing.setter
+    def is_typing(self, typing: bool) -> None:
         self._is_typing, self._claimed = typing, None
         if typing:
             self._reset_scroll()
@@ -227,7 +227,7 @@ class TerminalView(LiveTerminal):
         if isinstance(item, _ResizeRequest):
             return await viewer.resize(*item)
         if isinstance(item, MouseInput):
-            return await viewer.mouse(item)
+            return await viewer.send_mouse_event(item)
         if isinstance(item, str):
             return await viewer.paste(item)
         pressed = [item]
@@ -235,7 +235,7 @@ class TerminalView(LiveTerminal):
             key = pending.popleft()
             if isinstance(key, KeyPress):
                 pressed.append(key)
-        return await viewer.keys(pressed)
+        return await viewer.send_keys(pressed)
 
     # -- the mouse ---------------------------------------------------------------------------------------------------
 
@@ -323,7 +323,7 @@ class TerminalView(LiveTerminal):
         if self._scroll_top is None and self._is_typing and screen and (screen.alternate or self._agent_wants_mouse()):
             self._send_mouse_event("press", event, button)
         else:
-            self.step(direction * WHEEL_LINES)
+            self.move_by_lines(direction * WHEEL_LINES)
 
     def _cell_under_mouse(self, event: events.MouseEvent) -> CellPosition:
         """Return the cell under the mouse, or the nearest one."""

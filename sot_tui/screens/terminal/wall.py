@@ -16,15 +16,15 @@ from textual.content import Content
 
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.overview import ListSection
-from sot_tui.fleet.state import NeedReason
+from sot_tui.fleet.state import AttentionReason
 from sot_tui.fleet.values import State
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext, key_for
+from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import BaseScreen
 from sot_tui.screens.conversation.values import transcript_for_agent
 from sot_tui.screens.conversation.view import ConversationView
 from sot_tui.screens.list import wording
-from sot_tui.screens.machines.outage import format_nobody_needs_you
+from sot_tui.screens.machines.outage import format_no_waiting_agents_text
 from sot_tui.screens.requests import questions, rows
 from sot_tui.screens.requests.questions import AgentQuestion
 from sot_tui.screens.terminal.live import LiveTerminal
@@ -47,7 +47,7 @@ _TILE_COLUMNS, _TILE_ROWS, _SIDE = 38, 7, 3
 _HEADING_CELLS = 40
 
 
-def _can_show_on_wall(machine: WindowState, line: AgentListEntry) -> bool:
+def _can_show_agent_as_tile(machine: WindowState, line: AgentListEntry) -> bool:
     """Return whether an agent can get a tile in the grid.
 
     Its machine must be reachable and its terminal running. An agent without a terminal needs an ongoing conversation.
@@ -61,12 +61,14 @@ def _can_show_on_wall(machine: WindowState, line: AgentListEntry) -> bool:
     )
 
 
-def choose_wall_agents(window_state: WindowState, previous: Sequence[str], capacity: int, selected: str) -> list[str]:
+def choose_agents_for_tiles(
+    window_state: WindowState, previous: Sequence[str], capacity: int, selected: str
+) -> list[str]:
     """Return the identities of the agents to show in the terminal grid, in tile order. `selected` keeps its tile."""
     lines = (
         line
         for line in window_state.all_agents.entries.values()
-        if _can_show_on_wall(window_state.for_entry(line), line)
+        if _can_show_agent_as_tile(window_state.machine_state_for_entry(line), line)
     )
     sections = {line.identity: line.sort_key[0] for line in lines}
     wanted = [key for key in sections if key in window_state.marked]
@@ -88,7 +90,7 @@ class _TerminalTile(LiveTerminal, can_focus=False):
         return POLL_SECS - monotonic() % POLL_SECS
 
     @on(LiveTerminal.Changed)
-    def _stop_changed_message(self, event: LiveTerminal.Changed) -> None:
+    def _stop_change_event_bubbling(self, event: LiveTerminal.Changed) -> None:
         event.stop()
 
 
@@ -125,8 +127,8 @@ class WallScreen(BaseScreen[tuple[str, list[str]]]):
         yield StuckLockBanner(self.window_state)
         yield show.SafeText(
             Content(
-                f"No terminals are running here. Press {key_for('back', KeyContext.WALL)}, then "
-                f"{key_for('new_agent')} to start an agent."
+                f"No terminals are running here. Press {key_label_for('back', KeyContext.WALL)}, then "
+                f"{key_label_for('new_agent')} to start an agent."
             ),
             id="none",
         )
@@ -134,11 +136,11 @@ class WallScreen(BaseScreen[tuple[str, list[str]]]):
         yield MessageLine(self.window_state)
         yield KeyLine(KeyContext.WALL)
 
-    def time_passed(self) -> None:
+    def refresh_on_clock_tick(self) -> None:
         """Choose the agents to show, and update their tiles."""
         width, height = self.app.size
         across, down = (max(1, min(_SIDE, fit)) for fit in (width // _TILE_COLUMNS, (height - 3) // _TILE_ROWS))
-        shown = self.shown = choose_wall_agents(
+        shown = self.shown = choose_agents_for_tiles(
             self.window_state, self.shown, max(MIN_TILES, across * down), self.selected
         )
         self.selected = self.selected if self.selected in shown else next(iter(shown), "")
@@ -151,7 +153,7 @@ class WallScreen(BaseScreen[tuple[str, list[str]]]):
         ):
             line = self.window_state.find_entry(shown[at]) if at < len(shown) else None
             tile.display = line is not None
-            machine = self.window_state.for_entry(line)
+            machine = self.window_state.machine_state_for_entry(line)
             fleet = machine.fleet
             row = line and rules.find_terminal(fleet, line.agent)
             view.display, conversation.display = row is not None, row is None
@@ -163,15 +165,19 @@ class WallScreen(BaseScreen[tuple[str, list[str]]]):
                 question = self._question_preview(line, width // self._grid_columns - 2, tile_rows)
                 self._questions[at].display = bool(question)
                 self._questions[at].set_content(question)
-                tile.set_class(line.why is NeedReason.BLOCKED, "asks").set_class(shown[at] == self.selected, "here")
-                shape, part = wording.state_symbol(line)
+                tile.set_class(line.why is AttentionReason.BLOCKED, "asks").set_class(
+                    shown[at] == self.selected, "here"
+                )
+                shape, part = wording.get_state_symbol_and_colour(line)
                 heading = show.fit_to_width(show.sanitize(line.label.heading), _HEADING_CELLS).rstrip()
-                name = show.safe_content(f"{shape} {heading}  ", f"b $state-{part}")
-                title = name + show.safe_content(wording.format_summary(fleet, line, machine.now()), "$second")
+                name = show.make_sanitized_content(f"{shape} {heading}  ", f"b $state-{part}")
+                title = name + show.make_sanitized_content(
+                    wording.format_summary(fleet, line, machine.now()), "$second"
+                )
                 if title != self._titles[at]:
                     self._titles[at] = tile.border_title = title
 
-    on_resize = fleet_changed = time_passed
+    on_resize = refresh_from_agent_snapshot = refresh_on_clock_tick
 
     def _question_preview(self, line: AgentListEntry, width: int, height: int) -> Content:
         """Return the start of an agent's question, for its tile.
@@ -179,44 +185,44 @@ class WallScreen(BaseScreen[tuple[str, list[str]]]):
         The tile needs it because the terminal may show only the options, and the conversation may not show the question
         at all.
         """
-        machine = self.window_state.for_entry(line)
+        machine = self.window_state.machine_state_for_entry(line)
         fleet, now = machine.fleet, machine.now()
         if line.state is not State.BLOCKED:
             return Content("")
-        waiting = rules.answerable_requests(fleet, line.agent, now)
+        waiting = rules.list_answerable_requests(fleet, line.agent, now)
         asked = (
             questions.question_from_request(waiting[0])
             if waiting
             else AgentQuestion((wording.format_summary(fleet, line, now),), ())
         )
-        text = rows.render_text(asked, width, tinted=not self.app.native_ansi_color)
+        text = rows.render_question_text(asked, width, tinted=not self.app.native_ansi_color)
         shown = text[: max(1, height * 2 // 3 - 1)]
         hidden = show.pluralize(len(text) - len(shown), "more line") if len(text) > len(shown) else ""
         return Content("\n").join(row.content for row in (rows.render_rule(hidden, width, "$second"), *shown))
 
     def on_mount(self) -> None:
         """Show the tiles, and report any marked agents that did not get one."""
-        self.time_passed()
+        self.refresh_on_clock_tick()
         if names := self.window_state.format_names(self.window_state.marked.difference(self.shown)):
             self.call_later(self.window_state.show_success, f"No room or no terminal here for {names}")
 
-    def refusal_reason(self, name: str) -> str:
+    def explain_why_action_unavailable(self, name: str) -> str:
         if name == "next_waiting":
-            return "" if self.window_state.all_agents.needs else format_nobody_needs_you(self.window_state)
+            return "" if self.window_state.all_agents.needs else format_no_waiting_agents_text(self.window_state)
         return (
-            super().refusal_reason(name)
+            super().explain_why_action_unavailable(name)
             if self.shown or name in {"back", "clear_lock"}
             else "No terminals are running here"
         )
 
-    def label_for_action(self, action: UserAction) -> str:
+    def get_key_hint_label(self, action: UserAction) -> str:
         """Label Enter as "read" on a conversation tile."""
         line = self.window_state.find_entry(self.selected)
         return (
             "read"
             if action.name == "open"
             and line
-            and not rules.find_terminal(self.window_state.for_entry(line).fleet, line.agent)
+            and not rules.find_terminal(self.window_state.machine_state_for_entry(line).fleet, line.agent)
             else action.label
         )
 
@@ -234,8 +240,8 @@ class WallScreen(BaseScreen[tuple[str, list[str]]]):
 
     def _move_selection(self, offset: int) -> None:
         self.selected = self.shown[(self.shown.index(self.selected) + offset) % len(self.shown)]
-        self.time_passed()
-        self.update_key_line()
+        self.refresh_on_clock_tick()
+        self.update_key_hint_line()
 
     def action_left(self) -> None:
         self._move_selection(-1)

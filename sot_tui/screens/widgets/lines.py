@@ -45,7 +45,7 @@ class LineSpan(NamedTuple):
     part: str = ""
 
 
-class NumberedKeys(Sequence[str]):
+class LineNumberKeys(Sequence[str]):
     """A lazy sequence of the line keys `"1"` to `str(count)`."""
 
     def __init__(self, count: int) -> None:
@@ -62,7 +62,7 @@ class NumberedKeys(Sequence[str]):
         return str(self._numbers[at]) if isinstance(at, int) else [str(number) for number in self._numbers[at]]
 
     def __eq__(self, other: object) -> bool:
-        if isinstance(other, NumberedKeys):
+        if isinstance(other, LineNumberKeys):
             return self._numbers == other._numbers
         return isinstance(other, Sequence) and len(other) == len(self) and all(map(str.__eq__, self, other))
 
@@ -70,10 +70,10 @@ class NumberedKeys(Sequence[str]):
         return hash(self._numbers)
 
 
-class _NumberedKeyIndex(Mapping[str, int]):
-    """Maps each key of a `NumberedKeys` to its zero-based index, without building a dict."""
+class _LineNumberKeyIndex(Mapping[str, int]):
+    """Maps each key of a `LineNumberKeys` to its zero-based index, without building a dict."""
 
-    def __init__(self, keys: NumberedKeys) -> None:
+    def __init__(self, keys: LineNumberKeys) -> None:
         self._keys = keys
 
     def __getitem__(self, key: str) -> int:
@@ -225,14 +225,14 @@ class LineList(ScrollKeysMixin, ScrollView, can_focus=True):
 
         If that key is gone, select the key `first` or, failing that, the line nearest to the old position.
         """
-        new_keys = keys if isinstance(keys, NumberedKeys) else tuple(keys)
+        new_keys = keys if isinstance(keys, LineNumberKeys) else tuple(keys)
         if new_keys != self._keys:
             old_layout = self._layout_snapshot
             old_index = self._index_by_key.get(self._selected, 0) if self._selected is not None else 0
             self._keys = new_keys
             self._index_by_key = (
-                _NumberedKeyIndex(new_keys)
-                if isinstance(new_keys, NumberedKeys)
+                _LineNumberKeyIndex(new_keys)
+                if isinstance(new_keys, LineNumberKeys)
                 else {key: rank for rank, key in enumerate(new_keys)}
             )
             self._update_virtual_size()
@@ -293,7 +293,7 @@ class LineList(ScrollKeysMixin, ScrollView, can_focus=True):
         """The key on each row, or None for a row that is not a list entry."""
         return self._keys
 
-    def row_of(self, key: str) -> int:
+    def visible_row_for_key(self, key: str) -> int:
         """Return a line's row, counted from the top of the widget."""
         return self._row_keys.index(key) - self.scroll_offset.y
 
@@ -339,7 +339,7 @@ class LineList(ScrollKeysMixin, ScrollView, can_focus=True):
         elif line >= top + height:
             self.scroll_to(y=line - height + 1, animate=False, immediate=True, force=True)
 
-    def step(self, lines: int) -> None:
+    def move_by_lines(self, lines: int) -> None:
         """Move the selection down, or up for a negative number."""
         if not self._keys:
             return
@@ -347,10 +347,10 @@ class LineList(ScrollKeysMixin, ScrollView, can_focus=True):
         self.select(self._keys[max(0, min(len(self._keys) - 1, index + lines))])
 
     def action_first(self) -> None:
-        self.step(-len(self._keys))
+        self.move_by_lines(-len(self._keys))
 
     def action_last(self) -> None:
-        self.step(len(self._keys))
+        self.move_by_lines(len(self._keys))
 
     # -- events --------------------------------------------------------------------------------------------------------
 
@@ -383,7 +383,7 @@ class LineList(ScrollKeysMixin, ScrollView, can_focus=True):
                 (now, old_layout)
             ]
 
-    def _row_just_changed(self, y: int, key: str) -> bool:
+    def _has_row_changed_recently(self, y: int, key: str) -> bool:
         """Return whether a different line was on this row within the last `CLICK_GRACE_SECS`."""
         row, now = self.region.y + y, monotonic()
         return any(
@@ -415,7 +415,7 @@ class LineList(ScrollKeysMixin, ScrollView, can_focus=True):
                 self.post_message(self.Opened(self, self._first_click_key))
             return
         key = self._line_key_at_row(event.y)
-        if key is not None and self._row_just_changed(event.y, key):
+        if key is not None and self._has_row_changed_recently(event.y, key):
             self._first_click_key = None
             self.post_message(self.Missed())
             return

@@ -133,12 +133,12 @@ class TextViewer(ScrollKeysMixin, ScrollView, can_focus=True):
     # -- actions -------------------------------------------------------------------------------------------------------
 
     def action_first(self) -> None:
-        self.step(-len(self._lines))
+        self.move_by_lines(-len(self._lines))
 
     def action_last(self) -> None:
-        self.step(len(self._lines))
+        self.move_by_lines(len(self._lines))
 
-    def step(self, lines: int) -> None:
+    def move_by_lines(self, lines: int) -> None:
         """Scroll down, or up for a negative number."""
         self.scroll_to(y=self.scroll_offset.y + lines, animate=False, immediate=True)
 

@@ -42,7 +42,7 @@ class MessageLine(show.SafeText):
             ignored=getattr(self.screen, "earlier_outcome", None),
         )
         self.set_class(status is not None and not status.good, "bad")
-        self.set_content(show.safe_content(status.sentence) if status is not None else Content(" "))
+        self.set_content(show.make_sanitized_content(status.sentence) if status is not None else Content(" "))
 
 
 class StuckLockBanner(show.SafeText):
@@ -66,8 +66,8 @@ class StuckLockBanner(show.SafeText):
         if lock.is_stuck:
             long, short = self._format_stuck_lock()
         elif cleared is not None:
-            long = show.safe_content(f"The lock was cleared by {cleared.by}. Nothing was lost.")
-            short = show.safe_content(f"Lock cleared by {cleared.by}")
+            long = show.make_sanitized_content(f"The lock was cleared by {cleared.by}. Nothing was lost.")
+            short = show.make_sanitized_content(f"Lock cleared by {cleared.by}")
         else:
             return
         self.set_content(long if long.cell_length <= self._available_width else short)
@@ -84,14 +84,14 @@ class StuckLockBanner(show.SafeText):
         lock, host = fleet.lock, show.sanitize(fleet.lock.holder.partition(" pid ")[0])
         key = show.fill_markup_template(
             "[b]$key[/] $does",
-            key=actions.key_for("clear_lock"),
+            key=actions.key_label_for("clear_lock"),
             does="clears it" if lock.dead and fleet.stance is EngineRole.HOST else "details",
         )
         lock_description = "a dead process's lock" if lock.dead else f"a lock held on {host}" if host else "a lock"
         short = "Lock delays updates" if lock.dead or not host else f"Locked on {host}"
         end = Content(". Nothing lost. ") + key
         return (
-            show.safe_content(f"Status updates wait for {lock_description}. Nothing is lost. ") + key,
+            show.make_sanitized_content(f"Status updates wait for {lock_description}. Nothing is lost. ") + key,
             Content(show.fit_to_width(short, self._available_width - end.cell_length).rstrip()) + end,
         )
 
@@ -107,7 +107,7 @@ class KeyLine(show.Buttons):
 
     def __init__(self, where: actions.KeyContext) -> None:
         super().__init__(id="keys")
-        self._shown = labelled_actions(where)
+        self._shown = list_actions_for_key_hints(where)
         self._lead: list[tuple[Content, str]] = []
 
     def show(self, shown_actions: Iterable[actions.UserAction], lead: Iterable[tuple[Content, str]] = ()) -> None:
@@ -130,7 +130,7 @@ class KeyLine(show.Buttons):
             self._lead, room - sum(hint.cells for hint in hints if hint.action.name == "help")
         )
         for hint in _choose_hints(hints, room - sum(text.cell_length for text, _ in parts)):
-            parts += [(hint.text, actions.qualified_action_string(hint.action)), GAP]
+            parts += [(hint.text, actions.to_namespaced_action_string(hint.action)), GAP]
         self.set_buttons([*parts[:-1], (parts[-1][0].rstrip(), parts[-1][1])] if parts else [])
 
     on_mount = on_resize
@@ -179,7 +179,7 @@ def format_key_hint(key: str, label: str) -> Content:
     return Content.assemble((key, "b"), (f" {label}", "$second"))
 
 
-def labelled_actions(where: actions.KeyContext) -> list[actions.UserAction]:
+def list_actions_for_key_hints(where: actions.KeyContext) -> list[actions.UserAction]:
     """Return the actions that have a label and so can appear in a screen's key hints."""
     everywhere = (
         () if where in actions.DIALOGS | actions.TYPING else actions.actions_for_context(actions.KeyContext.EVERYWHERE)

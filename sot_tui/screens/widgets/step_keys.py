@@ -13,20 +13,20 @@ else:
 class ScrollKeysMixin(_Base):
     """Implements up, down, page up and page down (`KeyContext.LISTS`) for a widget that defines `step`."""
 
-    def step(self, lines: int) -> None:
+    def move_by_lines(self, lines: int) -> None:
         """Move down, or up for a negative number."""
         raise NotImplementedError
 
     def action_up(self) -> None:
-        self.step(-1)
+        self.move_by_lines(-1)
 
     def action_down(self) -> None:
-        self.step(1)
+        self.move_by_lines(1)
 
     def action_page_up(self) -> None:
         """Move up one page, less one line of overlap."""
-        self.step(-max(1, self.size.height - 1))
+        self.move_by_lines(-max(1, self.size.height - 1))
 
     def action_page_down(self) -> None:
         """Move down one page, less one line of overlap."""
-        self.step(max(1, self.size.height - 1))
+        self.move_by_lines(max(1, self.size.height - 1))

@@ -9,7 +9,7 @@ from textual.content import Content
 from sot_tui.fleet import overview, usage
 from sot_tui.fleet.values import EngineRole, RegistryReadStatus
 from sot_tui.screens import show
-from sot_tui.screens.actions import key_for
+from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.machines import outage
 from sot_tui.screens.terminal import reserved_keys
 
@@ -41,7 +41,9 @@ class TopBar(show.Buttons):
         window_state = self._window_state.local
         fleet, needs, unsent = window_state.fleet, window_state.all_agents.needs, window_state.drafts.list_unsent()
         mail = sum(machine.unseen_messages for machine in window_state.machines.values())
-        headline = overview.format_need_you_count(needs) if needs else outage.format_nobody_needs_you(window_state)
+        headline = (
+            overview.format_need_you_count(needs) if needs else outage.format_no_waiting_agents_text(window_state)
+        )
         parts = [(headline, "b reverse $state-blocked" if needs else "$faint", "app.show('needs')")]
         connections = window_state.connections
         is_reading_machines = connections is not None and not connections.is_loaded and not needs
@@ -49,7 +51,7 @@ class TopBar(show.Buttons):
             parts = [] if window_state.outage else [("Loading …", "$faint", "")]
         elif fleet.registry.reading is RegistryReadStatus.UNREADABLE:
             parts = [*(parts if needs else []), ("Address book unreadable", "b $error", "")]
-        if problems := outage.describe_unseen_machines(window_state):
+        if problems := outage.describe_machines_of_unknown_state(window_state):
             text = ", ".join(problems)
             if problems[1:] and show.cell_width(text) > self.size.width // 2:
                 text = f"{problems[0]}, and {len(problems) - 1} more"
@@ -57,7 +59,7 @@ class TopBar(show.Buttons):
         if needs and window_state.keys.next_need_key and not self._has_list():
             parts.append(
                 (
-                    f"{reserved_keys.format_key(window_state.keys.next_need_keys[0])} next",
+                    f"{reserved_keys.format_key(window_state.keys.next_waiting_agent_keys[0])} next",
                     "$state-blocked",
                     "app.next_waiting",
                 )
@@ -69,7 +71,7 @@ class TopBar(show.Buttons):
             text = f"{len(unsent)} not sent" if failed else show.pluralize(len(unsent), "draft")
             parts.append((text, "b $error" if failed else "$second", "app.show('unsent')"))
         if connections and connections.not_shown:
-            text = f"agents on {', '.join(connections.not_shown)} not shown ({key_for('machines')})"
+            text = f"agents on {', '.join(connections.not_shown)} not shown ({key_label_for('machines')})"
             parts.append((show.sanitize(text), "$second", "app.show('machines')"))
         if fleet.stance is not EngineRole.HOST and not window_state.outage:
             parts.append(("Read-only", "$second", ""))

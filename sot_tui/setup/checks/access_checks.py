@@ -31,13 +31,13 @@ def prepend_access_problems(
     """Put any ownership or read-only problem first, and suggest its fix for the findings that it causes."""
     others = [
         notifier.notify_state_dir(environ),
-        notifier.socket_path(environ),
+        notifier.get_notify_socket_path(environ),
         endpoints.local_socket_path(home, environ),
     ]
     others += [f"{table.config_folder(environ)}/{table.hooks_file}" for table in BUILT_IN.values() if table.hooks_file]
     folders = {
         "SOT_COMM_HOME": home.path,
-        "XDG_STATE_HOME": paths.state_root(environ),
+        "XDG_STATE_HOME": paths.daemon_state_folder(environ),
         "XDG_CONFIG_HOME": paths.config_folder(environ),
     }
     owned_by_root = sorted(

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
     from sot_tui.comm.mounts import Mount
     from sot_tui.setup.checks.finding import CheckContext
-    from sot_tui.wire.links import ExpectedLinks, LinkStatus
+    from sot_tui.wire.links import ExpectedHubLinks, LinkStatus
 
 
 _MISSING_SETTING_EFFECTS = {
@@ -38,8 +38,8 @@ def check_daemon(subject: CheckContext) -> list[DoctorFinding]:
     home, host = subject.home, subject.host
     if not host:
         return []
-    machines = topology.read(os.environ, home.disk)
-    findings = list(assess_topology(paths.topology_file(os.environ), host, machines))
+    machines = topology.read_topology(os.environ, home.disk)
+    findings = list(assess_topology(paths.hosts_file_path(os.environ), host, machines))
     local = endpoints.find_local_daemon(home, os.environ)
     socket, ping_error = endpoints.local_socket_path(home, os.environ), probes.ping_daemon(home, host, local.endpoint)
     pid = (
@@ -48,7 +48,7 @@ def check_daemon(subject: CheckContext) -> list[DoctorFinding]:
         else ""
     )
     findings.append(assess_daemon(local.endpoint, local.warnings, ping_error, pid))
-    if not local.endpoint and os.path.exists(paths.away_file(os.environ)):
+    if not local.endpoint and os.path.exists(paths.away_marker_path(os.environ)):
         fact = "you are away, but no daemon runs, so no request reaches your phone with buttons"
         findings.append(DoctorFinding(FindingLevel.WARN, "away", fact, "sotd run"))
     if not ping_error:
@@ -68,7 +68,7 @@ def check_daemon(subject: CheckContext) -> list[DoctorFinding]:
         findings.append(assess_hub_endpoint(hub_route.endpoint, hub_route.warnings, missing_socket, hub))
         link_probe = probes.query_machine_links(home, host)
         if link_probe is not None:
-            log = paths.events_log(os.environ)
+            log = paths.events_log_path(os.environ)
             holder = daemon_lock.find_current_lock_holder(home, os.environ)
             daemon_process = (holder.process_kind, int(holder.pid) if holder.pid.isdecimal() else 0)
             findings += assess_machine_links(
@@ -77,15 +77,15 @@ def check_daemon(subject: CheckContext) -> list[DoctorFinding]:
             if (
                 link_probe.concern.hub
                 and not mounts.is_on_local_disk(home)
-                and mounts.lock_manager_for_append(home, daemon=True) is None
+                and mounts.get_lock_manager_if_append_allowed(home, daemon=True) is None
             ):
-                findings.append(report_unwritable_inboxes(home.path, mounts.home_mount(home)))
+                findings.append(report_unwritable_inboxes(home.path, mounts.find_comm_home_mount(home)))
     return findings
 
 
 def check_service(subject: CheckContext) -> list[DoctorFinding]:
     """Check the daemon's service file, without querying systemd or launchd."""
-    return list(assess_service(_gather_service_facts(subject.home)))
+    return list(assess_service(_gather_service_diagnostics(subject.home)))
 
 
 def describe_topology_role(host: str, machines: Topology | NoRoute | None) -> str:
@@ -179,7 +179,7 @@ def assess_hub_endpoint(endpoint: str, notes: Sequence[str], missing: str = "", 
 
 
 def assess_machine_links(
-    concern: ExpectedLinks, standing: LinkStatus | None, error: str, log: str, host: tuple[str, int] = ("", 0)
+    concern: ExpectedHubLinks, standing: LinkStatus | None, error: str, log: str, host: tuple[str, int] = ("", 0)
 ) -> tuple[DoctorFinding, ...]:
     """Report this machine's link to its hub or, on the hub, the other machines' links to it.
 
@@ -241,7 +241,7 @@ def _assess_incoming_links(standing: LinkStatus) -> DoctorFinding:
     )
 
 
-class ServiceFacts(NamedTuple):
+class ServiceDiagnostics(NamedTuple):
     """The facts about the daemon's service file that `doctor` reports on."""
 
     path: str
@@ -259,7 +259,7 @@ class ServiceFacts(NamedTuple):
     """A message about secrets that the file cannot include; empty if there are none."""
 
 
-def assess_service(facts: ServiceFacts) -> tuple[DoctorFinding, ...]:
+def assess_service(facts: ServiceDiagnostics) -> tuple[DoctorFinding, ...]:
     """Report whether agent terminals survive the daemon's exit, and whether they and the daemon survive a logout.
 
     Having no service installed is fine.
@@ -300,7 +300,7 @@ def assess_service(facts: ServiceFacts) -> tuple[DoctorFinding, ...]:
     return tuple(findings)
 
 
-def _gather_service_facts(home: CommHome) -> ServiceFacts:
+def _gather_service_diagnostics(home: CommHome) -> ServiceDiagnostics:
     path = "the service file"
     try:
         service_file = services.build_service_file(os.environ, services.find_daemon_command())
@@ -319,8 +319,8 @@ def _gather_service_facts(home: CommHome) -> ServiceFacts:
         sender = "" if sends is services.ServicePushState.NONE else sends.value
         secrets = services.find_omitted_secrets(os.environ) if exists else ()
         secrets_note = services.describe_omitted_secrets(secrets) if secrets else ""
-        return ServiceFacts(
+        return ServiceDiagnostics(
             path, status.state, lacks, status.enabled, lingers, sender=sender, omitted_secrets=secrets_note
         )
     except SotError as error:
-        return ServiceFacts(path, services.ServiceFileState.FOREIGN, error=error.message)
+        return ServiceDiagnostics(path, services.ServiceFileState.FOREIGN, error=error.message)

@@ -6,7 +6,7 @@ import os
 from enum import Enum
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 
 if TYPE_CHECKING:
     from sot_tui.base.config import Config
@@ -80,7 +80,7 @@ def quote_for_shell(text: str) -> str:
     """Quote a string as one shell word, escaping any characters that a terminal would interpret."""
     import shlex  # noqa: PLC0415  (only needed when there is a fix to show)
 
-    if text.isprintable() and sanitize(text, len(text)) == text:
+    if text.isprintable() and sanitize_line(text, len(text)) == text:
         return shlex.quote(text)
     escaped = (
         f"\\x{byte:02x}" if byte < 0x20 or byte > 0x7E or byte in b"'\\" else chr(byte) for byte in _encode_path(text)

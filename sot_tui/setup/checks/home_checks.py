@@ -13,7 +13,7 @@ from sot_tui.base.disk import FOLDER_MODE
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.process_proof import UNREADABLE_FIELD, current_process_record
 from sot_tui.comm import cursor, letter_case, lock_inspection, mounts, names, registry
-from sot_tui.comm.home import PROTOCOL_VERSION, find_non_private_paths, is_unrelated_folder
+from sot_tui.comm.home import PROTOCOL_VERSION, find_non_private_paths, is_folder_used_for_other_purpose
 from sot_tui.comm.lock_files import LockFileState
 from sot_tui.comm.mounts import NFS_TYPES, NO_MANAGER, Mount
 from sot_tui.comm.registry import Registry, RegistryReadFailed
@@ -69,8 +69,10 @@ def check_comm_home(subject: CheckContext) -> list[DoctorFinding]:
 
 def check_state_root(subject: CheckContext) -> list[DoctorFinding]:
     """Check the folder for this machine's own data (state root), and its free space."""
-    home, root = subject.home, paths.state_root(os.environ)
-    folder = machine_checks.assess_state_root(root, mounts.mount_for_path(home, root), probes.stat_path(home, root))
+    home, root = subject.home, paths.daemon_state_folder(os.environ)
+    folder = machine_checks.assess_state_root(
+        root, mounts.find_mount_for_path_cached(home, root), probes.stat_path(home, root)
+    )
     space = assess_free_space(root, probes.read_free_space(home, root), "state root")
     return [folder, space] if os.path.isdir(root) and space.level is not FindingLevel.OK else [folder]
 
@@ -174,7 +176,7 @@ def assess_free_space(path: str, space: FreeSpace | PathReadError, what: str = "
 def assess_stale_lock_detection(me: ProcessRecord, mount: Mount | None, *, fresh: bool) -> DoctorFinding:
     """Report whether this machine can prove that a lock holder has died. If not, stale locks are never cleared."""
     what = "proof of death"
-    if me.has_all_proof_fields:
+    if me.has_all_identity_fields:
         return DoctorFinding(
             FindingLevel.OK, what, "this machine can tell when a lock's holder has died, and clears the lock"
         )
@@ -203,13 +205,13 @@ def assess_registry(home: CommHome, snapshot: Registry | RegistryReadFailed, *, 
             FindingLevel.OK, "registry", f"readable, and lists {handles} agent{'' if handles == 1 else 's'}"
         )
     if snapshot.missing and dangling:
-        return report_broken_symlink("registry", home.registry, dangling)
+        return report_broken_symlink("registry", home.registry_path, dangling)
     if snapshot.missing:
         return DoctorFinding(
             FindingLevel.WARN, "registry", "does not exist yet; it is created when needed", JOIN, quiet=True
         )
     fact = f"could not be read: {snapshot.why}"
-    step = _suggest_fix_for_read_error(home.registry, PathReadError(snapshot.why, snapshot.errno))
+    step = _suggest_fix_for_read_error(home.registry_path, PathReadError(snapshot.why, snapshot.errno))
     if step.startswith("mv "):
         fact += "; if you move it away, the next command creates an empty one"
     return DoctorFinding(FindingLevel.FAULT, "registry", fact, step)
@@ -260,7 +262,7 @@ def assess_registry_lock(path: str, inspection: LockSnapshot, *, here: bool) -> 
     return DoctorFinding(FindingLevel.WARN, what, f"{who}: {inspection.verdict}. {inspection.recovery}", step)
 
 
-def is_holder_local(inspection: LockSnapshot, me: ProcessRecord) -> bool:
+def is_lock_holder_on_this_machine(inspection: LockSnapshot, me: ProcessRecord) -> bool:
     """Return whether a lock's holder is on this machine, by machine id or, if that is unknown, by host name."""
     if inspection.record is None:
         return False
@@ -280,21 +282,21 @@ def assess_direct_delivery(
     if own == NO_MANAGER:
         return DoctorFinding(FindingLevel.FAULT, what, mounts.format_no_machine_id_error(home), _CREATE_MACHINE_ID)
     if isinstance(record, str):
-        fact = f"the inbox lock record at {home.lock_manager} could not be read: {record}"
-        return DoctorFinding(FindingLevel.FAULT, what, fact, f"ls -l {quote_for_shell(home.lock_manager)}")
+        fact = f"the inbox lock record at {home.lock_manager_file_path} could not be read: {record}"
+        return DoctorFinding(FindingLevel.FAULT, what, fact, f"ls -l {quote_for_shell(home.lock_manager_file_path)}")
     if record is None and hub:
         return DoctorFinding(
             FindingLevel.WARN, what, "messages cannot be sent until you open the dashboard once", DASHBOARD
         )
     if not hub and (record is None or record.manager != own):
         fact = "this machine is not the hub and shares no file locks with it, so sending needs a running daemon"
-        return DoctorFinding(FindingLevel.WARN, what, fact, f"cat {quote_for_shell(home.lock_manager)}")
+        return DoctorFinding(FindingLevel.WARN, what, fact, f"cat {quote_for_shell(home.lock_manager_file_path)}")
     if record is not None and record.manager != own:
         if record.writer == home.procs.machine_id():
             fact = f"the inbox lock record names {record.manager}, from before a remount; the dashboard renews it"
             return DoctorFinding(FindingLevel.WARN, what, fact, DASHBOARD)
         fact = mounts.format_lock_manager_conflict(home, record, own)
-        return DoctorFinding(FindingLevel.FAULT, what, fact, f"rm {quote_for_shell(home.lock_manager)}")
+        return DoctorFinding(FindingLevel.FAULT, what, fact, f"rm {quote_for_shell(home.lock_manager_file_path)}")
     if not linux:
         return DoctorFinding(
             FindingLevel.WARN, what, f"{own}; on this system, sending needs a running daemon", DASHBOARD
@@ -309,7 +311,7 @@ def report_invalid_cursors(home: CommHome, handles: Sequence[str]) -> tuple[Doct
     """
     if not handles:
         return ()
-    path = home.cursor(handles[0])
+    path = home.cursor_path(handles[0])
     fact = f"{path} is damaged, so all messages to @{handles[0]} count as read"
     return (DoctorFinding(FindingLevel.WARN, "cursors", fact, f"rm {quote_for_shell(path)}"),)
 
@@ -322,23 +324,23 @@ def assess_inboxes(home: CommHome, unread: Sequence[tuple[str, PathReadError]]) 
     handle, error = unread[0]
     more = f", and {len(unread) - 1} more" if len(unread) > 1 else ""
     fact = f"the inbox of @{handle} could not be read: {error.why}{more}"
-    return DoctorFinding(FindingLevel.FAULT, what, fact, _suggest_fix_for_read_error(home.inbox(handle), error))
+    return DoctorFinding(FindingLevel.FAULT, what, fact, _suggest_fix_for_read_error(home.inbox_path(handle), error))
 
 
 def _check_home_contents(home: CommHome, host: str) -> list[DoctorFinding]:
     linux = sys.platform == "linux"
-    mount, fresh = mounts.home_mount(home), mounts.home_reads_are_never_stale(home)
+    mount, fresh = mounts.find_comm_home_mount(home), mounts.comm_home_guarantees_fresh_reads(home)
     me = current_process_record(home.procs, fresh_reads=fresh)
-    snapshot, lock = registry.read(home), lock_inspection.inspect_lock(home)
+    snapshot, lock = registry.read_registry(home), lock_inspection.inspect_lock(home)
     findings = [
         assess_home_file_system(home.path, mount, linux=linux),
         assess_stale_lock_detection(me, mount, fresh=fresh),
         assess_free_space(home.path, probes.read_free_space(home, home.path)),
-        assess_registry(home, snapshot, dangling=probes.stat_path(home, home.registry).broken_symlink),
+        assess_registry(home, snapshot, dangling=probes.stat_path(home, home.registry_path).broken_symlink),
     ]
     if isinstance(snapshot, Registry):
         findings.append(assess_protocol_version(snapshot.version))
-    findings.append(assess_registry_lock(home.lock, lock, here=is_holder_local(lock, me)))
+    findings.append(assess_registry_lock(home.lock_path, lock, here=is_lock_holder_on_this_machine(lock, me)))
     hub = topology.is_hub(os.environ, host, home.disk) or mounts.is_on_local_disk(home)
     own, record = mounts.identify_lock_manager(home), _read_lock_record(home)
     findings.append(assess_direct_delivery(home, own, record, hub=hub, linux=linux))
@@ -352,7 +354,7 @@ def _check_home_contents(home: CommHome, host: str) -> list[DoctorFinding]:
 def _report_shared_inboxes(home: CommHome, snapshot: Registry) -> list[DoctorFinding]:
     """Report two registered addresses that share an inbox file. An older release or another client can cause it."""
     for handle in filter(names.is_file_safe_handle, snapshot.agents):
-        for other in letter_case.find_inbox_sharers(home, handle, snapshot.agents):
+        for other in letter_case.find_handles_sharing_inbox(home, handle, snapshot.agents):
             fact = f"@{handle} and @{other} read each other's messages, because this disk ignores letter case"
             step = f"sot-tui leave --name {quote_for_shell(other)}"
             return [DoctorFinding(FindingLevel.FAULT, "letter case", fact, step)]
@@ -379,7 +381,7 @@ def _find_unreadable_inboxes(home: CommHome, snapshot: Registry) -> list[tuple[s
     errors = []
     for handle in filter(names.is_file_safe_handle, snapshot.agents):  # other handles cannot have an inbox
         try:
-            home.disk.close(home.disk.open(home.inbox(handle), os.O_RDONLY))
+            home.disk.close(home.disk.open(home.inbox_path(handle), os.O_RDONLY))
         except FileNotFoundError:
             continue
         except OSError as error:
@@ -389,7 +391,7 @@ def _find_unreadable_inboxes(home: CommHome, snapshot: Registry) -> list[tuple[s
 
 def _has_unrelated_files(home: CommHome) -> bool:
     try:
-        return is_unrelated_folder(home)
+        return is_folder_used_for_other_purpose(home)
     except OSError:
         return False
 
@@ -398,7 +400,7 @@ def _find_invalid_cursors(home: CommHome, snapshot: Registry) -> list[str]:
     handles = []
     for handle in filter(names.is_file_safe_handle, snapshot.agents):
         try:
-            contents = home.disk.read_up_to(home.cursor(handle), 1 << 16)
+            contents = home.disk.read_up_to(home.cursor_path(handle), 1 << 16)
         except OSError:
             continue  # its messages are shown again, so none is lost
         first_word = contents.replace(b"\0", b"").strip().partition(b" ")[0].decode("latin-1")

@@ -52,10 +52,10 @@ def _check_agent(home: CommHome, table: AgentDefinition) -> list[DoctorFinding]:
     The line on how the agent can be answered and messaged is shown only if no problem was found. An account without
     hooks gets no warnings about other missing parts, because `sot-tui setup` installs them all.
     """
-    targets = install_targets.install_targets_for_agent(table, os.environ) if table.hooks else ()
+    targets = install_targets.list_targets_for_agent(table, os.environ) if table.hooks else ()
     accounts = [(target, _read_hook_status(home, target)) for target in targets]
     per_account = [
-        _check_account(home, target, hooks)
+        _check_account_hooks_and_skills(home, target, hooks)
         for target, hooks in accounts
         if hooks.has_folder or table in PROTOCOL_AGENTS
     ]
@@ -100,7 +100,9 @@ def _check_sandbox_rules(table: AgentDefinition) -> list[DoctorFinding]:
     return [DoctorFinding(FindingLevel.WARN, f"sandbox of {table.key}", fact, SANDBOX_STEP)]
 
 
-def _check_account(home: CommHome, target: InstallTarget, hooks: HookInstallStatus) -> list[DoctorFinding]:
+def _check_account_hooks_and_skills(
+    home: CommHome, target: InstallTarget, hooks: HookInstallStatus
+) -> list[DoctorFinding]:
     """Check that one account's hooks are installed and enabled, and then its skills and other files."""
     finding = assess_hooks(hooks)._replace(what=f"hooks of {target.name}")
     if not hooks.has_folder:

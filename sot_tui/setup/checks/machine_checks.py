@@ -17,7 +17,7 @@ from sot_tui.fleet import former_names, from_registry, snoozes
 from sot_tui.keys.settings import load_keymap
 from sot_tui.setup import libraries, missing_steps, probes, scripts
 from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel, PathInfo, quote_for_shell, report_broken_symlink
-from sot_tui.setup.scripts import SCRIPTS, ScriptsState, ScriptsStatus
+from sot_tui.setup.scripts import SCRIPTS, ScriptsInspectionResult, ScriptsState
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -84,7 +84,7 @@ def check_clock(home: CommHome, snapshot: Registry | registry.RegistryReadFailed
                     )
                 )
     with suppress(OSError):  # the registry check reports this
-        timestamps.append(ObservedTimestamp("registry.json", home.disk.stat(home.registry).st_mtime))
+        timestamps.append(ObservedTimestamp("registry.json", home.disk.stat(home.registry_path).st_mtime))
     return assess_clock(home.clock.now(), timestamps)
 
 
@@ -95,7 +95,7 @@ def check_settings(subject: CheckContext) -> list[DoctorFinding]:
     warnings = (*settings.warnings, *load_keymap(settings)[1])
     findings = list(assess_settings_file(settings.path, warnings, there=there))
     for variable in probes.DURATION_VARIABLES:
-        error = probes.find_variable_error(variable)
+        error = probes.find_env_variable_error(variable)
         if error:
             findings.append(report_invalid_variable(error, variable.name))
     return findings
@@ -103,10 +103,10 @@ def check_settings(subject: CheckContext) -> list[DoctorFinding]:
 
 def check_installation(_subject: CheckContext) -> list[DoctorFinding]:
     """Check where this program is installed, and with which libraries."""
-    if why := program.temporary_install_warning(os.environ):
+    if why := program.format_temporary_install_warning(os.environ):
         command = DoctorFinding(FindingLevel.WARN, "command", why, program.INSTALL_ADVICE)
     else:
-        run, link = program.find_executable_for_scripts(os.environ), program.add_to_path_command(os.environ)
+        run, link = program.find_executable_for_scripts(os.environ), program.build_add_to_path_command(os.environ)
         command = assess_command_path(*run, program.executable_path(), link)
     level = FindingLevel.FAULT if libraries.describe_library_conflict(pinned_only=True) else FindingLevel.WARN
     fact, _, step = libraries.describe_library_conflict().partition("; ")
@@ -214,7 +214,7 @@ def assess_command_path(name: str, resolved: str, own: str, link: str) -> Doctor
     return DoctorFinding(FindingLevel.OK, what, f"{name} is {resolved}")
 
 
-def assess_scripts(status: ScriptsStatus) -> DoctorFinding:
+def assess_scripts(status: ScriptsInspectionResult) -> DoctorFinding:
     """Report whether the `comm-*.sh` scripts, which agents are told to run, are installed and current."""
     what, install = "scripts", "sot-tui install"
     listed = f"{', '.join(status.names[:3])}{', …' if len(status.names) > 3 else ''}"

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 TEST_COMMAND, INFO_COMMAND = "sot-tui notify test", "sot-tui info"
 
 
-class MismatchedSender(NamedTuple):
+class SenderWithDifferentSettings(NamedTuple):
     """A running notification sender whose settings differ from this shell's."""
 
     pid: int
@@ -36,12 +36,12 @@ class MismatchedSender(NamedTuple):
 def check_notifications(subject: CheckContext) -> list[DoctorFinding]:
     """Check the push notification setup without sending anything."""
     return [
-        *assess_notifications(_gather_notification_facts(subject.home, subject.settings)),
-        *_check_socket_owner(subject.home, notifier.socket_path(os.environ)),
+        *assess_notifications(_gather_notification_diagnostics(subject.home, subject.settings)),
+        *_check_socket_owner(subject.home, notifier.get_notify_socket_path(os.environ)),
     ]
 
 
-def assess_mismatched_sender(process: MismatchedSender, *, here: bool) -> DoctorFinding:
+def assess_sender_settings_mismatch(process: SenderWithDifferentSettings, *, here: bool) -> DoctorFinding:
     """Report a running push sender whose settings differ from this shell's.
 
     It is not a problem if the sender has an ntfy topic and this shell has none.
@@ -57,10 +57,10 @@ def assess_mismatched_sender(process: MismatchedSender, *, here: bool) -> Doctor
     fact = f"the {process.what} (pid {process.pid}) {' and '.join(facts)}; it keeps the settings it started with{until}"
     if not (here or process.settings):
         return DoctorFinding(FindingLevel.OK, "pushes", fact)
-    return DoctorFinding(FindingLevel.WARN, "pushes", fact, _restart_command(process))
+    return DoctorFinding(FindingLevel.WARN, "pushes", fact, _format_sender_restart_command(process))
 
 
-def _restart_command(process: MismatchedSender) -> str:
+def _format_sender_restart_command(process: SenderWithDifferentSettings) -> str:
     """Return the command that restarts the push sender with this shell's environment. Agents keep running."""
     if process.managed:
         return "sot-tui service install && systemctl --user daemon-reload && systemctl --user restart sotd.service"
@@ -69,7 +69,7 @@ def _restart_command(process: MismatchedSender) -> str:
     return f"kill {process.pid} && sot-tui{' notifyd' if process.what == 'notifyd' else ''}"
 
 
-class NotificationFacts(NamedTuple):
+class NotificationDiagnostics(NamedTuple):
     """The facts about push notifications that `doctor` reports on."""
 
     sender: bool
@@ -85,12 +85,12 @@ class NotificationFacts(NamedTuple):
     last: str
     """The outcome of the last notification; empty if there was none. Untrusted text."""
     last_failed: bool
-    mismatched: tuple[MismatchedSender, ...] = ()
+    mismatched: tuple[SenderWithDifferentSettings, ...] = ()
     problems: tuple[str, ...] = ()
     """One message for each configuration problem."""
 
 
-def assess_notifications(facts: NotificationFacts) -> tuple[DoctorFinding, ...]:
+def assess_notifications(facts: NotificationDiagnostics) -> tuple[DoctorFinding, ...]:
     """Report on push notifications. Having none configured is fine, but a failed last delivery is a warning."""
     what = "pushes"
     findings = [
@@ -119,7 +119,7 @@ def assess_notifications(facts: NotificationFacts) -> tuple[DoctorFinding, ...]:
         findings.append(
             DoctorFinding(FindingLevel.OK, "quiet hours", f"{facts.quiet_hours or 'none'}{now}; {facts.held} held back")
         )
-    findings += [assess_mismatched_sender(process, here=facts.sender) for process in facts.mismatched]
+    findings += [assess_sender_settings_mismatch(process, here=facts.sender) for process in facts.mismatched]
     return tuple(findings)
 
 
@@ -132,24 +132,24 @@ def report_wrong_socket_owner(path: str) -> DoctorFinding:
     return DoctorFinding(FindingLevel.WARN, "pushes", fact, f"ls -ld {quote_for_shell(path)}")
 
 
-def _gather_notification_facts(home: CommHome, settings: Config) -> NotificationFacts:
+def _gather_notification_diagnostics(home: CommHome, settings: Config) -> NotificationDiagnostics:
     from sot_tui.notify import notifier_status  # noqa: PLC0415  (slow to import, and not needed for a usage error)
     from sot_tui.notify.decision_outcome import PushOutcome  # noqa: PLC0415
     from sot_tui.notify.running_senders import TopicComparison  # noqa: PLC0415
 
     status = notifier_status.read_notifier_status(home, os.environ, settings)
     server, last = status.server, status.last
-    return NotificationFacts(
+    return NotificationDiagnostics(
         status.sender,
         status.disabled,
         f"{server.what}, pid {server.pid}" if server else "",
         status.quiet_hours,
         status.quiet_now,
         status.held,
-        f"{last.result} at {last.at}" + (f" ({last.cause})" if last.cause else "") if last else "",
+        f"{last.result} at {last.at}" + (f" ({last.failure_cause})" if last.failure_cause else "") if last else "",
         last is not None and last.result == PushOutcome.FAILED.value,
         tuple(
-            MismatchedSender(
+            SenderWithDifferentSettings(
                 process.pid,
                 process.what,
                 process.managed,

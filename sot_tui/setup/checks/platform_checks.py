@@ -26,7 +26,7 @@ def check_process_inspection(subject: CheckContext) -> list[DoctorFinding]:
     if not processes.has_procfs() and find_spec("psutil") is None:
         install = f"{quote_for_shell(sys.executable)} -m pip install psutil"
         return [DoctorFinding(FindingLevel.FAULT, "processes", f"psutil is not installed, {effect}", install)]
-    if processes.all_pids() is processes.UNKNOWN or processes.has_hidden_ancestor(pid):
+    if processes.list_all_pids() is processes.UNKNOWN or processes.has_uninspectable_ancestor(pid):
         fact = f"{source} does not show what started this command, as in a sandbox, {effect} here"
         return [DoctorFinding(FindingLevel.WARN, "processes", fact, "sot-tui doctor --self-test")]
     limits = {} if processes.has_procfs() else _MACOS_LIMITS

@@ -36,7 +36,7 @@ def check_machines(subject: CheckContext) -> list[DoctorFinding]:
     try:
         added = [machine for machine in stored.list_machines(subject.home, os.environ) if not machine.is_hub]
     except SotError as error:
-        step = f"cat {quote_for_shell(stored.machines_file(os.environ))}"
+        step = f"cat {quote_for_shell(stored.machines_file_path(os.environ))}"
         return [DoctorFinding(FindingLevel.FAULT, "machines", error.message, step)]
     if not added:
         return []
@@ -44,7 +44,7 @@ def check_machines(subject: CheckContext) -> list[DoctorFinding]:
 
     findings: dict[RemoteMachine, DoctorFinding] = {}
     threads = [
-        Thread(target=lambda one=one: findings.update({one: _try_machine(subject.home, one)}), daemon=True)
+        Thread(target=lambda one=one: findings.update({one: _check_machine_connection(subject.home, one)}), daemon=True)
         for one in added
     ]
     for thread in threads:
@@ -54,7 +54,7 @@ def check_machines(subject: CheckContext) -> list[DoctorFinding]:
     return [findings[machine] for machine in added]
 
 
-def _try_machine(home: CommHome, machine: RemoteMachine) -> DoctorFinding:
+def _check_machine_connection(home: CommHome, machine: RemoteMachine) -> DoctorFinding:
     from sot_tui.wire.machines.daemon_session import RemoteDaemonSession  # noqa: PLC0415  (as above)
 
     add = f"sot-tui machine add {quote_for_shell(machine.target)}"

@@ -49,7 +49,7 @@ def run_self_test(environ: Mapping[str, str]) -> list[DoctorFinding]:
         return [_describe_system(), DoctorFinding(FindingLevel.FAULT, "daemon starts", fact)]
     with ExitStack() as clean_up:
         clean_up.callback(shutil.rmtree, folder, ignore_errors=True)
-        findings = SelfTest(folder, environ, clean_up).run_proofs()
+        findings = SelfTest(folder, environ, clean_up).run_checks()
     return [_describe_system(), *(item._replace(fact=_redact(item.fact, folder, environ)) for item in findings)]
 
 
@@ -86,15 +86,15 @@ class SelfTest:
         self._deadline = self._home.clock.monotonic() + TIME_LIMIT_SECS
         self._row = ""
 
-    def run_proofs(self) -> list[DoctorFinding]:
+    def run_checks(self) -> list[DoctorFinding]:
         """Run the checks in order. A check that depends on a failed one is reported as not tested."""
         proofs = (
-            ("daemon starts", None, self._prove_daemon_starts),
-            ("terminal starts", "daemon starts", self._prove_terminal_starts),
-            ("terminal joins", "terminal starts", self._prove_terminal_joins),
-            ("gets mail", "terminal joins", self._prove_mail_arrives),
-            ("detached job", "terminal starts", self._prove_detached_job_is_refused),
-            ("listed once", "terminal starts", self._prove_listed_once),
+            ("daemon starts", None, self._check_daemon_starts),
+            ("terminal starts", "daemon starts", self._check_terminal_starts),
+            ("terminal joins", "terminal starts", self._check_terminal_joins),
+            ("gets mail", "terminal joins", self._check_mail_arrives),
+            ("detached job", "terminal starts", self._check_detached_job_cannot_answer),
+            ("listed once", "terminal starts", self._check_agent_is_listed_once),
         )
         findings: dict[str, DoctorFinding] = {}
         for name, precondition, prove in proofs:
@@ -110,7 +110,7 @@ class SelfTest:
             findings[name] = DoctorFinding(level, name, fact)
         return list(findings.values())
 
-    def _prove_daemon_starts(self) -> str:
+    def _check_daemon_starts(self) -> str:
         command = services.find_daemon_command()
         if not command:
             raise RefusedError("there is no `sotd` beside this program or on the search path")
@@ -134,10 +134,10 @@ class SelfTest:
                 raise RefusedError(f"sotd exited with {daemon.returncode}: {last_line}")
             return bool(self._connect().endpoint)
 
-        self._wait_for(is_listening, "sotd did not open its socket")
+        self._poll_until(is_listening, "sotd did not open its socket")
         return "it listens on its socket"
 
-    def _prove_terminal_starts(self) -> str:
+    def _check_terminal_starts(self) -> str:
         os.mkdir(self._project)
         command = [
             sys.executable,
@@ -154,11 +154,11 @@ class SelfTest:
         self._require_success(stand_in_agent.STARTED, "its program did not start")
         return "its program runs on a pseudo-terminal"
 
-    def _prove_terminal_joins(self) -> str:
+    def _check_terminal_joins(self) -> str:
         self._require_success(stand_in_agent.JOINED, "`sot-tui join` did not finish")
-        return f"as @{self._wait_for(self._find_address, 'the daemon did not link its address to the terminal')}"
+        return f"as @{self._poll_until(self._find_address, 'the daemon did not link its address to the terminal')}"
 
-    def _prove_mail_arrives(self) -> str:
+    def _check_mail_arrives(self) -> str:
         self._connect().send_request("comm.file", to=self._find_address(), text=_MESSAGE, **{"from": "doctor"})
         self._home.disk.write_new_file(f"{self._project}/{stand_in_agent.MAIL_SENT}", b"")
         output = self._require_success(stand_in_agent.POLLED, "`sot-tui poll` did not finish")
@@ -166,14 +166,14 @@ class SelfTest:
             raise RefusedError(f"one message was sent, but `sot-tui poll` printed: {output}")
         return "it read the message that was sent to it"
 
-    def _prove_detached_job_is_refused(self) -> str:
-        code, output = self._wait_for_step(stand_in_agent.ANSWERED, "`sot-tui answer` did not finish")
+    def _check_detached_job_cannot_answer(self) -> str:
+        code, output = self._wait_for_step_result(stand_in_agent.ANSWERED, "`sot-tui answer` did not finish")
         _, refusal, reason = output.partition("only a person may do this, and not this process: ")
         if not code or not refusal:
             raise RefusedError(f"it was not refused as an agent's job; `sot-tui answer` printed: {output}")
         return f"an agent's background job was refused, because {reason}"
 
-    def _prove_listed_once(self) -> str:
+    def _check_agent_is_listed_once(self) -> str:
         def find_entries_with_session() -> list[Mapping[str, Any]]:
             entries = [entry for entry in self._fetch_entries() if entry["row"] == self._row or has_session(entry)]
             return entries if any(map(has_session, entries)) else []
@@ -181,7 +181,7 @@ class SelfTest:
         def has_session(entry: Mapping[str, Any]) -> bool:
             return bool(entry["session"]) and entry["session"]["session_id"] == stand_in_agent.SESSION_ID
 
-        entries = self._wait_for(find_entries_with_session, "the daemon did not find the terminal's session")
+        entries = self._poll_until(find_entries_with_session, "the daemon did not find the terminal's session")
         if len(entries) != 1:
             raise RefusedError(f"the terminal and its session are listed as {len(entries)} agents")
         return "the terminal and its session are one agent"
@@ -195,18 +195,18 @@ class SelfTest:
 
     def _require_success(self, step: str, timeout_error: str) -> str:
         """Return the output of one of the stand-in agent's steps. Raises RefusedError if the step failed."""
-        code, output = self._wait_for_step(step, timeout_error)
+        code, output = self._wait_for_step_result(step, timeout_error)
         if code:
             raise RefusedError(output or f"it exited with {code}")
         return output
 
-    def _wait_for_step(self, step: str, timeout_error: str) -> tuple[int, str]:
+    def _wait_for_step_result(self, step: str, timeout_error: str) -> tuple[int, str]:
         path = f"{self._project}/{step}"
-        self._wait_for(lambda: os.path.exists(path), timeout_error)
+        self._poll_until(lambda: os.path.exists(path), timeout_error)
         result = json.loads(self._home.disk.read(path))
         return result["code"], result["output"]
 
-    def _wait_for(self, probe: Callable[[], Any], timeout_error: str) -> Any:
+    def _poll_until(self, probe: Callable[[], Any], timeout_error: str) -> Any:
         while not (result := probe()):
             if self._home.clock.monotonic() > self._deadline:
                 raise RefusedError(f"{timeout_error} within the self-test's {TIME_LIMIT_SECS:g} s")

@@ -25,12 +25,12 @@ def main(lifetime_secs: float, sot_tui: str) -> None:
     deadline = time.monotonic() + lifetime_secs
     _write_result(STARTED, 0 if os.isatty(0) else 1, "its input is not a terminal")
     _write_claude_session_file()
-    _record_command(JOINED, sot_tui, "join")
+    _run_command_and_save_result(JOINED, sot_tui, "join")
     _answer_from_detached_job(sot_tui)
     has_polled = False
     while time.monotonic() < deadline and os.path.exists(STARTED):
         if not has_polled and os.path.exists(MAIL_SENT):
-            _record_command(POLLED, sot_tui, "poll")
+            _run_command_and_save_result(POLLED, sot_tui, "poll")
             has_polled = True
         time.sleep(POLL_SECS)
 
@@ -57,12 +57,12 @@ def _answer_from_detached_job(sot_tui: str) -> None:
                 time.sleep(POLL_SECS)
             for name in AGENT_VARIABLES:
                 os.environ.pop(name, None)
-            _record_command(ANSWERED, sot_tui, "answer", "00000000", "1")
+            _run_command_and_save_result(ANSWERED, sot_tui, "answer", "00000000", "1")
     finally:
         os._exit(0)
 
 
-def _record_command(result_file: str, *command: str) -> None:
+def _run_command_and_save_result(result_file: str, *command: str) -> None:
     try:
         done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, check=False)
     except OSError as error:

@@ -10,8 +10,8 @@ from sot_tui.agents.transcripts import text_search
 from sot_tui.base import clock, jsonline, options
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import ExitCode
-from sot_tui.base.text import sanitize
-from sot_tui.comm.home import current_home
+from sot_tui.base.text import sanitize_line
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.history import index, search, wording
 from sot_tui.history.files import TranscriptArchive
 from sot_tui.verbs.shared.console import print_stderr, report_usage_error, write_stdout
@@ -38,19 +38,23 @@ def main(argv: list[str]) -> int:
     """Run the search. Exit codes: 0 (even with no results), 1 (index not written), 2 (usage)."""
     gc.enable()  # this runs longer than other verbs
     gc.set_threshold(100_000)
-    args, archive = options.parse_args(argv, USAGE), TranscriptArchive(current_home(), os.environ)
+    args, archive = options.parse_args(argv, USAGE), TranscriptArchive(get_current_comm_home(), os.environ)
     if argv == ["--index"]:
         write_stdout(f"{index.update_index(archive):,} files are indexed in {index.index_path(os.environ)}\n")
         return ExitCode.OK
     terms, limit = text_search.parse_query(" ".join(args.positionals)), args.values.get("--limit", "9" * 9)
     error = (
-        "--index takes no other arguments" if args.has("--index") else "" if terms else "say which words to look for"
+        "--index takes no other arguments"
+        if args.has_option("--index")
+        else ""
+        if terms
+        else "say which words to look for"
     )
     if not (limit.isdecimal() and len(limit) <= 9 and int(limit)):
         error = "--limit needs a number from 1 to 999999999"
     if error := args.error or error:
         return report_usage_error(USAGE, f"sot-tui find: {error}")
-    as_json, count, buffer = args.has("--json"), 0, ""
+    as_json, count, buffer = args.has_option("--json"), 0, ""
     for count, hit in enumerate(islice(search.search_conversations(archive, terms, may_index=True), int(limit)), 1):
         if as_json:
             buffer += ('{"hits": [\n  ' if count == 1 else " ,") + jsonline.encode(
@@ -85,4 +89,7 @@ def _search_hit_as_json(hit: search.ConversationHit) -> dict[str, object]:
 
 def _format_search_hit(hit: search.ConversationHit) -> str:
     head = f"{hit.file.id}  {clock.format_time(hit.file.modified_at)}  {hit.file.source.format.table.key}  {hit.folder}"
-    return f"{sanitize(head)}\n    {wording.speaker_name(hit, hit.role)}, line {hit.line}: {sanitize(hit.text)}\n"
+    return (
+        f"{sanitize_line(head)}\n    {wording.speaker_name(hit, hit.role)}, line {hit.line}: "
+        f"{sanitize_line(hit.text)}\n"
+    )

@@ -9,8 +9,8 @@ from sot_tui.base import clock, options
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import ExitCode
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.text import sanitize
-from sot_tui.comm.home import current_home
+from sot_tui.base.text import sanitize_line
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.history import finished, wording
 from sot_tui.history.files import TranscriptArchive
 from sot_tui.verbs.shared.console import print_json, print_stderr, report_usage_error, write_stdout
@@ -34,15 +34,17 @@ In the dashboard, press W.
 def main(argv: list[str]) -> int:
     """Print the finished turns. Exit codes: 0, 2 (usage)."""
     args = options.parse_args(argv, USAGE)
-    if args.options_only_error:
-        return report_usage_error(USAGE, f"sot-tui finished: {args.options_only_error}")
-    archive = TranscriptArchive(current_home(), os.environ)
-    groups = finished.list_finished_turns(archive, only_today=args.has("--today"))
-    if args.has("--json"):
+    if args.parse_or_positional_error:
+        return report_usage_error(USAGE, f"sot-tui finished: {args.parse_or_positional_error}")
+    archive = TranscriptArchive(get_current_comm_home(), os.environ)
+    groups = finished.list_finished_turns(archive, only_today=args.has_option("--today"))
+    if args.has_option("--json"):
         print_json({"turns": [_turn_as_json(group, turn) for group in groups for turn in group.turns]})
     else:
-        blocks = ("".join(f"{sanitize(line)}\n" for line in _format_turn_group(group)) for group in groups)
-        write_stdout("\n".join(blocks) or f"nothing was finished {'today' if args.has('--today') else 'this week'}\n")
+        blocks = ("".join(f"{sanitize_line(line)}\n" for line in _format_turn_group(group)) for group in groups)
+        write_stdout(
+            "\n".join(blocks) or f"nothing was finished {'today' if args.has_option('--today') else 'this week'}\n"
+        )
     if note := archive.describe_skipped_files():
         print_stderr(note)
     return ExitCode.OK

@@ -10,7 +10,7 @@ import os
 
 from sot_tui.base import options, program
 from sot_tui.base.errors import ExitCode, SotError
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.setup import probes, scripts
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error
 
@@ -35,19 +35,19 @@ def main(argv: list[str]) -> int:
     Exit codes: 0, 1 (an error, or another client's scripts are in the way), 2 (usage).
     """
     args = options.parse_args(argv, USAGE)
-    if args.options_only_error:
-        return report_usage_error(USAGE, f"sot-tui install: {args.options_only_error}")
+    if args.parse_or_positional_error:
+        return report_usage_error(USAGE, f"sot-tui install: {args.parse_or_positional_error}")
     if {"--steward", "--no-steward"} <= args.values.keys():
         return report_usage_error(USAGE, "sot-tui install: give --steward or --no-steward, not both")
-    steward = args.has("--steward") or (False if args.has("--no-steward") else None)
-    home = current_home()
+    steward = args.has_option("--steward") or (False if args.has_option("--no-steward") else None)
+    home = get_current_comm_home()
     if steward and (other := _find_other_sot_command(f"{home.path}/bin")):
         print_stderr(
             f"sot-tui install: {other} is another program of that name and would be hidden; nothing was written"
         )
         return ExitCode.FAILED
     try:
-        result = scripts.install(home, probes.current_release(), force=args.has("--force"), steward=steward)
+        result = scripts.install(home, probes.current_release(), force=args.has_option("--force"), steward=steward)
     except SotError as error:
         return report_failure(f"sot-tui install: {error.message}")
     if result.written:
@@ -60,7 +60,7 @@ def main(argv: list[str]) -> int:
         print_stderr(f'  so that agents find them, add it to PATH: export PATH="{result.folder}:$PATH"')
     name, resolved = program.find_executable_for_scripts(os.environ)
     if not resolved:
-        print_stderr(f"  they run {name}, which is not on your PATH: {program.add_to_path_command(os.environ)}")
+        print_stderr(f"  they run {name}, which is not on your PATH: {program.build_add_to_path_command(os.environ)}")
     return ExitCode.OK
 
 

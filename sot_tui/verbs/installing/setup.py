@@ -7,7 +7,7 @@ import os
 from sot_tui.base import options, program, user_input
 from sot_tui.base.errors import ExitCode
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.hooks import install_targets
 from sot_tui.notify import settings as push_settings
 from sot_tui.setup import other_terminals
@@ -40,14 +40,14 @@ Exits with 1 if you decline, or if an agent's files could not be read or changed
 def main(argv: list[str]) -> int:
     """Preview, confirm and apply the setup. Exit with 1 if declined or anything failed, and 2 on a usage error."""
     args = options.parse_args(argv, USAGE)
-    if args.options_only_error or (args.has("--yes") and args.has("--dry-run")):
+    if args.parse_or_positional_error or (args.has_option("--yes") and args.has_option("--dry-run")):
         return report_usage_error(
-            USAGE, f"sot-tui setup: {args.options_only_error or 'give --yes or --dry-run, not both'}"
+            USAGE, f"sot-tui setup: {args.parse_or_positional_error or 'give --yes or --dry-run, not both'}"
         )
-    home, removes = current_home(), args.has("--remove")
+    home, removes = get_current_comm_home(), args.has_option("--remove")
     if not removes:
         program.require_permanent_install(os.environ)
-        if not install_targets.existing_install_targets(os.environ):
+        if not install_targets.list_existing_targets(os.environ):
             return report_failure(
                 "sot-tui setup: no agent has settings on this machine yet; run one once, then try again"
             )
@@ -55,9 +55,9 @@ def main(argv: list[str]) -> int:
     plan = other_terminals.plan_setup(home, os.environ, remove=removes, notify=notify)
     write_stdout(_format_preview(plan))
     print_stderr(*plan.problems)
-    if plan.is_empty or args.has("--dry-run"):
+    if plan.is_empty or args.has_option("--dry-run"):
         return ExitCode.FAILED if plan.problems else ExitCode.OK
-    if not args.has("--yes"):
+    if not args.has_option("--yes"):
         if not (os.isatty(0) and os.isatty(1)):
             return report_failure("sot-tui setup: nothing was changed; add --yes to go ahead without a terminal")
         write_stdout("Go ahead? [y/N] ")
@@ -92,4 +92,4 @@ def _print_result(plan: SetupPlan, result: SetupResult) -> None:
     for line in (*(f"Backup: {path}" for path in result.backups), *result.next_steps):
         print_result(line)
     if result.done and not plan.removes:
-        print_result(f"To undo it: {program.make_command_runnable('sot-tui setup --remove', os.environ)}")
+        print_result(f"To undo it: {program.qualify_command_if_not_on_path('sot-tui setup --remove', os.environ)}")

@@ -9,7 +9,7 @@ import os
 
 from sot_tui.base.clock import format_age
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.comm import names
 from sot_tui.fleet.values import Fleet, LockPhase, LockState
 from sot_tui.wire.machines import untrusted
@@ -38,13 +38,13 @@ def fetch_agents(session: RemoteDaemonSession) -> dict[str, Any]:
     own = {
         key: [
             agent
-            for agent in untrusted.require_records(listing.get(key), _AGENT_FIELDS)
+            for agent in untrusted.validate_json_object_list(listing.get(key), _AGENT_FIELDS)
             if agent["here"] and agent["state"] != "you"
         ]
         for key in ("agents", "sessions")
     }
     others = {agent["handle"] for agent in listing["agents"] if not agent["here"]} - {None}
-    needs = untrusted.require_records(listing.get("needs_you"), {"kind": str, "handle": _TEXT})
+    needs = untrusted.validate_json_object_list(listing.get("needs_you"), {"kind": str, "handle": _TEXT})
     return {**own, "needs_you": [need for need in needs if need["handle"] not in others]}
 
 
@@ -52,7 +52,9 @@ def build_empty_listing(home: CommHome) -> dict[str, Any]:
     """Return a `list --json` document without any agents, to which other machines' agents can be added."""
     from sot_tui.fleet import as_json  # noqa: PLC0415  (the text listing does not need it)
 
-    fleet = Fleet(home=home.path, host=names.declared_host(os.environ, home.procs), lock=LockState(LockPhase.FREE))
+    fleet = Fleet(
+        home=home.path, host=names.get_configured_host_name(os.environ, home.procs), lock=LockState(LockPhase.FREE)
+    )
     return as_json.serialize_fleet(fleet, home.clock.now())
 
 
@@ -76,7 +78,7 @@ def _get_connection_state(reply: MachineReply) -> ConnectionState:
     return ConnectionState.NEEDS_UPGRADE if isinstance(reply.error, MachineNeedsUpgrade) else ConnectionState.LOST
 
 
-def combine_needs(local: dict[str, Any], replies: Sequence[MachineReply]) -> dict[str, Any]:
+def merge_needs_listings(local: dict[str, Any], replies: Sequence[MachineReply]) -> dict[str, Any]:
     """Return the document of `needs --json` for all machines. Ids and names from other machines end in `@machine`."""
     if not replies:
         return local
@@ -92,7 +94,7 @@ def combine_needs(local: dict[str, Any], replies: Sequence[MachineReply]) -> dic
     return {**local, "needs": needs, "machines": describe_machines(replies)}
 
 
-def combine_agents(local: dict[str, Any], replies: Sequence[MachineReply]) -> dict[str, Any]:
+def merge_agent_listings(local: dict[str, Any], replies: Sequence[MachineReply]) -> dict[str, Any]:
     """Return the document of `list --json` for all machines. Agents that need the user still come first."""
     if not replies:
         return local
@@ -132,4 +134,4 @@ def format_remote_agents(replies: Sequence[MachineReply]) -> str:
             lines.append(f"    [{agent['state']}] {agent['summary']}".rstrip() + when)
             lines += [f"    {agent['title']}"] if agent["title"] else []
         lines.append("")
-    return "".join(f"{sanitize(line)}\n" for line in lines)
+    return "".join(f"{sanitize_line(line)}\n" for line in lines)

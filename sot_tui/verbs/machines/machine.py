@@ -8,13 +8,13 @@ import sys
 from sot_tui.base import about, options, program
 from sot_tui.base.errors import ExitCode, RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.verbs.machines import listings, remote_agents
-from sot_tui.verbs.machines.survey import MachineSurvey
+from sot_tui.verbs.machines.survey import MultiMachineQuery
 from sot_tui.verbs.shared.console import print_json, print_result, print_stderr, report_usage_error, write_stdout
 from sot_tui.wire import bridge, endpoints
 from sot_tui.wire.machines import adding, installing, ssh, stored
-from sot_tui.wire.machines.status import MachineUnreachable, NotInstalledThere
+from sot_tui.wire.machines.status import MachineUnreachable, NotInstalledOnMachine
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
@@ -51,15 +51,15 @@ def main(argv: list[str]) -> int:
     action, *operands = args.positionals or ["list"]
     if error := args.error or _find_usage_error(action, operands, args):
         return report_usage_error(USAGE, f"sot-tui machine: {error}")
-    home = current_home()
+    home = get_current_comm_home()
     if action == "serve":
-        return _serve(home, may_start=not args.has("--no-start"))
+        return _bridge_stdio_to_daemon(home, may_start=not args.has_option("--no-start"))
     if action == "list":
-        return _print_machines(home, as_json=args.has("--json"))
-    if reason := remote_agents.why_not_user(home):
+        return _print_machines(home, as_json=args.has_option("--json"))
+    if reason := remote_agents.explain_why_caller_is_not_user(home):
         raise RefusedError(f"only you can {action} a machine, and not this process: {reason}")
     if action == "add":
-        return _add(home, operands[0], args.values.get("--name", ""), install=args.has("--install"))
+        return _add_machine(home, operands[0], args.values.get("--name", ""), install=args.has_option("--install"))
     removed = stored.remove_machine(home, os.environ, operands[0])
     ssh.close_shared_connection(home, os.environ, removed)
     print_result(f"Removed {removed.name}. Its agents and its daemon keep running")
@@ -75,7 +75,7 @@ def _find_usage_error(action: str, operands: list[str], args: options.ParsedArgs
     return next((f"{action} has no option {option}" for option in args.values if option not in allowed), None)
 
 
-def _add(home: CommHome, target: str, name: str, *, install: bool) -> int:
+def _add_machine(home: CommHome, target: str, name: str, *, install: bool) -> int:
     known = None if name else stored.find_machine(stored.list_machines(home, os.environ), target)
     machine, is_interactive = known or stored.parse_machine(target, name), os.isatty(0) and os.isatty(2)
 
@@ -87,7 +87,7 @@ def _add(home: CommHome, target: str, name: str, *, install: bool) -> int:
     try:
         try:
             added = connect(install=install)
-        except NotInstalledThere as error:
+        except NotInstalledOnMachine as error:
             problem = f"{machine.name}: {error.message.partition(';')[0]}"
             if install or not (is_interactive and _confirm_install(problem)):
                 advice = error.message if install else f"{problem}; add --install to install this version there"
@@ -113,8 +113,8 @@ def _confirm_install(reason: str) -> bool:
 
 def _print_machines(home: CommHome, *, as_json: bool) -> int:
     stored.list_machines(home, os.environ)  # an unreadable list is an error here, and only a note in a survey
-    survey = MachineSurvey(home, lambda session: {})  # noqa: ARG005
-    described = listings.describe_machines(survey.collect())
+    survey = MultiMachineQuery(home, lambda session: {})  # noqa: ARG005
+    described = listings.describe_machines(survey.collect_replies())
     if as_json:
         print_json({"machines": described})
     elif not described:
@@ -124,11 +124,11 @@ def _print_machines(home: CommHome, *, as_json: bool) -> int:
         for one in described:
             state = f"{one['state']}: {one['reason']}" if one["reason"] else f"{one['state']}, sot-tui {one['version']}"
             write_stdout(f"{one['name']:<{name_width}}  {one['target']:<{target_width}}  {state}\n")
-    survey.print_unshown_machines()
+    survey.print_machines_not_yet_added()
     return ExitCode.OK
 
 
-def _serve(home: CommHome, *, may_start: bool) -> int:
+def _bridge_stdio_to_daemon(home: CommHome, *, may_start: bool) -> int:
     """Connect standard input and output to the daemon, starting it if needed.
 
     As an SSH key's forced command, it never runs the command that the client asked for. It refuses unless that command
@@ -141,7 +141,7 @@ def _serve(home: CommHome, *, may_start: bool) -> int:
     if may_start and not asked.endswith("--no-start") and not endpoints.find_running_engine(home, os.environ):
         daemon = f"{program.install_folder()}/sotd"
         os.execv(daemon, [daemon, "stdio-bridge", "--start"])  # noqa: S606  (our own program)
-    if error := bridge.run(home, endpoints.local_socket_path(home, os.environ)):
+    if error := bridge.bridge_to_daemon_socket(home, endpoints.local_socket_path(home, os.environ)):
         print_stderr(error)
         return ExitCode.FAILED
     return ExitCode.OK

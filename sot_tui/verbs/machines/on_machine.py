@@ -14,7 +14,7 @@ import select
 from sot_tui.base.errors import RefusedError, UsageError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_for_stderr
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.verbs.machines import remote_agents
 from sot_tui.verbs.shared.console import write_stdout
 from sot_tui.wire.machines import ssh, stored
@@ -36,15 +36,19 @@ def resolve_machine(host: str) -> RemoteMachine:
     """
     if not host:
         raise UsageError("--on needs a machine, as in: sot-tui --on atlas")
-    return stored.find_machine(stored.list_machines(current_home(), os.environ), host) or stored.parse_machine(host)
+    return stored.find_machine(stored.list_machines(get_current_comm_home(), os.environ), host) or stored.parse_machine(
+        host
+    )
 
 
-def run_there(machine: RemoteMachine, args: list[str]) -> int:
+def run_on_remote_machine(machine: RemoteMachine, args: list[str]) -> int:
     """Run sot-tui with these arguments on a machine, and return its exit code."""
     import subprocess  # noqa: PLC0415  (slow to import)
 
-    home = current_home()
-    if reason := remote_agents.why_not_user(home):  # over there, the command would count as the user's
+    home = get_current_comm_home()
+    if reason := remote_agents.explain_why_caller_is_not_user(
+        home
+    ):  # over there, the command would count as the user's
         raise RefusedError(f"only you can run a command on another machine, and not this process: {reason}")
     is_merge = args[0] == "merge"
     if is_merge:  # its plan names only branches and folders, which this machine may have too
@@ -53,18 +57,18 @@ def run_there(machine: RemoteMachine, args: list[str]) -> int:
     argv, pipe = ssh.build_ssh_command(home, os.environ, machine, command, may_prompt=os.isatty(0)), subprocess.PIPE
     with subprocess.Popen(argv, stdout=pipe, stderr=pipe, bufsize=0) as process:
         try:
-            stderr = _copy_output(process)
+            stderr = _relay_sanitized_output(process)
         except BaseException:
             process.kill()
             raise
     if process.returncode == ssh.SSH_FAILED:
         raise RefusedError(f"the connection to {machine.name} failed")
     if process.returncode == ssh.NOT_FOUND:
-        raise RefusedError(f"{machine.name}: {ssh.explain_exit(machine, process.returncode, stderr).message}")
+        raise RefusedError(f"{machine.name}: {ssh.build_ssh_exit_error(machine, process.returncode, stderr).message}")
     return process.returncode
 
 
-def _copy_output(process: Popen[bytes]) -> bytes:
+def _relay_sanitized_output(process: Popen[bytes]) -> bytes:
     """Copy a process's output to this process's output, sanitized for a terminal. Return the end of its stderr."""
     decoders = {
         pipe: codecs.getincrementaldecoder("utf-8")("replace") for pipe in (process.stdout, process.stderr) if pipe

@@ -8,7 +8,7 @@ from sot_tui.base import user_input
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.comm import registry
 from sot_tui.session import user_check
 from sot_tui.wire.machines import stored
@@ -30,20 +30,20 @@ class RemoteAgent(NamedTuple):
     handle: str
 
 
-def why_not_user(home: CommHome) -> str:
+def explain_why_caller_is_not_user(home: CommHome) -> str:
     """Return why this process does not count as the user; empty if it does.
 
     The check must run locally, because a remote machine cannot inspect this process.
     """
-    return user_check.user_refusal_reason(home, os.environ, home.procs.pid())
+    return user_check.explain_why_caller_is_not_user(home, os.environ, home.procs.pid())
 
 
-def open_session(home: CommHome, machine: RemoteMachine) -> RemoteDaemonSession:
+def open_remote_daemon_session(home: CommHome, machine: RemoteMachine) -> RemoteDaemonSession:
     """Return a session with a remote daemon. The session sends commands only if this process counts as the user."""
-    return RemoteDaemonSession(home, os.environ, machine, lambda: why_not_user(home))
+    return RemoteDaemonSession(home, os.environ, machine, lambda: explain_why_caller_is_not_user(home))
 
 
-def split_machine(home: CommHome, text: str, on: RemoteMachine | None) -> tuple[str, RemoteMachine | None]:
+def split_name_and_machine(home: CommHome, text: str, on: RemoteMachine | None) -> tuple[str, RemoteMachine | None]:
     """Split `NAME@machine` into (name, machine), if the suffix is a machine that the user has added.
 
     Otherwise return (`text`, `on`). `on` is the machine given with `--on`, and None means this machine.
@@ -63,18 +63,18 @@ def find_remote_agent(
     With `by_plain_name`, an address that ends in an added machine's name, such as `shop-atlas`, needs no `@atlas`.
     Other machines are never searched for a name, since any of them could then claim a name that is meant for another.
     """
-    name, machine = split_machine(home, user_input.parse_handle(text), on)
+    name, machine = split_name_and_machine(home, user_input.parse_handle(text), on)
     machine = machine or (_find_machine_of_address(home, name) if by_plain_name else None)
     if machine is None:
         return None
-    session = open_session(home, machine)
+    session = open_remote_daemon_session(home, machine)
     try:
         reply = session.send_request("tui.agent", name=name)
     except SotError as error:
         session.close()
         where = f"{machine.name} cannot be reached" if isinstance(error, MachineUnreachable) else f"on {machine.name}"
         raise RefusedError(f"{where}: {error.message}") from error
-    return RemoteAgent(session, sanitize(name), get_str(reply, "key"), get_str(reply, "handle"))
+    return RemoteAgent(session, sanitize_line(name), get_str(reply, "key"), get_str(reply, "handle"))
 
 
 def _find_machine_of_address(home: CommHome, address: str) -> RemoteMachine | None:
@@ -86,7 +86,7 @@ def _find_machine_of_address(home: CommHome, address: str) -> RemoteMachine | No
     machine = next((one for one in machines if address.lower().endswith(f"-{one.name}")), None)
     if machine is None:
         return None
-    known = registry.read(home)
+    known = registry.read_registry(home)
     if isinstance(known, registry.RegistryReadFailed):
         return None if os.path.lexists(home.path) else machine
     return None if user_input.parse_handle(address, known.agents) in known.agents else machine

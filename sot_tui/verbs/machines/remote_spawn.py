@@ -8,7 +8,7 @@ from sot_tui.base import paths
 from sot_tui.base.errors import SotError, UsageError
 from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.session.spawning import TerminalCommandFailure, TerminalCommandSuccess
 from sot_tui.verbs.machines import remote_agents
 from sot_tui.wire.machines import stored
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from sot_tui.wire.machines.stored import RemoteMachine
 
 
-def split_machine_folder(home: CommHome, text: str, on: RemoteMachine | None) -> tuple[str, RemoteMachine | None]:
+def split_folder_and_machine(home: CommHome, text: str, on: RemoteMachine | None) -> tuple[str, RemoteMachine | None]:
     """Split `machine:FOLDER` as scp does. A local folder with such a name takes precedence."""
     name, colon, folder = text.partition(":")
     if on or not colon or "/" in name or os.path.lexists(text):
@@ -37,11 +37,14 @@ def spawn_on_machine(
         raise UsageError(f"say which folder on {machine.name}, as in: sot-tui spawn {machine.name}:src/api")
     notes: tuple[str, ...] = ()
     try:
-        with remote_agents.open_session(home, machine) as session:
-            folder, remembered = _find_folder(session, request)
+        with remote_agents.open_remote_daemon_session(home, machine) as session:
+            folder, remembered = _resolve_remote_folder_and_args(session, request)
             if request.arguments is None and remembered:
                 notes = (
-                    f"note: using the remembered arguments {sanitize(' '.join(remembered))} (a bare -- clears them)",
+                    (
+                        f"note: using the remembered arguments {sanitize_line(' '.join(remembered))} (a bare "
+                        "-- clears them)"
+                    ),
                 )
             started = session.run_command(
                 "create_row",
@@ -55,11 +58,11 @@ def spawn_on_machine(
             )
     except SotError as error:
         return TerminalCommandFailure(f"FAILED: {error.message}", notes, undelivered_task=request.task)
-    row = sanitize(get_str(started, "row"))
-    return TerminalCommandSuccess(f"On {machine.name}: {sanitize(started['sentence'])} (row {row}).", notes)
+    row = sanitize_line(get_str(started, "row"))
+    return TerminalCommandSuccess(f"On {machine.name}: {sanitize_line(started['sentence'])} (row {row}).", notes)
 
 
-def _find_folder(session: RemoteDaemonSession, request: SpawnRequest) -> tuple[str, list[str]]:
+def _resolve_remote_folder_and_args(session: RemoteDaemonSession, request: SpawnRequest) -> tuple[str, list[str]]:
     """Return the folder's path on the remote machine, and the agent's remembered arguments for that project."""
     folder, own_home = request.folder, paths.home_folder(os.environ)
     folder = folder if folder.startswith(("/", "~")) else f"~/{folder}"
@@ -69,7 +72,7 @@ def _find_folder(session: RemoteDaemonSession, request: SpawnRequest) -> tuple[s
         if not session.daemon.session or not folder.startswith(f"{own_home}/"):
             raise SotError(f"{error.message}; nothing was spawned") from error
         # The shell has replaced `~` with this machine's home folder.
-        return _find_folder(session, request._replace(folder=folder.replace(own_home, "~", 1)))
+        return _resolve_remote_folder_and_args(session, request._replace(folder=folder.replace(own_home, "~", 1)))
     by_agent = project.get("arguments")
     arguments = by_agent.get(request.agent) if isinstance(by_agent, dict) else None
     remembered = [str(argument) for argument in arguments] if isinstance(arguments, list) else []

@@ -31,7 +31,7 @@ class MachineReply(NamedTuple):
     error: SotError | None = None
 
 
-class MachineSurvey:
+class MultiMachineQuery:
     """One request to every added machine, or only to the machine `on`. Creating the object starts sending it."""
 
     def __init__(
@@ -49,13 +49,13 @@ class MachineSurvey:
         if not (on or local_only):
             try:
                 self.machines = stored.list_machines(home, os.environ)
-                self._unshown = stored.list_unshown_machines(home, os.environ)
+                self._unshown = stored.list_known_machines_not_added(home, os.environ)
             except SotError as error:
                 self._notes.append(f"note: no other machine is shown: {error.message}")
         self._replies = {one: MachineReply(one, {}, error=SotError("it could not be asked")) for one in self.machines}
-        self._threads = [self._start_asking(machine) for machine in self.machines]
+        self._threads = [self._start_query_thread(machine) for machine in self.machines]
 
-    def collect(self) -> list[MachineReply]:
+    def collect_replies(self) -> list[MachineReply]:
         """Wait for all machines, and return their replies. Raises SotError if only `on` was asked and it failed."""
         for thread in self._threads:
             thread.join()
@@ -63,25 +63,25 @@ class MachineSurvey:
             raise SotError(f"{self._on.name}: {error.message}")
         return list(self._replies.values())
 
-    def print_notes(self) -> None:
+    def print_missing_machine_notes(self) -> None:
         """Name on stderr every machine whose agents are missing from the output."""
-        failed = [(reply.machine.name, reply.error.message) for reply in self.collect() if reply.error]
+        failed = [(reply.machine.name, reply.error.message) for reply in self.collect_replies() if reply.error]
         print_stderr(*self._notes, *(f"note: the agents on {name} are not shown: {reason}" for name, reason in failed))
-        self.print_unshown_machines()
+        self.print_machines_not_yet_added()
 
-    def print_unshown_machines(self) -> None:
+    def print_machines_not_yet_added(self) -> None:
         """If stderr is a terminal, name the machines that exchange mail with this one but have not been added."""
         for name in self._unshown if os.isatty(2) else ():
             print_stderr(f"note: the agents on {name} are not shown; to add it: sot-tui machine add {name}")
 
-    def _start_asking(self, machine: RemoteMachine) -> Thread:
+    def _start_query_thread(self, machine: RemoteMachine) -> Thread:
         from threading import Thread  # noqa: PLC0415  (most users have no other machine)
 
-        thread = Thread(target=self._ask_machine, args=(machine,), daemon=True)
+        thread = Thread(target=self._query_machine, args=(machine,), daemon=True)
         thread.start()
         return thread
 
-    def _ask_machine(self, machine: RemoteMachine) -> None:
+    def _query_machine(self, machine: RemoteMachine) -> None:
         from sot_tui.wire.machines.daemon_session import LOGIN_SECS, RemoteDaemonSession  # noqa: PLC0415  (as above)
 
         login_secs = LOGIN_SECS if self._on else SURVEY_LOGIN_SECS

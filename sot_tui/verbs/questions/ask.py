@@ -8,7 +8,7 @@ from contextlib import suppress
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, RefusedError
 from sot_tui.comm import questions, registry
-from sot_tui.comm.home import CommHome, current_home
+from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.session import identity, operators, routes
 from sot_tui.verbs.questions import wait
 from sot_tui.verbs.send import parse_recipient
@@ -47,7 +47,7 @@ def main(argv: list[str]) -> int:
     choices = tuple(" ".join(value.split()) for name, value in args.options if name == "--choice")
     if error := args.error or _validate_question(args, target, text, choices):
         return report_usage_error(USAGE, f"sot-tui ask: {error}")
-    home, seconds = current_home(), wait.parse_timeout(args)
+    home, seconds = get_current_comm_home(), wait.parse_timeout(args)
     caller = identify_caller(home)
     if (refusal := identity.send_refusal_reason(caller)) or isinstance(
         caller.registry_snapshot, registry.RegistryReadFailed
@@ -61,14 +61,16 @@ def main(argv: list[str]) -> int:
         return report_failure(f"FAILED -> @{to}: {USER_UNREACHABLE}")
     question = questions.MailQuestion(os.urandom(4).hex(), caller.name, to, text, choices)
     registry.update_last_seen(home, caller.name)  # before sending: the answer may come at once, and needs a live handle
-    sent = routes.send(home, caller.name, caller.project.repo, to, question.body)
+    sent = routes.send_message(home, caller.name, caller.project.repo, to, question.body)
     print_stderr(*sent.note.splitlines())
     if isinstance(sent, routes.SendFailure):
         return report_failure(sent.message, advise=True)
-    if args.has("--wait"):
+    if args.has_option("--wait"):
         print_stderr(f"asked @{to} (question {question.id}); waiting for up to {seconds:g} s")
-        return wait.AgentWaiter(home, to, question, caller.name).wait_and_report(seconds, as_json=args.has("--json"))
-    if args.has("--json"):
+        return wait.AgentWaiter(home, to, question, caller.name).wait_and_report(
+            seconds, as_json=args.has_option("--json")
+        )
+    if args.has_option("--json"):
         print_json({"id": question.id, "from": caller.name, "to": to, "choices": choices})
     else:
         print_result(question.id)
@@ -84,7 +86,7 @@ def _validate_question(args: options.ParsedArgs, target: str, text: str, choices
         return f"give up to {questions.MAX_CHOICES} choices, all different"
     if not all(0 < len(choice) <= questions.MAX_CHOICE_CHARS for choice in choices):
         return f"a choice has 1 to {questions.MAX_CHOICE_CHARS} characters"
-    return "--timeout needs --wait" if args.has("--timeout") and not args.has("--wait") else ""
+    return "--timeout needs --wait" if args.has_option("--timeout") and not args.has_option("--wait") else ""
 
 
 def _is_user_reachable(home: CommHome, snapshot: registry.Registry, user: str) -> bool:
@@ -92,7 +94,10 @@ def _is_user_reachable(home: CommHome, snapshot: registry.Registry, user: str) -
 
     The registry is not enough: it lists the user as online for minutes after the last dashboard closes.
     """
-    is_live, engine = registry.is_live(snapshot.entry(user), home.clock.now()), LocalEngineClient(home, os.environ)
+    is_live, engine = (
+        registry.is_entry_recently_seen(snapshot.entry(user), home.clock.now()),
+        LocalEngineClient(home, os.environ),
+    )
     if is_live and operators.is_operator_handle(home, user):
         with suppress(RefusedError):  # an older or busy daemon: fall back to the registry
             return bool(

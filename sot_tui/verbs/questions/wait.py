@@ -14,9 +14,9 @@ from sot_tui.base import config, options, paths, user_input
 from sot_tui.base.errors import RefusedError, UsageError
 from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.comm import inbox, names, questions, registry
-from sot_tui.comm.home import CommHome, current_home
+from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.fleet import from_registry, scan, state as rules
 from sot_tui.fleet.queries import turn_progress
 from sot_tui.session import handle_spelling
@@ -54,33 +54,37 @@ class WaitResult(NamedTuple):
 def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     """Wait and print the outcome. The exit code is one of `EXIT_CODES`, or 2 (usage)."""
     args = options.parse_args(argv, USAGE)
-    if args.error or len(args.positionals) != 1 or (args.has("--done") and args.has("--reply")):
+    if args.error or len(args.positionals) != 1 or (args.has_option("--done") and args.has_option("--reply")):
         return report_usage_error(
             USAGE, f"sot-tui wait: {args.error or 'give one @AGENT, and either --done or --reply ID'}"
         )
-    home, seconds = current_home(), parse_timeout(args)
-    if remote := remote_agents.find_remote_agent(home, args.positionals[0], on, by_plain_name=not args.has("--reply")):
+    home, seconds = get_current_comm_home(), parse_timeout(args)
+    if remote := remote_agents.find_remote_agent(
+        home, args.positionals[0], on, by_plain_name=not args.has_option("--reply")
+    ):
         with remote.session:
-            if args.has("--reply"):
+            if args.has_option("--reply"):
                 raise RefusedError("--reply takes the address that the question was sent to, without a machine")
-            return RemoteAgentWaiter(home, remote).wait_and_report(seconds, as_json=args.has("--json"))
-    snapshot = registry.read(home)
+            return RemoteAgentWaiter(home, remote).wait_and_report(seconds, as_json=args.has_option("--json"))
+    snapshot = registry.read_registry(home)
     if isinstance(snapshot, registry.RegistryReadFailed):
         raise RefusedError(f"the registry could not be read: {snapshot.why}")
-    if not args.has("--reply") and (listed := _waiter_for_display_name(home, snapshot, args.positionals[0])):
-        return listed.wait_and_report(seconds, as_json=args.has("--json"))
+    if not args.has_option("--reply") and (
+        listed := _create_waiter_by_display_name(home, snapshot, args.positionals[0])
+    ):
+        return listed.wait_and_report(seconds, as_json=args.has_option("--json"))
     (handle, _), question, own_handle = resolve_recipient(home, snapshot, args.positionals[0]), None, ""
-    if args.has("--reply"):
+    if args.has_option("--reply"):
         name, own_handle = args.values["--reply"].strip().lower(), identify_caller(home).name
         question = questions.read_questions(home, handle).get(name)
-        is_remote = own_handle and handle not in snapshot.agents and os.path.lexists(paths.topology_file(os.environ))
+        is_remote = own_handle and handle not in snapshot.agents and os.path.lexists(paths.hosts_file_path(os.environ))
         if not question and not (is_remote and re.fullmatch(questions.ID_PATTERN, name)):
             raise RefusedError(f"@{handle} was asked no question with the id {name[:40]}")
         question = question or questions.MailQuestion(name, own_handle, handle, "", ())
-    return AgentWaiter(home, handle, question, own_handle).wait_and_report(seconds, as_json=args.has("--json"))
+    return AgentWaiter(home, handle, question, own_handle).wait_and_report(seconds, as_json=args.has_option("--json"))
 
 
-def _waiter_for_display_name(home: CommHome, snapshot: registry.Registry, target: str) -> AgentWaiter | None:
+def _create_waiter_by_display_name(home: CommHome, snapshot: registry.Registry, target: str) -> AgentWaiter | None:
     """Return a waiter for the agent with this display name, or None if the name is an address or unknown."""
     name = handle_spelling.resolve_handle_spelling(home, snapshot, target)
     if name in snapshot.agents or is_operator_alias(target):
@@ -109,7 +113,7 @@ def resolve_recipient(home: CommHome, snapshot: registry.Registry, target: str) 
     `@operator` is short for the user's address.
     """
     user = from_registry.operator_handle(
-        names.declared_host(os.environ, home.procs), config.load_config(os.environ, home.disk)
+        names.get_configured_host_name(os.environ, home.procs), config.load_config(os.environ, home.disk)
     )
     handle = (
         user if user and is_operator_alias(target) else handle_spelling.resolve_handle_spelling(home, snapshot, target)
@@ -140,15 +144,15 @@ class AgentWaiter:
         gc.enable()  # subcommands start with it disabled, as most exit at once
         result, question_id = self._poll_until_finished(seconds), self._question.id if self._question else None
         if as_json:
-            print_json({"handle": self._handle_for_json(), "id": question_id, **result._asdict()})
+            print_json({"handle": self._get_handle_to_report(), "id": question_id, **result._asdict()})
         elif result.outcome == "answered":
             print_result(result.text)
         else:
-            message = ": ".join(filter(None, (f"@{self._handle}", result.outcome, sanitize(result.text))))
+            message = ": ".join(filter(None, (f"@{self._handle}", result.outcome, sanitize_line(result.text))))
             print_result(message + (f" (question {question_id} is still open)" if question_id else ""))
         return EXIT_CODES[result.outcome]
 
-    def _handle_for_json(self) -> str | None:
+    def _get_handle_to_report(self) -> str | None:
         return self._handle
 
     def _poll_until_finished(self, seconds: float) -> WaitResult:
@@ -160,7 +164,7 @@ class AgentWaiter:
             if waited >= min(next_check, seconds):
                 result, next_check = self._check_if_wait_is_over(), waited + STATE_SECS
             # Check the inbox after the state, so an agent that answers and then exits counts as answered.
-            if question and (version := inbox.mailbox_fingerprint(home, question.asker)) != last_version:
+            if question and (version := inbox.read_inbox_and_cursor_fingerprint(home, question.asker)) != last_version:
                 last_version, reply = version, questions.find_reply(home, question)
                 if reply:
                     return WaitResult(
@@ -174,16 +178,16 @@ class AgentWaiter:
             home.clock.sleep(min(INBOX_SECS, seconds - waited))
 
     def _check_if_wait_is_over(self) -> WaitResult | None:
-        snapshot = registry.read(self._home)
+        snapshot = registry.read_registry(self._home)
         if isinstance(snapshot, registry.RegistryReadFailed):
             self._state = "not known, as the address book cannot be read"
             return None
-        return self._check_agent(snapshot)
+        return self._check_if_agent_is_done(snapshot)
 
-    def _check_agent(self, snapshot: registry.Registry) -> WaitResult | None:
+    def _check_if_agent_is_done(self, snapshot: registry.Registry) -> WaitResult | None:
         home = self._home
         if self._handle not in snapshot.agents:
-            is_remote = self._question and not home.disk.exists(home.inbox(self._handle))
+            is_remote = self._question and not home.disk.exists(home.inbox_path(self._handle))
             return None if is_remote else WaitResult("ended", "it is not in the list")
         unread = scan.count_unread_mail(
             home, self._handle, locked=False
@@ -191,10 +195,10 @@ class AgentWaiter:
         fleet = scan.read_agent_states(home, os.environ, self._settings, snapshot)
         agent = fleet.agents[self._handle]
         turn_is_due = bool(unread) and turn_progress.is_woken_by_mail(fleet, agent)
-        return self._check_status_and_queue(fleet, agent, turn_is_due=turn_is_due)
+        return self._check_if_turn_is_over(fleet, agent, turn_is_due=turn_is_due)
 
-    def _check_status_and_queue(self, fleet: Fleet, agent: Agent, *, turn_is_due: bool) -> WaitResult | None:
-        progress = turn_progress.check_turn(
+    def _check_if_turn_is_over(self, fleet: Fleet, agent: Agent, *, turn_is_due: bool) -> WaitResult | None:
+        progress = turn_progress.get_turn_progress(
             fleet, agent, self._home.clock.now(), turn_is_due=turn_is_due, awaits_reply=bool(self._question)
         )
         self._state = progress.status
@@ -208,7 +212,7 @@ class RemoteAgentWaiter(AgentWaiter):
         super().__init__(home, f"{agent.name}@{agent.session.machine.name}", None, "")
         self._agent = agent
 
-    def _handle_for_json(self) -> str | None:
+    def _get_handle_to_report(self) -> str | None:
         return self._agent.handle or None
 
     def _check_if_wait_is_over(self) -> WaitResult | None:
@@ -228,15 +232,15 @@ class UnjoinedAgentWaiter(AgentWaiter):
         super().__init__(home, name, None, "")
         self._key, self._session_id = key, session_id
 
-    def _handle_for_json(self) -> str | None:
+    def _get_handle_to_report(self) -> str | None:
         return None
 
-    def _check_agent(self, snapshot: registry.Registry) -> WaitResult | None:
+    def _check_if_agent_is_done(self, snapshot: registry.Registry) -> WaitResult | None:
         fleet = scan.read_agent_states(self._home, os.environ, self._settings, snapshot)
         keys = (self._key, *(key for key, session in fleet.sessions.items() if session.id == self._session_id))
         agent = next(filter(None, (rules.find_agent(fleet, key) for key in keys)), None)
         return (
-            self._check_status_and_queue(fleet, agent, turn_is_due=False)
+            self._check_if_turn_is_over(fleet, agent, turn_is_due=False)
             if agent
             else WaitResult("ended", "it is not in the list")
         )

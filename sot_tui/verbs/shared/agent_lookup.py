@@ -8,7 +8,7 @@ from sot_tui.base.errors import RefusedError, UsageError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.queries import agent_names
-from sot_tui.fleet.state import work_folder
+from sot_tui.fleet.state import get_agent_work_folder
 from sot_tui.verbs.shared import fleet_snapshot
 from sot_tui.verbs.shared.console import print_stderr
 
@@ -38,21 +38,21 @@ def run_on_agents_machine(home: CommHome, command: list[str], names: Sequence[st
     Returns None if the caller should look the agents up locally. Raises UsageError if they are on different machines.
     """
     qualified = [name for name in names if "@" in name[1:]]
-    if qualified and os.path.lexists(home.registry) and (fleet := fleet_snapshot.read_fleet(home)):
+    if qualified and os.path.lexists(home.registry_path) and (fleet := fleet_snapshot.read_fleet(home)):
         qualified = [name for name in qualified if not find_matching_agents(home, fleet, name.removeprefix("@"))]
     if not qualified:
         return None
     from sot_tui.verbs.machines import on_machine, remote_agents  # noqa: PLC0415  (slow to import)
 
-    split = {name: remote_agents.split_machine(home, name, None) for name in names}
+    split = {name: remote_agents.split_name_and_machine(home, name, None) for name in names}
     machine, *others = {machine for _, machine in split.values()}
     if others:
         raise UsageError("these agents run on different machines; name those of one machine at a time")
     plain_command = [split[word][0] if word in split else word for word in command]
-    return on_machine.run_there(machine, plain_command) if machine else None
+    return on_machine.run_on_remote_machine(machine, plain_command) if machine else None
 
 
-def local_folder(fleet: Fleet, agent: Agent) -> str:
+def require_local_agent_folder(fleet: Fleet, agent: Agent) -> str:
     """Return the agent's folder, even if it is not running. Raises RefusedError if this machine does not have it."""
     if not agent.root:
         raise RefusedError(f"{rules.format_agent_name(agent)} has no folder")
@@ -64,4 +64,4 @@ def local_folder(fleet: Fleet, agent: Agent) -> str:
         print_stderr(
             f"note: {rules.format_agent_name(agent)} runs on {agent.host}; this is {agent.root} as this machine has it"
         )
-    return work_folder(fleet, agent)
+    return get_agent_work_folder(fleet, agent)

@@ -30,4 +30,4 @@ class CommandOutputForwarder:
         complete, _, self._buffer = (self._buffer + data + b"\n" * (len(self._buffer) > _MAX_LINE_BYTES)).rpartition(
             b"\n"
         )
-        print_stderr(*(f"  {line}" for line in project.output_lines(complete)))
+        print_stderr(*(f"  {line}" for line in project.split_output_into_lines(complete)))

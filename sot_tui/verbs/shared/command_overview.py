@@ -37,16 +37,16 @@ Messages and the list of agents are in $SOT_COMM_HOME (default: ~/.sot-comm).
 """
 
 
-def short_help(summaries: dict[str, str]) -> str:
+def format_short_help(summaries: dict[str, str]) -> str:
     footer = "sot-tui COMMAND --help explains a command. sot-tui --help-all lists them all.\n"
-    return "\n".join((_HEAD, "".join(_format_groups(_EVERYDAY, summaries)), footer))
+    return "\n".join((_HEAD, "".join(_format_command_groups(_EVERYDAY, summaries)), footer))
 
 
-def full_help(summaries: dict[str, str]) -> str:
-    return "\n".join((_HEAD, *_format_groups(_EVERYDAY | _OTHERS, summaries), _OPTIONS))
+def format_full_help(summaries: dict[str, str]) -> str:
+    return "\n".join((_HEAD, *_format_command_groups(_EVERYDAY | _OTHERS, summaries), _OPTIONS))
 
 
-def _format_groups(groups: dict[str, str], summaries: dict[str, str]) -> list[str]:
+def _format_command_groups(groups: dict[str, str], summaries: dict[str, str]) -> list[str]:
     return [
         f"{heading}:\n" + "".join(f"  {name:<17} {summaries[name]}\n" for name in names.split())
         for heading, names in groups.items()

@@ -68,7 +68,7 @@ def print_stderr(*lines: str) -> None:
 def print_help_if_requested(argv: list[str], usage: str, text_after: int | None = None) -> bool:
     """Print `usage` and return True if the arguments include `-h` or `--help`."""
     args = options.parse_args(argv, usage, text_after)
-    if args.has("-h", "--help") and not (args.error and text_after is not None):  # exit 0 could pass for "sent"
+    if args.has_option("-h", "--help") and not (args.error and text_after is not None):  # exit 0 could pass for "sent"
         write_stdout(usage)
         return True
     return False
@@ -92,7 +92,7 @@ def identify_caller(home: CommHome, *, rebind: bool = False) -> SessionIdentity:
     """Return the identity of the agent session that runs this command, and print any warnings to stderr."""
     caller = identity.resolve_identity(home, os.environ, identity.working_folder(), rebind=rebind)
     print_stderr(*caller.notes)
-    refusal = operators.operator_refusal_reason(home, caller.name, home.procs.pid())
+    refusal = operators.explain_operator_handle_refusal(home, caller.name, home.procs.pid())
     return caller._replace(name="", refusal=refusal) if refusal else caller
 
 

@@ -8,7 +8,7 @@ from contextlib import suppress
 from sot_tui.base import user_input
 from sot_tui.base.errors import ExitCode, RefusedError, UsageError
 from sot_tui.base.json_file import JsonFile
-from sot_tui.comm.home import CommHome, current_home
+from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.notify import decision_log, engine_pushes, settings
 from sot_tui.notify.decide import INFO, PushNotification
 from sot_tui.notify.phone import switch
@@ -30,7 +30,7 @@ _DAEMON_SECS = 15.0
 
 def main(argv: list[str]) -> int:
     """Change or print the setting. Raises RefusedError if it cannot be enabled, and UsageError for bad arguments."""
-    home, share_login = current_home(), SHARE_LOGIN in argv
+    home, share_login = get_current_comm_home(), SHARE_LOGIN in argv
     enable = user_input.parse_bool(" ".join(arg for arg in argv if arg != SHARE_LOGIN))
     target = settings.read_push_target(home, os.environ)
     if (argv and enable is None) or (share_login and not enable):
@@ -39,12 +39,12 @@ def main(argv: list[str]) -> int:
         _enable_phone_answers(home, target, share_login=share_login)
     elif argv:
         with suppress(FileNotFoundError):
-            home.disk.unlink(switch.settings_path(os.environ))
+            home.disk.unlink(switch.get_phone_answer_settings_path(os.environ))
     if switch.read_phone_answer_settings(home, os.environ, target):
         print_result("Answers from away are on." + " A test push was sent: tap its button." * bool(enable))
-        if reason := _why_phone_taps_cannot_arrive(home, _DAEMON_SECS if enable else 0.0):
+        if reason := _diagnose_phone_connection(home, _DAEMON_SECS if enable else 0.0):
             print_stderr(f"note: nothing listens for the buttons: {reason}")
-    elif home.disk.exists(switch.settings_path(os.environ)):
+    elif home.disk.exists(switch.get_phone_answer_settings_path(os.environ)):
         print_result("Answers from away were switched on, but not for this shell's push topic.")
     else:
         print_result("Answers from away are off.")
@@ -55,50 +55,56 @@ def _enable_phone_answers(home: CommHome, target: settings.PushTarget | None, *,
     from sot_tui.notify import sender  # noqa: PLC0415  (HTTP is slow to import)
     from sot_tui.notify.phone import envelope, listener, offers  # noqa: PLC0415  (as above)
 
-    if reason := user_check.user_refusal_reason(home, os.environ, home.procs.pid()):
+    if reason := user_check.explain_why_caller_is_not_user(home, os.environ, home.procs.pid()):
         raise RefusedError(f"only a person may do this, and not this process: {reason}")
     if target is None:
         raise RefusedError("pushes are off or not set up: press P in the dashboard, or see sot-tui notify --help")
-    host, base, code = settings.short_host_name(home), settings.notify_state_dir(os.environ), offers.new_button_code()
+    host, base, code = (
+        settings.short_host_name(home),
+        settings.notify_state_dir(os.environ),
+        offers.generate_secret_button_code(),
+    )
     setting = switch.PhoneAnswerSettings(
         switch.hash_secret(target.url),
-        switch.ANSWER_TOPIC_PREFIX + offers.new_button_code(),
+        switch.ANSWER_TOPIC_PREFIX + offers.generate_secret_button_code(),
         switch.hash_secret(code),
         share_login,
     )
     try:
-        button_target = setting.answer_topic_for_buttons(target)
+        button_target = setting.build_topic_to_embed_in_buttons(target)
     except ValueError:
         raise RefusedError("the push topic's address is not valid") from None
-    if not (read := listener.check_topic_is_readable(setting.answer_topic(target))).delivered:
+    if not (read := listener.check_topic_is_readable(setting.build_ntfy_topic_for_answers(target))).delivered:
         raise RefusedError(
             f"topics named {switch.ANSWER_TOPIC_PREFIX}* cannot be "
-            f"read ({sender.explain_failure(read)}); nothing was changed"
+            f"read ({sender.explain_send_failure(read)}); nothing was changed"
         )
     if not (sent := sender.PushSender(button_target, host).send(PushNotification("test", "test", INFO))).delivered:
         advice = (
             f"let everyone write to the topics {switch.ANSWER_TOPIC_PREFIX}*, "
             f"or add {SHARE_LOGIN} to put your login into each button"
         )
-        if share_login or sent.cause != decision_log.NOT_AUTHORISED:
+        if share_login or sent.user_fixable_failure_cause != decision_log.NOT_AUTHORISED:
             raise RefusedError(
-                f"a button could not post its answer ({sender.explain_failure(sent)}); nothing was changed"
+                f"a button could not post its answer ({sender.explain_send_failure(sent)}); nothing was changed"
             )
-        raise RefusedError(f"a button could not post its answer ({sent.failure}); {advice}")
+        raise RefusedError(f"a button could not post its answer ({sent.failure_description}); {advice}")
     warning = SECURITY_WARNING.format(minutes=offers.BUTTON_TTL_SECS // 60, login=_LOGIN_WARNING * share_login)
     notice = PushNotification(f"Answers from away · {host}", warning, INFO)
-    button = envelope.PushEnvelope(notice.title, button_target).actions_header([("Try it", code)])
+    button = envelope.PushEnvelope(notice.title, button_target).build_ntfy_actions_header([("Try it", code)])
     sent = sender.PushSender.with_shared_rate_limit(home, base, target, host).send(notice, button)
     if not sent.delivered:
-        raise RefusedError(f"the test push was not delivered ({sender.explain_failure(sent)}); nothing was changed")
-    JsonFile(home.disk, switch.settings_path(os.environ)).write(setting._asdict())
+        raise RefusedError(
+            f"the test push was not delivered ({sender.explain_send_failure(sent)}); nothing was changed"
+        )
+    JsonFile(home.disk, switch.get_phone_answer_settings_path(os.environ)).write(setting._asdict())
     decision_log.log_engine_push_result(
         home, base, engine_pushes.TEST, notice, sent
     )  # makes the daemon reload the setting
     print_result(warning)
 
 
-def _why_phone_taps_cannot_arrive(home: CommHome, seconds: float) -> str:
+def _diagnose_phone_connection(home: CommHome, seconds: float) -> str:
     engine, deadline = LocalEngineClient(home, os.environ), home.clock.monotonic() + seconds
     try:
         while (

@@ -7,8 +7,8 @@ import time
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.text import sanitize
-from sot_tui.comm.home import current_home
+from sot_tui.base.text import sanitize_line
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.github import status_text
 from sot_tui.verbs.shared import agent_lookup, fleet_snapshot
 from sot_tui.verbs.shared.console import print_json, report_failure, report_usage_error, write_stdout
@@ -36,24 +36,26 @@ def main(argv: list[str]) -> int:
     args = options.parse_args(argv, USAGE)
     if args.error or len(args.positionals) != 1:
         return report_usage_error(USAGE, f"sot-tui changes: {args.error or 'name one agent'}")
-    home = current_home()
+    home = get_current_comm_home()
     if (code := agent_lookup.run_on_agents_machine(home, ["changes", *argv], args.positionals)) is not None:
         return code
     fleet = fleet_snapshot.read_fleet(home)
     if fleet is None:
         return ExitCode.FAILED
     try:
-        folder = agent_lookup.local_folder(fleet, agent_lookup.resolve_agent(home, fleet, args.positionals[0]))
+        folder = agent_lookup.require_local_agent_folder(
+            fleet, agent_lookup.resolve_agent(home, fleet, args.positionals[0])
+        )
     except RefusedError as refused:
         return report_failure(f"FAILED: {refused.message}")
     facts = changes.read_changes(folder)
     pull_request = PullRequestTracker(home).refresh_if_due(folder, facts.work_tree, _GITHUB_TIMEOUT_S)
-    if args.has("--json"):
-        print_json(summary.as_json(facts, pull_request))
+    if args.has_option("--json"):
+        print_json(summary.git_state_as_json(facts, pull_request))
     elif facts.files is not None:
         now = home.clock.now()
         lines = [
-            " · ".join(summary.summary_parts(facts.summarize(), now)),
+            " · ".join(summary.build_git_summary_parts(facts.summarize(), now)),
             status_text.describe_status(pull_request, now, detailed=True),
         ]
         for file in facts.files:
@@ -62,7 +64,7 @@ def main(argv: list[str]) -> int:
                 summary.describe_file_change(file),
             )
             lines.append(f"{added:>7} {removed:>6}  {file.path}{about and f'  ({about})'}")
-        write_stdout("".join(f"{sanitize(diff.reveal_hidden_characters(line))}\n" for line in lines if line))
+        write_stdout("".join(f"{sanitize_line(diff.reveal_hidden_characters(line))}\n" for line in lines if line))
     return report_failure(f"FAILED: {folder}: {facts.notes[-1]}") if facts.files is None else ExitCode.OK
 
 
@@ -76,7 +78,7 @@ def add_git_status(home: CommHome, agents: list[dict[str, Any]]) -> None:
     def read() -> None:
         for folder in folders:
             facts = changes.read_changes(folder, deadline - time.monotonic())
-            by_folder[folder] = summary.as_json(facts, tracker.find_cached(facts.work_tree))
+            by_folder[folder] = summary.git_state_as_json(facts, tracker.find_cached_pull_request(facts.work_tree))
 
     threads = [threading.Thread(target=read, daemon=True) for _ in range(_THREADS)]
     for thread in threads:

@@ -12,7 +12,7 @@ from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import registry
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.comm.registry import RegistryReadFailed
 from sot_tui.session import identity
 from sot_tui.verbs.shared.console import identify_caller, print_result, print_stderr, report_failure, report_usage_error
@@ -54,23 +54,25 @@ def main(argv: list[str]) -> int:
     invalid = next((word for word in wanted if not worktrees.is_valid_worktree_name(word)), "")
     if invalid:
         return report_usage_error(USAGE, f"{_PREFIX} {invalid} is neither an option nor a short name")
-    home = current_home()
+    home = get_current_comm_home()
     caller = identify_caller(home)
     if caller.refusal:
         return report_failure(f"{_PREFIX} {caller.refusal}")
-    snapshot = registry.read(home)
+    snapshot = registry.read_registry(home)
     if isinstance(snapshot, RegistryReadFailed):
         return report_failure("FAILED: the registry could not be read; nothing was removed")
     cwd = identity.working_folder()
     try:
         repo = git.find_repository(cwd)
-        unfinished = _discard_unfinished_worktrees(repo, wanted, dry=args.has("--dry-run"))
+        unfinished = _discard_unfinished_worktrees(repo, wanted, dry=args.has_option("--dry-run"))
         repo = git.find_repository(cwd) if unfinished else repo
     except SotError as error:
         return report_failure(f"{_PREFIX} {error.message}")
-    trees = [tree for tree in repo.linked if worktrees.name_from_path(tree.path, repo.project) not in unfinished]
+    trees = [
+        tree for tree in repo.linked if worktrees.shortname_from_path(tree.path, repo.project_path) not in unfinished
+    ]
     server_merges.record_merged_pull_requests(home, [tree.path for tree in repo.linked])
-    states = [remove_worktree.read_removal_state(repo, tree, snapshot, home.clock.now()) for tree in trees]
+    states = [remove_worktree.read_worktree_state_for_removal(repo, tree, snapshot, home.clock.now()) for tree in trees]
     code = ExitCode.FAILED if wanted and not all(unfinished.values()) else ExitCode.OK
     for missing in sorted(set(wanted) - {state.shortname for state in states} - set(unfinished)):
         print_stderr(f"{_PREFIX} there is no worktree {missing}")
@@ -79,13 +81,13 @@ def main(argv: list[str]) -> int:
     for state in worktrees.sort_for_removal(states):
         if wanted and state.shortname not in wanted:
             continue
-        reason = worktrees.find_removal_blocker(state, cwd, named=bool(wanted), ignored=args.has("--ignored"))
+        reason = worktrees.find_removal_blocker(state, cwd, named=bool(wanted), ignored=args.has_option("--ignored"))
         reason = (
             reason
-            or worktrees.reason_to_keep_as_base(state, remaining.values())
-            or remove_worktree.find_extra_removal_blocker(state.tree.path)
+            or worktrees.find_reason_to_keep_base_worktree(state, remaining.values())
+            or remove_worktree.find_hidden_removal_blocker(state.tree.path)
         )
-        reason = reason or _remove_worktree_and_branch(repo, state, dry=args.has("--dry-run"))
+        reason = reason or _remove_worktree_and_branch(repo, state, dry=args.has_option("--dry-run"))
         if reason:
             print_result(f"kept {state.tree.path}: {reason}")
             code = ExitCode.FAILED if wanted else code
@@ -100,18 +102,18 @@ def _discard_unfinished_worktrees(repo: Repository, wanted: Sequence[str], *, dr
     Returns a map from worktree name to whether its leftovers were deleted (or would be, in a dry run).
     """
     outcomes = {}
-    for name in worktree_journal.list_unfinished_names(git.common_git_folder(repo.main.path)):
-        journal = worktree_journal.Journal(repo, name)
-        if (wanted and name not in wanted) or not (entry := journal.read()):
+    for name in worktree_journal.list_journaled_worktree_names(git.find_common_git_folder(repo.main.path)):
+        journal = worktree_journal.WorktreeJournal(repo, name)
+        if (wanted and name not in wanted) or not (entry := journal.read_entry()):
             continue
-        if entry.operation == worktree_journal.REMOVAL and journal.is_usable():
+        if entry.operation == worktree_journal.REMOVAL and journal.is_worktree_complete():
             continue  # nothing was deleted, or it was restored, so the usual rules apply
         leftovers = f"what an interrupted {entry.operation} left of {journal.folder}"
         try:
             if not dry:
                 with worktree_journal.lock_journal(repo, name) as locked:
                     locked.discard_interrupted_worktree()
-            elif reason := journal.find_new_work(entry):
+            elif reason := journal.describe_work_at_risk(entry):
                 raise RefusedError(reason)
             print_result(f"{'would remove' if dry else 'removed'} {leftovers}")
             outcomes[name] = True

@@ -11,9 +11,9 @@ from functools import partial
 from sot_tui.base import config, options, user_input
 from sot_tui.base.errors import ExitCode, RefusedError, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.comm import registry
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet import labels, occupants, scan, state as rules
 from sot_tui.fleet.prompts import accepts_prompts
 from sot_tui.history.merge_status import locate_removed_worktree
@@ -86,7 +86,7 @@ def main(argv: list[str]) -> int:
     args = options.parse_args(argv, USAGE)
     if mistake := args.error or _find_usage_error(args):
         return report_usage_error(USAGE, f"{_PREFIX} {mistake}")
-    home = current_home()
+    home = get_current_comm_home()
     if (code := agent_lookup.run_on_agents_machine(home, ["merge", *argv], args.positionals)) is not None:
         return code
     caller = identify_caller(home)
@@ -94,7 +94,7 @@ def main(argv: list[str]) -> int:
         return report_failure(f"{_PREFIX} {caller.refusal}")
     try:
         command = _MergeCommand(home, caller, args)
-        return command.undo_last_merge() if args.has("--undo") else command.merge_agents()
+        return command.undo_last_merge() if args.has_option("--undo") else command.merge_agents()
     except SotError as error:
         return report_failure(f"{_PREFIX} {error.message}")
 
@@ -102,19 +102,22 @@ def main(argv: list[str]) -> int:
 def _find_usage_error(args: options.ParsedArgs) -> str | None:
     extra = next((name for name in args.values if name not in {"--undo", "--dry-run", "--yes"}), "")
     errors = {
-        "name an agent": not (args.positionals or args.has("--undo"))
+        "name an agent": not (args.positionals or args.has_option("--undo"))
         or not all(map(user_input.parse_handle, args.positionals)),
-        "choose one of --merge, --squash, --rebase and --pr": sum(args.has(f"--{name}") for name in plans.METHODS) > 1,
-        "--draft and --force-with-lease are for pushing, with --pr": args.has("--draft", "--force-with-lease")
-        and args.has("--merge", "--squash", "--rebase", "--on-github"),
-        "choose one of --check and --no-check": args.has("--check") and args.has("--no-check"),
+        "choose one of --merge, --squash, --rebase and --pr": sum(
+            args.has_option(f"--{name}") for name in plans.METHODS
+        )
+        > 1,
+        "--draft and --force-with-lease are for pushing, with --pr": args.has_option("--draft", "--force-with-lease")
+        and args.has_option("--merge", "--squash", "--rebase", "--on-github"),
+        "choose one of --check and --no-check": args.has_option("--check") and args.has_option("--no-check"),
         "--into needs a value": args.values.get("--into") == "",
         "--commit-message needs a value": not args.values.get("--commit-message", "-").strip(),
-        "a rebase keeps the commits' own messages, so it takes no --message": args.has("--rebase")
-        and args.has("--message"),
-        "--message is for one agent": args.has("--message") and args.positionals[1:],
-        f"--undo does not go with {extra}": args.has("--undo") and extra,
-        "--undo takes back one merge at a time": args.has("--undo") and args.positionals[1:],
+        "a rebase keeps the commits' own messages, so it takes no --message": args.has_option("--rebase")
+        and args.has_option("--message"),
+        "--message is for one agent": args.has_option("--message") and args.positionals[1:],
+        f"--undo does not go with {extra}": args.has_option("--undo") and extra,
+        "--undo takes back one merge at a time": args.has_option("--undo") and args.positionals[1:],
     }
     return next((message for message, applies in errors.items() if applies), None)
 
@@ -135,45 +138,47 @@ class _MergeCommand:
         self._fleet = _read_agents_or_raise(home)
         self._relay = CommandOutputForwarder()
         self._context = MergeContext(
-            home, self._list_occupants, self._end_agent, self._relay.feed,
-            requester=_describe_requester(home, caller), on_stage=_report_waiting,
+            home, self._list_running_agents_and_shells, self._end_agent, self._relay.feed,
+            requester=_describe_requester(home, caller), on_stage=_report_waiting_for_other_merge,
         )  # fmt: skip
 
     def merge_agents(self) -> int:
         """Show all plans, ask once, and merge in the order given. A failure does not stop the later merges."""
         found = [agent_lookup.resolve_agent(self._home, self._fleet, name) for name in self._args.positionals]
-        agents = {agent_lookup.local_folder(self._fleet, agent): agent for agent in found}
+        agents = {agent_lookup.require_local_agent_folder(self._fleet, agent): agent for agent in found}
         merges, codes = [], [0]
         for folder, agent in agents.items():
             try:
                 with self._relay:
                     session, send_task = rules.find_session(self._fleet, agent), partial(self._send_task, agent)
-                    owner = pull_request.BranchAgent(folder, session, send_task, self._confirm, self._caller.row)
-                    code = pull_request.run_if_pull_request(self._context, owner, self._args)
+                    owner = pull_request.AgentBeingMerged(
+                        folder, session, send_task, self._ask_user_to_confirm, self._caller.row
+                    )
+                    code = pull_request.run_pull_request_flow_if_needed(self._context, owner, self._args)
                 if code is None:
-                    merges.append(self._plan_and_describe(agent, folder))
+                    merges.append(self._plan_merge_and_print_plan(agent, folder))
                 codes.append(code or 0)
             except RefusedError as error:
                 codes.append(report_failure(f"{_PREFIX} {error.message}"))
-        startable = [merge for merge in merges if not wording.find_obstacle(merge.plan, merge.options)]
+        startable = [merge for merge in merges if not wording.find_merge_blocker(merge.plan, merge.options)]
         changing = [
-            wording.format_title(plan, choices)
+            wording.format_merge_title(plan, choices)
             for _, plan, choices in startable
-            if wording.has_work(plan, choices) or wording.will_remove_worktree(plan, choices)
+            if wording.has_work_to_merge(plan, choices) or wording.will_remove_worktree(plan, choices)
         ]
-        if changing and not self._confirm("; ".join(changing)):
+        if changing and not self._ask_user_to_confirm("; ".join(changing)):
             raise RefusedError("Cancelled. Nothing was merged")
         rehearsed: dict[tuple[str, str], str] = {}
         for position, planned in enumerate(merges):
             try:
-                merge = self._follow_new_base(planned) if position else planned
+                merge = self._replan_if_base_changed(planned) if position else planned
             except RefusedError as error:
                 codes.append(report_failure(f"{_PREFIX} {error.message}"))
                 continue
             with self._relay:
-                result = wording.find_obstacle(merge.plan, merge.options) or (
-                    self._rehearse(merge, rehearsed)
-                    if self._args.has("--dry-run")
+                result = wording.find_merge_blocker(merge.plan, merge.options) or (
+                    self._dry_run_merge(merge, rehearsed)
+                    if self._args.has_option("--dry-run")
                     else steps.execute_plan(self._context, merge.plan, merge.options)
                 )
             codes.append(self._report_result(merge, result, name_branch=len(agents) > 1))
@@ -183,71 +188,73 @@ class _MergeCommand:
         folder, agent_folder = identity.working_folder(), ""
         for name in self._args.positionals:
             agent = agent_lookup.resolve_agent(self._home, self._fleet, name)
-            agent_folder = os.path.realpath(agent_lookup.local_folder(self._fleet, agent))
+            agent_folder = os.path.realpath(agent_lookup.require_local_agent_folder(self._fleet, agent))
             folder = agent_folder if os.path.isdir(agent_folder) else locate_removed_worktree(agent_folder)[1] or folder
-        plan = undo.plan_undo(self._home, folder, self._list_occupants())
+        plan = undo.plan_undo(self._home, folder, self._list_running_agents_and_shells())
         if agent_folder and not f"{agent_folder}/".startswith(f"{os.path.realpath(plan.record.folder)}/"):
             raise RefusedError(f"The last merge was that of {plan.record.branch}, and only the last can be undone")
         _print_plan(undo.format_undo_title(plan), undo.describe_undo(plan))
         if plan.blocker:
             raise RefusedError(plan.blocker)
-        if self._args.has("--dry-run"):
+        if self._args.has_option("--dry-run"):
             return ExitCode.OK
-        if not self._confirm(undo.format_undo_title(plan)):
+        if not self._ask_user_to_confirm(undo.format_undo_title(plan)):
             raise RefusedError("Cancelled. Nothing was undone")
         if not (result := undo.execute_undo(self._context, plan)).ok:
             raise RefusedError(result.message)
-        print_result(sanitize(result.message))
+        print_result(sanitize_line(result.message))
         return ExitCode.OK
 
-    def _plan_and_describe(self, agent: Agent, folder: str) -> _PlannedMerge:
-        args, clean = self._args, not self._args.has("--keep")
-        present = occupants.list_occupants(self._fleet, self._home.clock.now(), labels.display_names(self._fleet))
+    def _plan_merge_and_print_plan(self, agent: Agent, folder: str) -> _PlannedMerge:
+        args, clean = self._args, not self._args.has_option("--keep")
+        present = occupants.list_agent_folders_and_activity(
+            self._fleet, self._home.clock.now(), labels.display_names(self._fleet)
+        )
         plan = plans.plan_merge(self._home, folder, present, args.values.get("--into", ""), clean=clean)
         if any(occupant.row == self._caller.row for occupant in plan.rows):
             reason = "this command runs in its terminal"
             plan = plan._replace(keep_reason=reason, keep_reason_if_committed=reason)
-        suggested = messages.suggest_commit_message(plan) if args.has("--commit") else ""
+        suggested = messages.suggest_commit_message(plan) if args.has_option("--commit") else ""
         choices = plans.MergeOptions(
-            method=next((name for name in plans.METHODS if args.has(f"--{name}")), plan.default_method),
+            method=next((name for name in plans.METHODS if args.has_option(f"--{name}")), plan.default_method),
             clean=clean,
-            check=not args.has("--no-check"),
+            check=not args.has_option("--no-check"),
             message=args.values.get("--message", "").strip(),
             commit_message=args.values.get("--commit-message", suggested).strip(),
-            hooks=not args.has("--no-verify"),
+            hooks=not args.has_option("--no-verify"),
         )
-        _print_plan(wording.format_title(plan, choices), wording.describe_plan(plan, choices))
+        _print_plan(wording.format_merge_title(plan, choices), wording.describe_plan(plan, choices))
         return _PlannedMerge(agent, plan, choices)
 
-    def _follow_new_base(self, merge: _PlannedMerge) -> _PlannedMerge:
+    def _replan_if_base_changed(self, merge: _PlannedMerge) -> _PlannedMerge:
         """Return `merge` unchanged, unless an earlier merge changed its branch's base.
 
         In that case, plan it again and ask the user to confirm. Raises RefusedError if the user declines.
         """
         folder = merge.plan.source.path
-        if self._args.has("--into") or checkout.find_checkout(folder).base == merge.plan.target:
+        if self._args.has_option("--into") or checkout.find_checkout(folder).base == merge.plan.target:
             return merge
-        merge = self._plan_and_describe(merge.agent, folder)
-        if not self._confirm(wording.format_title(merge.plan, merge.options)):
+        merge = self._plan_merge_and_print_plan(merge.agent, folder)
+        if not self._ask_user_to_confirm(wording.format_merge_title(merge.plan, merge.options)):
             raise RefusedError(f"Cancelled. {merge.plan.source.branch} was not merged")
         return merge
 
-    def _rehearse(self, merge: _PlannedMerge, rehearsed: dict[tuple[str, str], str]) -> MergeResult:
+    def _dry_run_merge(self, merge: _PlannedMerge, rehearsed: dict[tuple[str, str], str]) -> MergeResult:
         """Dry-run a merge on top of the dry runs for the agents named earlier on the command line.
 
         `rehearsed` maps (repository, target branch) to the commit that the last dry run produced, and is updated here.
         """
         _, plan, choices = merge
         # Without one of these options, the user has not agreed to the project's commands, and may not have seen them.
-        run_commands, untried = self._args.has("--check", "--yes"), []
+        run_commands, untried = self._args.has_option("--check", "--yes"), []
         if not run_commands:
             hooks_need_setup = bool(plan.settings.setup and plan.hooks_to_run(choices))
             untried = ["the check"] * bool(choices.check and plan.settings.check) + ["the hooks"] * hooks_need_setup
         key = plan.common, plan.target
-        result = steps.rehearse_plan(self._context, plan, choices, rehearsed.get(key, ""), run_commands=run_commands)
+        result = steps.dry_run_plan(self._context, plan, choices, rehearsed.get(key, ""), run_commands=run_commands)
         if not result.ok:
             return result
-        if not wording.has_work(plan, choices):
+        if not wording.has_work_to_merge(plan, choices):
             return result._replace(message="Dry run: nothing was changed")
         rehearsed[key] = result.commit
         rest = f", but {' and '.join(untried)} did not run (add --check)" if untried else ""
@@ -255,12 +262,15 @@ class _MergeCommand:
 
     def _report_result(self, merge: _PlannedMerge, result: MergeResult, *, name_branch: bool) -> int:
         if result.ok:
-            print_result(sanitize(result.message))
+            print_result(sanitize_line(result.message))
             return ExitCode.OK
-        branch, asks = merge.plan.source.branch, self._args.has("--ask-agent") and not self._args.has("--dry-run")
+        branch, asks = (
+            merge.plan.source.branch,
+            self._args.has_option("--ask-agent") and not self._args.has_option("--dry-run"),
+        )
         subject = f"{branch}: " if name_branch and not result.message.startswith(branch) else ""
-        hints = ["--commit commits it"] * (not wording.has_work(merge.plan, merge.options))
-        hints += ["--ask-agent asks the agent to deal with that"] * (not self._args.has("--ask-agent"))
+        hints = ["--commit commits it"] * (not wording.has_work_to_merge(merge.plan, merge.options))
+        hints += ["--ask-agent asks the agent to deal with that"] * (not self._args.has_option("--ask-agent"))
         hint = f"; {', and '.join(hints)}" if hints and result.fix_prompt else ""
         code = report_failure(f"{_PREFIX} {subject}{result.message}{hint}")
         if result.fix_prompt and asks:
@@ -270,26 +280,26 @@ class _MergeCommand:
                 report_failure(f"{_PREFIX} {error.message}")
         return code
 
-    def _confirm(self, subject: str) -> bool:
+    def _ask_user_to_confirm(self, subject: str) -> bool:
         """Ask the user on the terminal whether to go ahead, even if stdout is a pipe, and return the answer.
 
         Returns True without asking if no terminal is behind stdin, or with `--yes` or `--dry-run`.
         """
-        if self._args.has("--yes", "--dry-run") or not self._can_ask:
+        if self._args.has_option("--yes", "--dry-run") or not self._can_ask:
             return True
         if os.isatty(1):
             write_stdout("Go ahead? [y/N] ")
         else:
             try:
-                with open(os.ttyname(0), "wb", buffering=0, opener=_open_without_controlling) as terminal:
-                    terminal.write(f"{sanitize(subject)}. Go ahead? [y/N] ".encode("utf-8", "replace"))
+                with open(os.ttyname(0), "wb", buffering=0, opener=_open_tty_for_writing) as terminal:
+                    terminal.write(f"{sanitize_line(subject)}. Go ahead? [y/N] ".encode("utf-8", "replace"))
             except OSError:  # after `su` the terminal belongs to another user, and over ssh there is none
                 print_stderr(f"{subject}. Go ahead? [y/N]")
         return bool(user_input.parse_bool(os.fsdecode(os.read(0, 1024))))
 
-    def _list_occupants(self) -> list[FolderOccupant]:
+    def _list_running_agents_and_shells(self) -> list[FolderOccupant]:
         fleet = _read_agents_or_raise(self._home)
-        return occupants.list_occupants(fleet, self._home.clock.now(), labels.display_names(fleet))
+        return occupants.list_agent_folders_and_activity(fleet, self._home.clock.now(), labels.display_names(fleet))
 
     def _end_agent(self, row: str) -> None:
         if isinstance(
@@ -302,16 +312,16 @@ class _MergeCommand:
             _send_task_as_message(self._home, self._caller, agent.handle, task)
 
 
-def _open_without_controlling(path: str, _flags: int) -> int:
+def _open_tty_for_writing(path: str, _flags: int) -> int:
     return os.open(path, os.O_WRONLY | os.O_NOCTTY)
 
 
 def _print_plan(title: str, facts: list[tuple[str, str]]) -> None:
     lines = (title, *(f"  {label:<10} {text}" for label, text in facts))
-    write_stdout("".join(f"{sanitize(line, len(line) + 1)}\n" for line in lines))
+    write_stdout("".join(f"{sanitize_line(line, len(line) + 1)}\n" for line in lines))
 
 
-def _report_waiting(stage: MergeStage) -> None:
+def _report_waiting_for_other_merge(stage: MergeStage) -> None:
     if stage is MergeStage.WAITING:
         print_stderr(f"{_PREFIX} waiting for another merge in this repository")
 
@@ -319,7 +329,7 @@ def _report_waiting(stage: MergeStage) -> None:
 def _describe_requester(home: CommHome, caller: SessionIdentity) -> str:
     """Describe for the event log who ran this command: the user, or an agent and how it was identified."""
     pid = home.procs.pid()
-    if reason := user_check.user_refusal_reason(home, os.environ, pid):
+    if reason := user_check.explain_why_caller_is_not_user(home, os.environ, pid):
         return f"{f'@{caller.name}' if caller.name else 'an agent or script'} (pid {pid}: {reason})"
     return f"the user (pid {pid})"
 
@@ -327,9 +337,9 @@ def _describe_requester(home: CommHome, caller: SessionIdentity) -> str:
 def _send_task_as_prompt(home: CommHome, handle: str, task: str) -> bool:
     """Send the task as a prompt from the user. Return False if no engine runs or the caller is not the user."""
     engine = LocalEngineClient(home, os.environ)
-    if not engine.endpoint or user_check.user_refusal_reason(home, os.environ, home.procs.pid()):
+    if not engine.endpoint or user_check.explain_why_caller_is_not_user(home, os.environ, home.procs.pid()):
         return False
-    print_result(sanitize(engine.run_command("send_prompt", to=handle, text=task)["sentence"]))
+    print_result(sanitize_line(engine.run_command("send_prompt", to=handle, text=task)["sentence"]))
     return True
 
 
@@ -343,7 +353,7 @@ def _send_task_as_message(home: CommHome, caller: SessionIdentity, handle: str, 
         return
     try:
         print_result(
-            sanitize(LocalEngineClient(home, os.environ).run_command("send", to=handle, text=task)["sentence"])
+            sanitize_line(LocalEngineClient(home, os.environ).run_command("send", to=handle, text=task)["sentence"])
         )
     except RefusedError as refused:
         if refused.message.startswith(NO_ENGINE) or "not joined" in refused.message:
@@ -352,7 +362,7 @@ def _send_task_as_message(home: CommHome, caller: SessionIdentity, handle: str, 
 
 
 def _read_agents_or_raise(home: CommHome) -> Fleet:
-    snapshot = registry.read(home)
+    snapshot = registry.read_registry(home)
     if isinstance(snapshot, registry.RegistryReadFailed):
         raise RefusedError("The address book could not be read, so it is not known who is working")
     fleet = scan.read_agent_states(home, os.environ, config.load_config(os.environ, home.disk), snapshot)

@@ -14,7 +14,7 @@ from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names, registry
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.session import identity, rows, spawning
 from sot_tui.session.handle_owners import AddressOwnership
 from sot_tui.verbs.shared.command_output import CommandOutputForwarder
@@ -59,11 +59,11 @@ def main(argv: list[str]) -> int:
         usage_error = "a short name has letters, digits, '.', '_' and '-', 40 at most"
     elif not catalog.is_known_agent(agent, os.environ):
         usage_error = f"no such agent: {agent}"
-    elif agent_args and (args.has(_NO_ROW) or agent == catalog.SHELL.key):
+    elif agent_args and (args.has_option(_NO_ROW) or agent == catalog.SHELL.key):
         usage_error = "no agent is started, so nothing takes the arguments after --"
     if usage_error:
         return report_usage_error(USAGE, f"{_PREFIX} {usage_error}")
-    home = current_home()
+    home = get_current_comm_home()
     caller = identify_caller(home)
     if caller.refusal:
         return report_failure(f"{_PREFIX} {caller.refusal}")
@@ -74,15 +74,15 @@ def main(argv: list[str]) -> int:
     except SotError as error:
         return report_failure(f"{_PREFIX} {error.message}")
     print_stderr(*(f"{_PREFIX} {warning}" for warning in warnings))
-    print_result(f"made {path} on {worktrees.branch_name(operands[0])}, from {base}")
+    print_result(f"made {path} on {worktrees.branch_name_for_worktree(operands[0])}, from {base}")
     may_start = caller.name or caller.row.endswith(rows.SIDE_SHELL_SUFFIX) or task.strip() or agent_args
-    if not args.has(_NO_ROW) and may_start and endpoints.find_local_daemon(home, os.environ).endpoint:
+    if not args.has_option(_NO_ROW) and may_start and endpoints.find_local_daemon(home, os.environ).endpoint:
         return _spawn_agent_in_worktree(
             home, caller, spawning.SpawnRequest(path, agent=agent, task=task, arguments=agent_args)
         )
     if reason := _run_setup_command(path):
         return report_failure(f"{_PREFIX} {reason}")
-    snapshot, project = registry.read(home), identity.make_project(os.path.realpath(path))
+    snapshot, project = registry.read_registry(home), identity.make_project(os.path.realpath(path))
     free = (
         ""
         if isinstance(snapshot, registry.RegistryReadFailed)
@@ -91,15 +91,17 @@ def main(argv: list[str]) -> int:
     handle = free or names.derive_handle(project.folder, caller.handle_host, 1)
     print_result(f"  its session is @{handle}: start an agent there, and it joins by itself")
     if task.strip() or agent_args:
-        print_stderr(f"{_PREFIX} no agent was started: {'--no-row was given' if args.has(_NO_ROW) else rows.NO_DAEMON}")
+        print_stderr(
+            f"{_PREFIX} no agent was started: {'--no-row was given' if args.has_option(_NO_ROW) else rows.NO_DAEMON}"
+        )
         print_undelivered_task(task)
-        return ExitCode.OK if args.has(_NO_ROW) else ExitCode.FAILED
+        return ExitCode.OK if args.has_option(_NO_ROW) else ExitCode.FAILED
     return ExitCode.OK
 
 
 def _run_setup_command(path: str) -> str:
     """Run the project's setup command in a new worktree that gets no agent. Return an error, or "" on success."""
-    command, note = projects.pending_setup(path)
+    command, note = projects.find_pending_setup_command(path)
     if command and (not os.isatty(0) or projects.confirm_setup_command(command, note)):
         print_stderr(f"Setting up: {command}")
         with CommandOutputForwarder() as relay:

@@ -9,7 +9,7 @@ import os
 
 from sot_tui.base.errors import ExitCode, RefusedError, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.github.values import MERGED
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, write_stdout
 from sot_tui.work import checkout, git, project
@@ -29,7 +29,7 @@ _METHODS = ("merge", "squash", "rebase")
 _PULL_REQUEST_OPTIONS = ("--pr", "--draft", "--force-with-lease", "--on-github")
 
 
-class BranchAgent(NamedTuple):
+class AgentBeingMerged(NamedTuple):
     """The agent whose branch is being merged, with callbacks to send it a task and to ask the user to confirm."""
 
     folder: str
@@ -41,48 +41,48 @@ class BranchAgent(NamedTuple):
     """The terminal in which this command runs, which a clean-up must not end."""
 
 
-def run_if_pull_request(context: MergeContext, agent: BranchAgent, args: ParsedArgs) -> int | None:
+def run_pull_request_flow_if_needed(context: MergeContext, agent: AgentBeingMerged, args: ParsedArgs) -> int | None:
     """Open, update, merge or clean up the branch's pull request, and return the exit code.
 
     Returns None if the caller should merge locally instead.
     """
-    method = next((name for name in _METHODS if args.has(f"--{name}")), "")
-    if not (args.has(*_PULL_REQUEST_OPTIONS) or _implies_pull_request(context, agent.folder, args, method)):
+    method = next((name for name in _METHODS if args.has_option(f"--{name}")), "")
+    if not (args.has_option(*_PULL_REQUEST_OPTIONS) or _should_use_pull_request(context, agent.folder, args, method)):
         return None
     conversation = description.summarize_conversation(agent.session)
     plan = plans.plan_pull_request(
         context.home, agent.folder, context.list_occupants(), args.values.get("--into", ""), conversation
     )
-    if plan.step is PullRequestStep.CLEAN_UP and plan.blocker and method and not args.has("--on-github"):
+    if plan.step is PullRequestStep.CLEAN_UP and plan.blocker and method and not args.has_option("--on-github"):
         return None  # its work has been reverted, and may be merged again
-    if args.has("--commit", "--commit-message") and plan.step is not PullRequestStep.CLEAN_UP:
+    if args.has_option("--commit", "--commit-message") and plan.step is not PullRequestStep.CLEAN_UP:
         raise RefusedError("--commit is for local merges. Commit the files first, or use --ask-agent")
     if plan.removal and any(occupant.row == agent.caller_row for occupant in plan.removal.rows):
         plan = plan._replace(removal=plan.removal._replace(keep_reason="this command runs in its terminal"))
-    if plan.pull and plan.step not in {*PUSHING_STEPS, PullRequestStep.CLEAN_UP} and not args.has("--on-github"):
+    if plan.pull and plan.step not in {*PUSHING_STEPS, PullRequestStep.CLEAN_UP} and not args.has_option("--on-github"):
         return _report_nothing_to_push(plan, agent, args)
-    if plan.step in PUSHING_STEPS and args.has("--on-github"):
+    if plan.step in PUSHING_STEPS and args.has_option("--on-github"):
         raise RefusedError(f"{plan.checkout.branch} has commits that no pull request has. Push them with --pr first")
     options = _build_options(plan, args, method)
     _print_plan(plan, options)
     obstacle = plan.blocker
-    if args.has("--dry-run"):
+    if args.has_option("--dry-run"):
         return report_failure(f"{_PREFIX} {obstacle}") if obstacle else ExitCode.OK
-    asks = not (obstacle or args.has("--yes")) and os.isatty(0)
-    if asks and not agent.confirm(wording.format_title(plan)):
+    asks = not (obstacle or args.has_option("--yes")) and os.isatty(0)
+    if asks and not agent.confirm(wording.format_plan_title(plan)):
         raise RefusedError("Cancelled. Nothing was changed")
     result = steps.execute_plan(
         context, plan, options._replace(allow_force=options.allow_force or asks), is_fresh=not asks
     )
     if result.ok:
-        print_result(sanitize(result.message))
+        print_result(sanitize_line(result.message))
         return ExitCode.OK
     for line in () if result.failure else result.output:  # a check's output has been shown already
-        print_stderr(sanitize(line))
+        print_stderr(sanitize_line(line))
     return _report_failure(result.message, result.fix_prompt, agent, args)
 
 
-def _implies_pull_request(context: MergeContext, folder: str, args: ParsedArgs, method: str) -> bool:
+def _should_use_pull_request(context: MergeContext, folder: str, args: ParsedArgs, method: str) -> bool:
     """Return whether to handle the branch as a pull request although `--pr` was not given.
 
     That is so if its pull request is already merged, or if the project's merge method is `pr` and the branch has a pull
@@ -97,10 +97,13 @@ def _implies_pull_request(context: MergeContext, folder: str, args: ParsedArgs, 
         return True
     if method or project.read_settings(folder).method != "pr":
         return False
-    if args.has("--commit", "--commit-message"):
+    if args.has_option("--commit", "--commit-message"):
         return True
     target = args.values.get("--into") or source.base_ref
-    return bool(pull) or git.output_or_empty(folder, "rev-list", "--count", f"{target}..HEAD", "--") not in {"", "0"}
+    return bool(pull) or git.read_output_or_empty(folder, "rev-list", "--count", f"{target}..HEAD", "--") not in {
+        "",
+        "0",
+    }
 
 
 def _build_options(plan: plans.PullRequestPlan, args: ParsedArgs, method: str) -> steps.PullRequestOptions:
@@ -109,8 +112,9 @@ def _build_options(plan: plans.PullRequestPlan, args: ParsedArgs, method: str) -
         title, _, body = message.partition("\n")
         body = body.strip() or plan.template
     return steps.PullRequestOptions(
-        title, body, draft=args.has("--draft"), method=method, clean=not args.has("--keep"),
-        check=not args.has("--no-check"), hooks=not args.has("--no-verify"), allow_force=args.has("--force-with-lease"),
+        title, body, draft=args.has_option("--draft"), method=method, clean=not args.has_option("--keep"),
+        check=not args.has_option("--no-check"), hooks=not args.has_option("--no-verify"),
+        allow_force=args.has_option("--force-with-lease"),
     )  # fmt: skip
 
 
@@ -121,22 +125,22 @@ def _print_plan(plan: plans.PullRequestPlan, options: steps.PullRequestOptions) 
         details += [("Body" * (index == 0), line) for index, line in enumerate(options.body.splitlines())]
     if plan.step in {PullRequestStep.MERGE, PullRequestStep.AUTO_MERGE} and plan.merge_methods:
         details.append(("Method", options.method or plan.merge_methods[0]))
-    lines = (wording.format_title(plan), *(f"  {label:<10} {text}".rstrip() for label, text in details))
-    write_stdout("".join(f"{sanitize(line, len(line) + 1)}\n" for line in lines))
+    lines = (wording.format_plan_title(plan), *(f"  {label:<10} {text}".rstrip() for label, text in details))
+    write_stdout("".join(f"{sanitize_line(line, len(line) + 1)}\n" for line in lines))
 
 
-def _report_nothing_to_push(plan: plans.PullRequestPlan, agent: BranchAgent, args: ParsedArgs) -> int:
+def _report_nothing_to_push(plan: plans.PullRequestPlan, agent: AgentBeingMerged, args: ParsedArgs) -> int:
     for label, text in wording.describe_plan(plan._replace(removal=None)):
-        print_result(sanitize(f"  {label:<10} {text}"))
-    if plan.fix_prompt and args.has("--ask-agent"):
+        print_result(sanitize_line(f"  {label:<10} {text}"))
+    if plan.fix_prompt and args.has_option("--ask-agent"):
         return _report_failure(plan.blocker, plan.fix_prompt, agent, args)
     verb = "marks it as ready for review" if plan.step is PullRequestStep.MARK_READY else "merges it"
-    print_result(sanitize(f"The pull request is up to date. {plan.blocker or f'--on-github {verb}'}"))
+    print_result(sanitize_line(f"The pull request is up to date. {plan.blocker or f'--on-github {verb}'}"))
     return ExitCode.OK
 
 
-def _report_failure(message: str, fix_prompt: str, agent: BranchAgent, args: ParsedArgs) -> int:
-    hint = "; --ask-agent asks the agent to deal with that" if fix_prompt and not args.has("--ask-agent") else ""
+def _report_failure(message: str, fix_prompt: str, agent: AgentBeingMerged, args: ParsedArgs) -> int:
+    hint = "; --ask-agent asks the agent to deal with that" if fix_prompt and not args.has_option("--ask-agent") else ""
     code = report_failure(f"{_PREFIX} {message}{hint}")
     if fix_prompt and not hint:
         agent.send_task(fix_prompt)

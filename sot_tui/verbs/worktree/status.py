@@ -9,7 +9,7 @@ from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import registry
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.comm.registry import RegistryReadFailed
 from sot_tui.session import identity
 from sot_tui.verbs.shared.console import print_json, report_failure, report_usage_error, write_stdout
@@ -33,18 +33,20 @@ _PREFIX = "comm-worktree-status.sh:"
 def main(argv: list[str]) -> int:
     """Print the worktrees. Exits with 1 if there is no repository or something could not be read."""
     args = options.parse_args(argv, USAGE)
-    if args.options_only_error:
-        return report_usage_error(USAGE, f"{_PREFIX} {args.options_only_error}")
+    if args.parse_or_positional_error:
+        return report_usage_error(USAGE, f"{_PREFIX} {args.parse_or_positional_error}")
     cwd = identity.working_folder()
     try:
         repo = git.find_repository(cwd)
     except SotError as error:
         return report_failure(f"{_PREFIX} {error.message}")
-    home = current_home()
-    snapshot = registry.read(home)
+    home = get_current_comm_home()
+    snapshot = registry.read_registry(home)
     readable = None if isinstance(snapshot, RegistryReadFailed) else snapshot
-    states = [remove_worktree.read_removal_state(repo, tree, readable, home.clock.now()) for tree in repo.linked]
-    if args.has("--json"):
+    states = [
+        remove_worktree.read_worktree_state_for_removal(repo, tree, readable, home.clock.now()) for tree in repo.linked
+    ]
+    if args.has_option("--json"):
         entries = [_worktree_as_json(state, cwd) for state in states]
         print_json({"main": repo.main.path, "base": repo.main.branch or repo.main.head, "worktrees": entries})
     else:
@@ -97,7 +99,7 @@ def _worktree_as_json(state: WorktreeState, cwd: str) -> dict[str, Any]:
         "ignored": ignored,
         "ahead": state.ahead,
         "behind": state.behind,
-        "merged": state.merged,
+        "merged": state.is_merged,
         "has_commits": state.has_commits,
         "busy": state.operation or None,
         "locked": state.tree.locked,

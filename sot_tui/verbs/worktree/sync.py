@@ -12,7 +12,7 @@ from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import registry
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.comm.registry import RegistryReadFailed
 from sot_tui.session import identity, routes
 from sot_tui.verbs.shared.console import identify_caller, print_result, print_stderr, report_failure, report_usage_error
@@ -39,20 +39,20 @@ _REGISTRY_UNREADABLE = "FAILED: the registry could not be read; nobody was remin
 def main(argv: list[str]) -> int:
     """Send reminders, or merge. Exit codes: 0, 1 (partly or wholly failed), 2 (usage)."""
     args = options.parse_args(argv, USAGE)
-    if args.options_only_error:
-        return report_usage_error(USAGE, f"{_PREFIX} {args.options_only_error}")
-    home = current_home()
+    if args.parse_or_positional_error:
+        return report_usage_error(USAGE, f"{_PREFIX} {args.parse_or_positional_error}")
+    home = get_current_comm_home()
     caller = identify_caller(home)
     if caller.refusal:
         return report_failure(f"{_PREFIX} {caller.refusal}")
     try:
-        return _merge_base_branch(home) if args.has("--merge") else _remind_agents_behind_base(home, caller)
+        return _merge_base_branch(home) if args.has_option("--merge") else _remind_agents_behind_base(home, caller)
     except SotError as error:
         return report_failure(f"{_PREFIX} {error.message}")
 
 
 def _remind_agents_behind_base(home: CommHome, caller: SessionIdentity) -> ExitCode:
-    snapshot = registry.read(home)
+    snapshot = registry.read_registry(home)
     if isinstance(snapshot, RegistryReadFailed):
         return report_failure(_REGISTRY_UNREADABLE)
     error = identity.send_refusal_reason(caller)
@@ -72,7 +72,7 @@ def _remind_agents_behind_base(home: CommHome, caller: SessionIdentity) -> ExitC
             if handle not in state.live:
                 print_result(f"  @{handle} is not live, and {state.behind} behind {state.base}")
                 continue
-            outcome = routes.send(home, caller.name, caller.project.repo, handle, _format_reminder(state))
+            outcome = routes.send_message(home, caller.name, caller.project.repo, handle, _format_reminder(state))
             if isinstance(outcome, routes.SendFailure):
                 print_stderr(outcome.message)
                 code = ExitCode.FAILED
@@ -98,7 +98,7 @@ def _merge_base_branch(home: CommHome) -> ExitCode:
     tree = next((linked for linked in repo.linked if os.path.realpath(linked.path) == folder), None)
     if tree is None:
         return report_failure(f"{_PREFIX} this is not a worktree; nothing was merged")
-    snapshot = registry.read(home)
+    snapshot = registry.read_registry(home)
     state = worktree_state.read_worktree_state(
         repo, tree, None if isinstance(snapshot, RegistryReadFailed) else snapshot, home.clock.now()
     )
@@ -108,7 +108,7 @@ def _merge_base_branch(home: CommHome) -> ExitCode:
     if not state.behind:
         print_result(f"{tree.branch} is up to date with {state.base}")
         return ExitCode.OK
-    overwritten = git.find_overwritten_path(tree.path, state.base_ref.removeprefix("refs/heads/"))
+    overwritten = git.find_path_merge_would_overwrite(tree.path, state.base_ref.removeprefix("refs/heads/"))
     if overwritten:
         return report_failure(
             f"{_PREFIX} {state.base} would overwrite {overwritten} (not committed); nothing was merged"
@@ -144,4 +144,4 @@ def _find_merge_blocker(state: WorktreeState) -> str:
 
 
 def _is_merge_in_progress(path: str) -> bool:
-    return os.path.lexists(f"{git.git_folder(path)}/MERGE_HEAD")
+    return os.path.lexists(f"{git.find_git_folder(path)}/MERGE_HEAD")

@@ -46,7 +46,7 @@ def add_machine(
     SotError or OSError.
     """
     listed = stored.list_machines(home, environ)
-    stored.check_can_add(listed, machine)
+    stored.raise_if_machine_cannot_be_added(listed, machine)
     machine = machine._replace(program=next((old.program for old in listed if old.target == machine.target), ""))
     if install:
         machine = machine._replace(
@@ -54,16 +54,16 @@ def add_machine(
         )
     with RemoteDaemonSession(home, environ, machine, login_secs=None if may_prompt else LOGIN_SECS) as session:
         daemon = session.connect()
-    if daemon.session == _query_local_session(home, environ):
+    if daemon.session == _query_local_engine_session_id(home, environ):
         raise RefusedError(f"{machine.target} is this machine, whose agents are already listed")
     machine = machine._replace(program=session.program if ssh.is_safe_program_path(session.program) else "")
     stored.save_machine(home, environ, machine)
     return AddedMachine(machine, daemon.version)
 
 
-def _query_local_session(home: CommHome, environ: Mapping[str, str]) -> object:
+def _query_local_engine_session_id(home: CommHome, environ: Mapping[str, str]) -> object:
     """Return the session id that the local engine reports, or None if no engine answers."""
     endpoint = endpoints.find_running_engine(home, environ)
-    caller = wire.client_identity(environ, names.declared_host(environ, home.procs), "")
+    caller = wire.build_client_identity(environ, names.get_configured_host_name(environ, home.procs), "")
     reply = wire.send_request(home.clock, endpoint, caller, "hello", {}, 2.0) if endpoint else None
     return reply.payload.get("session_id") if isinstance(reply, wire.DaemonResponse) else None

@@ -12,7 +12,7 @@ from contextlib import suppress
 from sot_tui.base import paths, processes
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -36,18 +36,20 @@ def describe_command(name: str) -> str:
 def log_command(home: CommHome, environ: Mapping[str, str], machine: RemoteMachine, name: str, outcome: str) -> None:
     """Append a line about a command for another machine to the event log. A log that cannot be written is skipped."""
     pid = home.procs.pid()
-    origin = ", ".join(filter(None, (f"pid {pid}", processes.controlling_terminal(pid))))
-    line = f"{format_timestamp(home.clock.now())} machine {name} for {machine.name} ({origin}): {sanitize(outcome)}\n"
+    origin = ", ".join(filter(None, (f"pid {pid}", processes.read_controlling_terminal(pid))))
+    line = (
+        f"{format_timestamp(home.clock.now())} machine {name} for {machine.name} ({origin}): {sanitize_line(outcome)}\n"
+    )
     with suppress(OSError):
         paths.make_tui_state_folder(home.disk, environ)
-        descriptor = home.disk.open(paths.events_log(environ), os.O_WRONLY | os.O_CREAT | os.O_APPEND)
+        descriptor = home.disk.open(paths.events_log_path(environ), os.O_WRONLY | os.O_CREAT | os.O_APPEND)
         try:
             home.disk.write(descriptor, line.encode())
         finally:
             home.disk.close(descriptor)
 
 
-def describe_fate(fate: object) -> str:
+def describe_lost_command_outcome(fate: object) -> str:
     """Return the log text that says whether a remote command ran before its connection was lost, if that is known."""
     outcome = "it ran" if fate == "ran" else "it did not run" if fate == "not_run" else "whether it ran is unknown"
     return f"cut off; {outcome}"

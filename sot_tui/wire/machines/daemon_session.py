@@ -12,7 +12,7 @@ from contextlib import suppress
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.comm import names
 from sot_tui.wire import client as wire, versions
 from sot_tui.wire.machines import command_log, handshake, ssh, untrusted
@@ -90,9 +90,11 @@ class RemoteDaemonSession:
             may_prompt = self._login_secs is None
             self._process = ssh.start_ssh(self._home, self._environ, self.machine, command, may_prompt=may_prompt)
             self._buffer = self._stderr = self._unsent = b""
-            hello = handshake.build_hello(names.declared_host(self._environ, self._home.procs), is_dashboard=False)
+            hello = handshake.build_hello(
+                names.get_configured_host_name(self._environ, self._home.procs), is_dashboard=False
+            )
             try:
-                welcome = self._exchange("hello", hello, self._login_secs or _PROMPT_SECS)
+                welcome = self._send_and_read_response("hello", hello, self._login_secs or _PROMPT_SECS)
                 self.daemon = handshake.parse_welcome(self.machine, welcome)
             except BaseException:
                 self.close()
@@ -102,19 +104,19 @@ class RemoteDaemonSession:
     def send_request(self, op: str, **payload: object) -> dict[str, Any]:
         """Send a request and return the response's payload."""
         self.connect()
-        response = wire.DaemonResponse(self._exchange(op, payload, RESPONSE_SECS))
-        if response.error.startswith("unknown op") or response.code in versions.UNKNOWN_COMMAND_CODES:
+        response = wire.DaemonResponse(self._send_and_read_response(op, payload, RESPONSE_SECS))
+        if response.error.startswith("unknown op") or response.error_code in versions.UNKNOWN_COMMAND_CODES:
             raise RequestRefused(handshake.describe_missing_feature(self.machine, self.daemon))
         if response.error:
-            raise RequestRefused(sanitize(response.error), response.code)
+            raise RequestRefused(sanitize_line(response.error), response.error_code)
         return response.payload
 
-    def fetch_needs(self) -> dict[str, Any]:
+    def fetch_attention_items(self) -> dict[str, Any]:
         """Fetch the remote machine's items that need the user's attention, in the form of `sot-tui needs --json`."""
         needs: list[dict[str, Any]] = []
         for _ in range(_MAX_PAGES):
             page = self.send_request("tui.needs", have=[need["id"] for need in needs])
-            needs += untrusted.require_records(page.get("needs"), untrusted.NEED_FIELDS)
+            needs += untrusted.validate_json_object_list(page.get("needs"), untrusted.NEED_FIELDS)
             if not page.get("more"):
                 return {"away": page.get("away") is True, "needs": needs}
         raise MachineUnreachable("its list of requests does not end")
@@ -132,17 +134,17 @@ class RemoteDaemonSession:
         try:
             reply = self.send_request("tui.do", command=name, fields=fields, once=command_id)
         except MachineUnreachable:
-            reply = self._ask_for_fate(name, command_id, session, began)
+            reply = self._fetch_lost_command_result(name, command_id, session, began)
         try:
             outcome = untrusted.parse_untrusted_json(str(reply.get("json")))
         except ValueError:
             outcome = None
-        (outcome,) = untrusted.require_records([outcome], {"good": bool, "sentence": str})
+        (outcome,) = untrusted.validate_json_object_list([outcome], {"good": bool, "sentence": str})
         if not outcome["good"]:
-            raise RefusedError(sanitize(outcome["sentence"]))
+            raise RefusedError(sanitize_line(outcome["sentence"]))
         return outcome
 
-    def _ask_for_fate(self, name: str, command_id: str, session: str, sent_at: float) -> dict[str, Any]:
+    def _fetch_lost_command_result(self, name: str, command_id: str, session: str, sent_at: float) -> dict[str, Any]:
         """Reconnect and ask the daemon whether a command ran before the connection was lost.
 
         Returns the command's reply if it ran. Raises RefusedError if it did not, or if that is unknown.
@@ -156,7 +158,9 @@ class RemoteDaemonSession:
                 fate = reply.get("fate") if self.daemon.session == session else None
             except MachineUnreachable:
                 clock.sleep(1)
-        command_log.log_command(self._home, self._environ, self.machine, name, command_log.describe_fate(fate))
+        command_log.log_command(
+            self._home, self._environ, self.machine, name, command_log.describe_lost_command_outcome(fate)
+        )
         if fate == "ran":
             return reply
         lost, noun = f"the connection to {self.machine.name} was lost", command_log.describe_command(name)
@@ -164,22 +168,22 @@ class RemoteDaemonSession:
             raise RefusedError(f"{lost} before your {noun} arrived; nothing was done")
         raise RefusedError(f"{lost}, and whether your {noun} arrived is not known; check before you send it again")
 
-    def _exchange(self, op: str, payload: Mapping[str, object], seconds: float) -> dict[str, Any]:
+    def _send_and_read_response(self, op: str, payload: Mapping[str, object], seconds: float) -> dict[str, Any]:
         """Send one request and read up to its response. Raises MachineUnreachable after closing the connection."""
         self._last_id += 1
-        self._unsent = wire.encode(self._last_id, "req", op, payload)
+        self._unsent = wire.encode_frame(self._last_id, "req", op, payload)
         if len(self._unsent) - 1 > wire.FRAME_LIMIT:
             raise RefusedError(f"the request has {len(self._unsent) - 1} bytes, and the limit is {wire.FRAME_LIMIT}")
         started = self._home.clock.monotonic()
         try:
             while True:
                 line = self._read_line(started, seconds)
-                frame = wire.decode(line)
+                frame = wire.decode_frame(line)
                 if frame is None and line.startswith(ssh.SERVING_BANNER.encode()):
                     self.program = os.fsdecode(line).removeprefix(ssh.SERVING_BANNER)
                     seconds = max(seconds, RESPONSE_SECS)
                 elif frame and (frame.kind, frame.number) == ("res", self._last_id) and isinstance(frame.payload, dict):
-                    return dict(untrusted.make_harmless(frame.payload))
+                    return dict(untrusted.sanitize_json_value(frame.payload))
         except ValueError as error:
             self.close()
             raise MachineUnreachable(f"what it sent is not understood: {error}") from error
@@ -209,7 +213,7 @@ class RemoteDaemonSession:
                 self._collect_error_output()
             if process.stdout in readable:
                 if not (chunk := os.read(process.stdout.fileno(), _CHUNK)):
-                    raise self._explain_exit(process)
+                    raise self._build_ssh_exit_error(process)
                 self._buffer += chunk
         raise MachineUnreachable(f"no answer within {seconds:g} s")
 
@@ -221,10 +225,10 @@ class RemoteDaemonSession:
             else:
                 pipe.close()
 
-    def _explain_exit(self, process: Popen[bytes]) -> MachineUnreachable:
+    def _build_ssh_exit_error(self, process: Popen[bytes]) -> MachineUnreachable:
         import subprocess  # noqa: PLC0415  (already loaded by now)
 
         with suppress(subprocess.TimeoutExpired):
             process.wait(5)
         self._collect_error_output()
-        return ssh.explain_exit(self.machine, process.returncode, self._stderr)
+        return ssh.build_ssh_exit_error(self.machine, process.returncode, self._stderr)

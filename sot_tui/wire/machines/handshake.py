@@ -6,7 +6,7 @@ import os
 
 from sot_tui.base import about, jsonline
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.wire import client as wire
 from sot_tui.wire.machines import ssh
 from sot_tui.wire.machines.status import MachineNeedsUpgrade, MachineUnreachable
@@ -40,23 +40,23 @@ def build_hello(own_host: str, *, is_dashboard: bool) -> dict[str, object]:
         "host": own_host,
         "os_user": f"uid:{os.geteuid()}",
         "role": "fe" if is_dashboard else "cli",
-        "name": f"{about.dashboard_name(os.getpid())}@{own_host}" if is_dashboard else "",
+        "name": f"{about.format_dashboard_client_name(os.getpid())}@{own_host}" if is_dashboard else "",
     }
 
 
 def parse_welcome(machine: RemoteMachine, payload: dict[str, Any]) -> RemoteDaemon:
     """Parse a remote daemon's response to the hello frame. Raises MachineUnreachable if it is incompatible."""
-    response, version = wire.DaemonResponse(payload), sanitize(jsonline.get_str(payload, "app_version"), 60)
-    if response.code == "protocol_mismatch":
-        raise MachineNeedsUpgrade(sanitize(response.error, 200))
+    response, version = wire.DaemonResponse(payload), sanitize_line(jsonline.get_str(payload, "app_version"), 60)
+    if response.error_code == "protocol_mismatch":
+        raise MachineNeedsUpgrade(sanitize_line(response.error, 200))
     if response.error:
-        raise MachineUnreachable(f"its daemon refused the connection: {sanitize(response.error, 200)}")
+        raise MachineUnreachable(f"its daemon refused the connection: {sanitize_line(response.error, 200)}")
     theirs = payload.get("remote_protocol")
     if not isinstance(theirs, int) or theirs < REMOTE_PROTOCOL:
         raise ssh.explain_old_daemon(machine, version)
     if theirs > REMOTE_PROTOCOL:
         raise MachineNeedsUpgrade(f"it runs sot-tui {version}; upgrade sot-tui on this machine ({about.version()})")
-    host, session = (sanitize(jsonline.get_str(payload, key), 100) for key in ("host", "session_id"))
+    host, session = (sanitize_line(jsonline.get_str(payload, key), 100) for key in ("host", "session_id"))
     return RemoteDaemon(version, host, session)
 
 

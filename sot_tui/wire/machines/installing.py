@@ -12,7 +12,7 @@ import os
 from sot_tui.base import about
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.wire.machines import ssh
 
 if TYPE_CHECKING:
@@ -84,18 +84,18 @@ def install_this_version(
                     chunk = os.read(pipe.fileno(), _OUTPUT_BYTES)
                     output = (output + chunk)[-_OUTPUT_BYTES:]
                     outputs = [other for other in outputs if chunk or other is not pipe]
-                if writable and not (unsent := _write_some(process.stdin.fileno(), unsent)):
+                if writable and not (unsent := _write_chunk_to_pipe(process.stdin.fileno(), unsent)):
                     process.stdin.close()
         finally:
             process.kill()
     lines = [line for line in output.decode("utf-8", "replace").splitlines() if line.strip()]
     if path := next((line.removeprefix(_INSTALLED) for line in lines if line.startswith(_INSTALLED)), None):
         return path
-    error = ssh.explain_exit(machine, ssh.SSH_FAILED, output)
-    raise type(error)(f"sot-tui could not be installed on {machine.name}: {sanitize(error.message, 300)}")
+    error = ssh.build_ssh_exit_error(machine, ssh.SSH_FAILED, output)
+    raise type(error)(f"sot-tui could not be installed on {machine.name}: {sanitize_line(error.message, 300)}")
 
 
-def _write_some(descriptor: int, data: memoryview) -> memoryview:
+def _write_chunk_to_pipe(descriptor: int, data: memoryview) -> memoryview:
     """Write one chunk to a ready pipe without blocking. Return the unwritten bytes, or b"" if the pipe is closed."""
     try:
         return data[os.write(descriptor, data[:512]) :]
@@ -121,7 +121,7 @@ def build_wheel() -> tuple[str, bytes]:
         fields += [f"{key}: {value}" for value in installed.metadata.get_all(key) or ()]
     texts = {
         "sot_tui/COMMIT": about.read_build_commit(),
-        "sot_tui/COMMIT_TIME": about.build_time(),
+        "sot_tui/COMMIT_TIME": about.read_commit_time(),
         f"{release}.dist-info/METADATA": "\n".join(fields),
         f"{release}.dist-info/WHEEL": _WHEEL_FIELDS,
         f"{release}.dist-info/entry_points.txt": installed.read_text("entry_points.txt") or "",

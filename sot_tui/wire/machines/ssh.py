@@ -12,9 +12,9 @@ import re
 from sot_tui.base import paths
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.program import NO_PROGRAMS_VARIABLE
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.wire import endpoints
-from sot_tui.wire.machines.status import LoginFailed, MachineNeedsUpgrade, MachineUnreachable, NotInstalledThere
+from sot_tui.wire.machines.status import LoginFailed, MachineNeedsUpgrade, MachineUnreachable, NotInstalledOnMachine
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -93,7 +93,11 @@ def build_ssh_command(
     tty: bool = False,
 ) -> list[str]:
     """Return the arguments that run a shell command on a machine. Only with `may_prompt` can ssh ask the user."""
-    options = [*_OPTIONS, *(() if may_prompt else ("BatchMode=yes",)), *_sharing_options(home, environ, machine)]
+    options = [
+        *_OPTIONS,
+        *(() if may_prompt else ("BatchMode=yes",)),
+        *_build_connection_sharing_options(home, environ, machine),
+    ]
     words = [word for option in options for word in ("-o", option)]
     return ["ssh", "-t" if tty else "-T", "-k", *words, "--", machine.target, command]
 
@@ -123,21 +127,23 @@ def close_shared_connection(home: CommHome, environ: Mapping[str, str], machine:
     """Make the shared ssh connection to a machine close when its last session ends, not ten minutes later."""
     from sot_tui.base import runner  # noqa: PLC0415  (imports subprocess)
 
-    path = _control_path(home, environ, machine)
+    path = _control_socket_path(home, environ, machine)
     if path and os.path.exists(path):
         runner.capture_output(["ssh", "-S", path, "-O", "stop", "--", machine.target], 5.0, env=environ)
 
 
-def explain_exit(machine: RemoteMachine, code: int | None, stderr: bytes) -> MachineUnreachable:
+def build_ssh_exit_error(machine: RemoteMachine, code: int | None, stderr: bytes) -> MachineUnreachable:
     """Return the error for an ssh command that ended before the daemon answered. `code` is None if it still runs."""
     text = stderr.decode("utf-8", "replace")
     add = f"`sot-tui machine add {machine.target}`"
     if code == NOT_FOUND:
-        return NotInstalledThere(f"sot-tui is not installed there; {add} installs it")
+        return NotInstalledOnMachine(f"sot-tui is not installed there; {add} installs it")
     if code == 2 and "there is no command 'machine'" in text:
-        return NotInstalledThere(f"its sot-tui is too old to show its agents here; {add} upgrades it")
+        return NotInstalledOnMachine(f"its sot-tui is too old to show its agents here; {add} upgrades it")
     lines = [line.strip() for line in text.splitlines() if line.strip()]
-    reason = sanitize(lines[-1].removeprefix("ssh: ").removeprefix("sot-tui: "), _MAX_REASON_CHARS) if lines else ""
+    reason = (
+        sanitize_line(lines[-1].removeprefix("ssh: ").removeprefix("sot-tui: "), _MAX_REASON_CHARS) if lines else ""
+    )
     if code == SSH_FAILED and re.search("Permission denied|Host key verification failed", text):
         return LoginFailed(f"{reason.rstrip('.')}; log in with {add}")
     return MachineUnreachable(reason or "the connection was closed")
@@ -145,29 +151,31 @@ def explain_exit(machine: RemoteMachine, code: int | None, stderr: bytes) -> Mac
 
 def explain_old_daemon(machine: RemoteMachine, version: str) -> MachineNeedsUpgrade:
     """Return the error for a daemon that answers, but cannot serve a dashboard on another machine."""
-    return NotInstalledThere(
-        f"its daemon ({sanitize(version, 60) or 'unknown version'}) is too old to show its agents here; "
+    return NotInstalledOnMachine(
+        f"its daemon ({sanitize_line(version, 60) or 'unknown version'}) is too old to show its agents here; "
         f"run `sot-tui machine add {machine.target}`, and close any old dashboard there"
     )
 
 
-def _sharing_options(home: CommHome, environ: Mapping[str, str], machine: RemoteMachine) -> tuple[str, ...]:
+def _build_connection_sharing_options(
+    home: CommHome, environ: Mapping[str, str], machine: RemoteMachine
+) -> tuple[str, ...]:
     """Return the ssh options that make all commands for a machine share one connection.
 
     A shared connection that the user opened is never reused, because it may forward their ssh-agent.
     """
-    path = _control_path(home, environ, machine)
+    path = _control_socket_path(home, environ, machine)
     if not path:
         return ("ControlMaster=no", "ControlPath=none")
     return ("ControlMaster=auto", f"ControlPath={path}", f"ControlPersist={_SHARING_SECS}")
 
 
-def _control_path(home: CommHome, environ: Mapping[str, str], machine: RemoteMachine) -> str:
+def _control_socket_path(home: CommHome, environ: Mapping[str, str], machine: RemoteMachine) -> str:
     """Return the path for ssh's control socket, next to the daemon's socket, or "" if no private folder exists."""
     import hashlib  # noqa: PLC0415  (slow to import)
 
     folder = os.path.dirname(endpoints.socket_path_for_label(home, environ, endpoints.DEFAULT_LABEL))
-    key = hashlib.sha256(os.fsencode(f"{paths.state_root(environ)}\0{machine.target}")).hexdigest()[:12]
+    key = hashlib.sha256(os.fsencode(f"{paths.daemon_state_folder(environ)}\0{machine.target}")).hexdigest()[:12]
     path = f"{folder}/ssh-{key}"
     if len(os.fsencode(path)) + _CONTROL_PATH_SUFFIX > endpoints.PATH_LIMIT or not re.fullmatch(r"[\w./-]+", path):
         return ""

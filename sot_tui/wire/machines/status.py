@@ -56,5 +56,5 @@ class MachineNeedsUpgrade(MachineUnreachable):
     """The versions on the two machines cannot work together. The message says which to upgrade."""
 
 
-class NotInstalledThere(MachineNeedsUpgrade):
+class NotInstalledOnMachine(MachineNeedsUpgrade):
     """The other machine has no sot-tui, or one that predates remote machines. Installing this version fixes it."""

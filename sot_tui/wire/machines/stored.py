@@ -11,7 +11,7 @@ from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError, UsageError
 from sot_tui.base.json_file import JsonFile, expect_type
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.comm import names
 from sot_tui.wire import links, topology
 
@@ -48,7 +48,7 @@ class _StoredMachines(NamedTuple):
     """Hubs that the user removed from the list. Their mail link is not affected."""
 
 
-def machines_file(environ: Mapping[str, str]) -> str:
+def machines_file_path(environ: Mapping[str, str]) -> str:
     return f"{paths.tui_state_folder(environ)}/remote-machines.json"
 
 
@@ -59,35 +59,39 @@ def parse_machine(target: str, name: str = "") -> RemoteMachine:
     """
     match = _SSH_TARGET.fullmatch(target) if len(target) <= _TARGET_CHARS else None
     if match is None:
-        raise UsageError(f"'{sanitize(target, 80)}' is not an ssh host; use HOST, USER@HOST or ssh://USER@HOST:PORT")
+        raise UsageError(
+            f"'{sanitize_line(target, 80)}' is not an ssh host; use HOST, USER@HOST or ssh://USER@HOST:PORT"
+        )
     if not name:
         host = match["host"].lower()
         is_address = host.startswith("[") or host.replace(".", "").isdigit()
         name = re.sub(r"[^a-z0-9._-]+", "-", host if is_address else host.partition(".")[0]).strip("-_")[:40]
     if not _NAME.fullmatch(name.lower()):
-        raise UsageError(f"'{sanitize(name, 80)}' cannot name a machine: use up to 40 letters, digits, '.', '_' or '-'")
+        raise UsageError(
+            f"'{sanitize_line(name, 80)}' cannot name a machine: use up to 40 letters, digits, '.', '_' or '-'"
+        )
     return RemoteMachine(name.lower(), target)
 
 
 def list_machines(home: CommHome, environ: Mapping[str, str]) -> tuple[RemoteMachine, ...]:
     """Return the added machines, then the hub that this machine is linked to. Raises UnreadableError."""
-    stored = _open_file(home, environ).load(_parse_file, _StoredMachines())
+    stored = _open_machines_file(home, environ).load(_parse_machines_file, _StoredMachines())
     hub = _find_linked_hub(home, environ)
     if hub is None or hub.name in stored.hidden_hubs or find_machine(stored.added, hub.name):
         return stored.added
     return (*stored.added, hub)
 
 
-def list_unshown_machines(home: CommHome, environ: Mapping[str, str]) -> tuple[str, ...]:
+def list_known_machines_not_added(home: CommHome, environ: Mapping[str, str]) -> tuple[str, ...]:
     """Return the machines in `hosts.toml` whose agents are not shown, except those that the user removed.
 
     They exchange mail with this machine, but their agents appear only after `sot-tui machine add`.
     """
-    hosts = topology.read(environ, home.disk)
+    hosts = topology.read_topology(environ, home.disk)
     if not isinstance(hosts, topology.Topology):
         return ()
-    own, listed = names.declared_host(environ, home.procs).lower(), list_machines(home, environ)
-    hidden = _open_file(home, environ).load(_parse_file, _StoredMachines()).hidden_hubs
+    own, listed = names.get_configured_host_name(environ, home.procs).lower(), list_machines(home, environ)
+    hidden = _open_machines_file(home, environ).load(_parse_machines_file, _StoredMachines()).hidden_hubs
     is_frontend = own in hosts.machines and hosts.machines[own].frontend and own != hosts.hub
     return tuple(
         name
@@ -105,7 +109,7 @@ def find_machine(machines: tuple[RemoteMachine, ...], name_or_target: str) -> Re
     return next(by_name, None) or next((machine for machine in machines if machine.target == name_or_target), None)
 
 
-def check_can_add(machines: tuple[RemoteMachine, ...], new: RemoteMachine) -> None:
+def raise_if_machine_cannot_be_added(machines: tuple[RemoteMachine, ...], new: RemoteMachine) -> None:
     """Raise RefusedError if the name belongs to another destination, or the list is full."""
     others = [machine for machine in machines if machine.target != new.target and not machine.is_hub]
     if taken := next((machine for machine in others if machine.name == new.name), None):
@@ -116,39 +120,39 @@ def check_can_add(machines: tuple[RemoteMachine, ...], new: RemoteMachine) -> No
 
 def save_machine(home: CommHome, environ: Mapping[str, str], machine: RemoteMachine) -> None:
     """Add a machine to the list, replacing any entry with the same destination. Raises SotError or OSError."""
-    file = _open_file(home, environ)
-    with file.locked():
-        stored = file.load(_parse_file, _StoredMachines())
-        check_can_add(stored.added, machine)
+    file = _open_machines_file(home, environ)
+    with file.hold_lock():
+        stored = file.load(_parse_machines_file, _StoredMachines())
+        raise_if_machine_cannot_be_added(stored.added, machine)
         added = [other for other in stored.added if other.target != machine.target]
         hidden = tuple(name for name in stored.hidden_hubs if name != machine.name)
-        _write_file(file, _StoredMachines(tuple(sorted([*added, machine._replace(is_hub=False)])), hidden))
+        _write_machines_file(file, _StoredMachines(tuple(sorted([*added, machine._replace(is_hub=False)])), hidden))
 
 
 def remove_machine(home: CommHome, environ: Mapping[str, str], name: str) -> RemoteMachine:
     """Take a machine off the list and return it. Nothing changes on that machine. Raises SotError or OSError."""
-    file = _open_file(home, environ)
-    with file.locked():
+    file = _open_machines_file(home, environ)
+    with file.hold_lock():
         machine = find_machine(list_machines(home, environ), name)
         if machine is None:
-            raise RefusedError(f"there is no machine '{sanitize(name, 80)}'; `sot-tui machine list` shows them")
-        stored, hub = file.load(_parse_file, _StoredMachines()), _find_linked_hub(home, environ)
+            raise RefusedError(f"there is no machine '{sanitize_line(name, 80)}'; `sot-tui machine list` shows them")
+        stored, hub = file.load(_parse_machines_file, _StoredMachines()), _find_linked_hub(home, environ)
         hidden = (hub.name,) if hub and find_machine((machine,), hub.name) else stored.hidden_hubs
-        _write_file(file, _StoredMachines(tuple(other for other in stored.added if other != machine), hidden))
+        _write_machines_file(file, _StoredMachines(tuple(other for other in stored.added if other != machine), hidden))
     return machine
 
 
 def _find_linked_hub(home: CommHome, environ: Mapping[str, str]) -> RemoteMachine | None:
-    hosts = topology.read(environ, home.disk)
-    link = hosts and links.hub_link_endpoint(hosts, names.declared_host(environ, home.procs))
+    hosts = topology.read_topology(environ, home.disk)
+    link = hosts and links.find_hub_link_endpoint(hosts, names.get_configured_host_name(environ, home.procs))
     return RemoteMachine(link.target, link.target, is_hub=True) if link else None
 
 
-def _open_file(home: CommHome, environ: Mapping[str, str]) -> JsonFile:
-    return JsonFile(home.disk, machines_file(environ))
+def _open_machines_file(home: CommHome, environ: Mapping[str, str]) -> JsonFile:
+    return JsonFile(home.disk, machines_file_path(environ))
 
 
-def _parse_file(fields: dict[str, Any]) -> _StoredMachines:
+def _parse_machines_file(fields: dict[str, Any]) -> _StoredMachines:
     try:
         added = tuple(
             parse_machine(entry["target"], entry["name"])._replace(program=expect_type(str, entry.get("program", "")))
@@ -159,6 +163,6 @@ def _parse_file(fields: dict[str, Any]) -> _StoredMachines:
     return _StoredMachines(added, tuple(expect_type(str, name) for name in fields.get("hidden_hubs", ())))
 
 
-def _write_file(file: JsonFile, stored: _StoredMachines) -> None:
+def _write_machines_file(file: JsonFile, stored: _StoredMachines) -> None:
     entries = [{"name": one.name, "target": one.target, "program": one.program} for one in stored.added]
     file.save({"machines": entries, "hidden_hubs": list(stored.hidden_hubs)})

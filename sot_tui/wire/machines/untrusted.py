@@ -6,7 +6,7 @@ import json
 import re
 
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.wire.machines.status import MachineUnreachable
 
 if TYPE_CHECKING:
@@ -34,19 +34,19 @@ _CONTROL_CHARACTERS = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f]")
 def parse_untrusted_json(text: str) -> Any:
     """Parse JSON from another machine, making control characters visible and bounding numbers. Raises ValueError."""
     try:
-        return make_harmless(json.loads(text))
+        return sanitize_json_value(json.loads(text))
     except RecursionError:
         raise ValueError("it is nested too deeply") from None
 
 
-def make_harmless(value: Any, depth: int = 0) -> Any:
+def sanitize_json_value(value: Any, depth: int = 0) -> Any:
     """Return JSON data with its control characters made visible and its numbers within range. Raises ValueError.
 
     Tabs and line breaks are kept. Display code still sanitizes strings itself. This is a second line of defence for
     fields such as ids, which display code trusts because they normally come from the local engine.
     """
     if isinstance(value, str):
-        return _CONTROL_CHARACTERS.sub(lambda match: sanitize(match[0]), value)
+        return _CONTROL_CHARACTERS.sub(lambda match: sanitize_line(match[0]), value)
     if isinstance(value, float):
         return max(-_MAX_FLOAT, min(value, _MAX_FLOAT)) if value == value else 0.0  # noqa: PLR0124  (NaN)
     if isinstance(value, int) and abs(value) >= _MAX_INTEGER:
@@ -54,13 +54,13 @@ def make_harmless(value: Any, depth: int = 0) -> Any:
     if depth > _MAX_DEPTH:
         raise ValueError("it is nested too deeply")
     if isinstance(value, list):
-        return [make_harmless(item, depth + 1) for item in value]
+        return [sanitize_json_value(item, depth + 1) for item in value]
     if isinstance(value, dict):
-        return {make_harmless(key): make_harmless(item, depth + 1) for key, item in value.items()}
+        return {sanitize_json_value(key): sanitize_json_value(item, depth + 1) for key, item in value.items()}
     return value
 
 
-def require_records(value: Any, fields: Mapping[str, Any]) -> list[dict[str, Any]]:
+def validate_json_object_list(value: Any, fields: Mapping[str, Any]) -> list[dict[str, Any]]:
     """Return a list of objects that all have these fields and types. Raises MachineUnreachable for anything else.
 
     A nested mapping in `fields` stands for a list of such objects.
@@ -70,7 +70,7 @@ def require_records(value: Any, fields: Mapping[str, Any]) -> list[dict[str, Any
     for record in value:
         for name, kind in fields.items():
             if isinstance(kind, dict):
-                require_records(record.get(name), kind)
+                validate_json_object_list(record.get(name), kind)
             elif not isinstance(record.setdefault(name, None), kind):
                 raise MachineUnreachable(f"what it sent is not understood: `{name}` has the wrong type")
     return value

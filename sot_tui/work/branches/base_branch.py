@@ -35,7 +35,7 @@ class BaseBranch(NamedTuple):
     """The earlier base that this one replaces because it no longer exists."""
 
 
-def read_origin(git_folder: str) -> WorktreeOrigin | None:
+def read_worktree_origin(git_folder: str) -> WorktreeOrigin | None:
     """Read the branch and commit that a worktree was created from, or None if unrecorded. Raises UnreadableError."""
     try:
         with open(f"{git_folder}/{worktrees.ORIGIN_FILE}", encoding="utf-8", errors="surrogateescape") as file:
@@ -46,7 +46,7 @@ def read_origin(git_folder: str) -> WorktreeOrigin | None:
         raise UnreadableError(f"{git_folder}: {error.strerror}") from error
 
 
-def write_origin(git_folder: str, origin: WorktreeOrigin) -> None:
+def write_worktree_origin(git_folder: str, origin: WorktreeOrigin) -> None:
     """Record a worktree's origin atomically. May raise OSError."""
     path = f"{git_folder}/{worktrees.ORIGIN_FILE}"
     with open(f"{path}.new", "w", encoding="utf-8", errors="surrogateescape") as file:
@@ -70,11 +70,11 @@ class BaseFinder:
         """Return the base of a linked worktree that is at the commit `head`. `branch` is empty if it is detached."""
         return self._find_base(branch, head, origin, frozenset())
 
-    def list_bases_below(self, name: str) -> tuple[str, ...]:
+    def list_base_branch_chain(self, name: str) -> tuple[str, ...]:
         """Return the base of the branch `name`, then that branch's base, and so on."""
         chain = [name]
         while (branch := self._read_branch(chain[-1])).commit and not _LONG_LIVED.fullmatch(chain[-1]):
-            base = self.find_base(branch.name, branch.commit, self._read_origin_of(branch)).name
+            base = self.find_base(branch.name, branch.commit, self._read_branch_worktree_origin(branch)).name
             if not base or base in chain:
                 break
             chain.append(base)
@@ -93,8 +93,8 @@ class BaseFinder:
                 break  # it was started from itself, under an earlier name
             if base.name == branch or base.name in above:
                 return BaseBranch()
-            if base.ref:
-                return self._skip_if_landed(base, head, above | {branch})._replace(deleted=deleted)
+            if base.preferred_ref:
+                return self._choose_base_skipping_merged_parent(base, head, above | {branch})._replace(deleted=deleted)
             deleted = deleted or name
         name = self._find_closest_branch(branch, "" if deleted else head)
         return BaseBranch(name, name and refs.HEADS + name, deleted)
@@ -107,42 +107,44 @@ class BaseFinder:
     def _read_renamed_branch(self, name: str) -> refs.BranchRefs:
         """Look up the branch `name`. If it no longer exists because it was renamed, look up its new name."""
         branch = self._read_branch(name)
-        new_name = "" if branch.commit else refs.find_new_name(self._reader, name)
+        new_name = "" if branch.commit else refs.find_name_after_branch_rename(self._reader, name)
         return self._read_branch(new_name) if new_name else branch
 
-    def _skip_if_landed(self, parent: refs.BranchRefs, head: str, above: frozenset[str]) -> BaseBranch:
+    def _choose_base_skipping_merged_parent(
+        self, parent: refs.BranchRefs, head: str, above: frozenset[str]
+    ) -> BaseBranch:
         """Choose between the branch `parent` and that branch's own base.
 
         Returns the latter if `parent` is a short-lived branch that has already been merged into it.
         """
-        unchanged = BaseBranch(parent.name, parent.ref)
+        unchanged = BaseBranch(parent.name, parent.preferred_ref)
         self.consulted_refs |= {refs.HEADS + parent.name, *parent.remotes}
-        if not head or not self._is_short_lived(parent):
+        if not head or not self._is_short_lived_branch(parent):
             return unchanged
-        tip, origin = parent.commit or parent.remotes[parent.ref], self._read_origin_of(parent)
+        tip, origin = parent.commit or parent.remotes[parent.preferred_ref], self._read_branch_worktree_origin(parent)
         base = self._find_base(parent.name if parent.commit else "", tip, origin, above)
         if base.name in {"", parent.name}:
             return unchanged
-        reflog = refs.read_reflog(self._reader, parent.ref) if parent.commit and not origin else []
+        reflog = refs.read_reflog(self._reader, parent.preferred_ref) if parent.commit and not origin else []
         start = origin.start if origin else reflog[-1].commit if reflog else ""
         # The part that this branch is built on is enough, so that later work on the parent does not take it back.
-        for commit in dict.fromkeys(filter(None, (self._reader.output_text("merge-base", tip, head), tip))):
+        for commit in dict.fromkeys(filter(None, (self._reader.read_output_text("merge-base", tip, head), tip))):
             has_work = not start or not refs.is_ancestor(self._reader, commit, start)
             own_branch = parent.name if parent.commit else ""
             if has_work and landed.compare_with_target(self._reader, base.name, commit, own_branch).is_merged:
                 return base
         return unchanged
 
-    def _is_short_lived(self, branch: refs.BranchRefs) -> bool:
+    def _is_short_lived_branch(self, branch: refs.BranchRefs) -> bool:
         if _LONG_LIVED.fullmatch(branch.name):
             return False
         is_partly_deleted = not branch.commit or bool(branch.upstream and branch.upstream not in branch.remotes)
         has_linked_worktree = bool(branch.folder) and os.path.isfile(f"{branch.folder}/.git")
         return branch.name.startswith(worktrees.BRANCH_PREFIX) or has_linked_worktree or is_partly_deleted
 
-    def _read_origin_of(self, branch: refs.BranchRefs) -> WorktreeOrigin | None:
+    def _read_branch_worktree_origin(self, branch: refs.BranchRefs) -> WorktreeOrigin | None:
         git_folder = branch.folder and worktrees.read_git_folder_link(branch.folder)
-        return read_origin(git_folder) if git_folder else None
+        return read_worktree_origin(git_folder) if git_folder else None
 
     def _find_starting_branch(self, branch: str) -> str:
         """Return the branch that `branch` was created from according to the reflogs, or ""."""
@@ -151,7 +153,7 @@ class BaseFinder:
         if not source or source.startswith("-"):
             return ""
         if re.search(r"[~^:@]|^[0-9a-f]{7,}$|HEAD$", source):
-            default = refs.default_branch(self._reader)
+            default = refs.find_default_branch(self._reader)
             # Claude Code names a commit, which is origin's default branch if there is one, and otherwise HEAD.
             candidates = [*self._list_main_checkout_branches(reflog[-1].at), *[default] * (source != "HEAD")]
             for name in sorted(
@@ -162,16 +164,16 @@ class BaseFinder:
                 if any(refs.is_ancestor(self._reader, reflog[-1].commit, tip) for tip in tips):
                     return name
             return ""
-        ref = self._reader.output_text("rev-parse", "-q", "--verify", "--symbolic-full-name", source) or source
+        ref = self._reader.read_output_text("rev-parse", "-q", "--verify", "--symbolic-full-name", source) or source
         if ref.startswith(refs.REMOTES):
             name = ref.split("/", 3)[-1]
-            return name if self._read_branch(name).ref else ""
+            return name if self._read_branch(name).preferred_ref else ""
         return "" if ref.startswith("refs/tags/") else ref.removeprefix(refs.HEADS)
 
     def _list_main_checkout_branches(self, at: int) -> list[str]:
         """Return the branches that the main checkout was on during the one second at timestamp `at`, earliest first."""
-        names = [refs.checked_out_branch(self._reader, self._common)]
-        if not self._reader.output_text(f"--git-dir={self._common}", "rev-parse", "-q", "--verify", "HEAD"):
+        names = [refs.read_checked_out_branch(self._reader, self._common)]
+        if not self._reader.read_output_text(f"--git-dir={self._common}", "rev-parse", "-q", "--verify", "HEAD"):
             return []
         for entry in refs.read_reflog(self._reader, "HEAD", self._common):
             if entry.at < at:
@@ -185,7 +187,10 @@ class BaseFinder:
 
         The default branch wins a tie. Returns "" if neither can be the base of `branch`.
         """
-        default, current = refs.default_branch(self._reader), refs.checked_out_branch(self._reader, self._common)
+        default, current = (
+            refs.find_default_branch(self._reader),
+            refs.read_checked_out_branch(self._reader, self._common),
+        )
         if branch and branch == default:
             return ""
         names = [name for name in dict.fromkeys((default, current)) if name and name != branch]
@@ -193,9 +198,9 @@ class BaseFinder:
 
         def count_missing_commits(other: refs.BranchRefs) -> int:
             excluded = (other.commit, *other.remotes.values())
-            return int(self._reader.output_text("rev-list", "--count", head, "--not", *excluded, "--"))
+            return int(self._reader.read_output_text("rev-list", "--count", head, "--not", *excluded, "--"))
 
-        self.consulted_refs |= {ref for found in branches for ref in (found.ref, *found.remotes)}
+        self.consulted_refs |= {ref for found in branches for ref in (found.preferred_ref, *found.remotes)}
         if head and len(branches) > 1:
             branches.sort(key=count_missing_commits)
         return branches[0].name if branches else ""

@@ -53,7 +53,7 @@ class TargetComparison(NamedTuple):
         return not self.unmerged and not self.reverted
 
 
-class _Arrival(NamedTuple):
+class _CopiedBranchTip(NamedTuple):
     """Evidence that a branch's commits up to `tip` were squashed or rebased onto its target branch."""
 
     tip: str
@@ -78,13 +78,13 @@ def compare_with_target(
         return TargetComparison((), tip, 0)
     local = heads[0]
     if len(heads) > 1:
-        heads = reader.output_text("merge-base", "--independent", *heads).split()
+        heads = reader.read_output_text("merge-base", "--independent", *heads).split()
     unmerged = _list_commits(reader, tip, heads)
-    fork = reader.output_text("merge-base", tip, *heads)
-    behind = 0 if fork == local else int(reader.output_text("rev-list", "--count", local, "--not", tip, "--"))
+    fork = reader.read_output_text("merge-base", tip, *heads)
+    behind = 0 if fork == local else int(reader.read_output_text("rev-list", "--count", local, "--not", tip, "--"))
     from_remote = ""
     if remote_heads := [head for head in heads if head != local]:
-        shared = reader.output_text("merge-base", tip, *remote_heads)
+        shared = reader.read_output_text("merge-base", tip, *remote_heads)
         from_remote = shared if shared and not refs.is_ancestor(reader, shared, local) else ""
     comparison = TargetComparison(unmerged, fork, behind, from_remote=from_remote)
     if not fork:
@@ -96,7 +96,7 @@ def compare_with_target(
         for head in heads:
             reverted += find_reverted_commits(reader, head, own_merged)
         held = [_find_squashed_commits(reader, head, tip, unmerged, known_squashes or {}) for head in heads]
-        if len(heads) > 1 and any(held) and (common := reader.output_text("merge-base", "--octopus", *heads)):
+        if len(heads) > 1 and any(held) and (common := reader.read_output_text("merge-base", "--octopus", *heads)):
             # What arrived before the target and its remote copy diverged may have been undone in either.
             older = _find_squashed_commits(reader, common, tip, unmerged, known_squashes or {})
             held = [[item for item in found if item not in older or all(held)] for found in held]
@@ -104,7 +104,7 @@ def compare_with_target(
     if squashed:
         comparison = comparison._replace(
             unmerged=_list_commits(reader, tip, [*heads, *squashed]),
-            fork=reader.output_text("merge-base", tip, *heads, *squashed),
+            fork=reader.read_output_text("merge-base", tip, *heads, *squashed),
         )
     return comparison._replace(squashed=tuple(dict.fromkeys(squashed)), reverted=tuple(dict.fromkeys(reverted)))
 
@@ -121,7 +121,9 @@ def was_committed_to(reader: GitReader, branch: str) -> bool | None:
 
 
 def _list_commits(reader: GitReader, tip: str, excluded: Sequence[str]) -> tuple[str, ...]:
-    return tuple(reader.output_text("rev-list", "--topo-order", "--reverse", tip, "--not", *excluded, "--").split())
+    return tuple(
+        reader.read_output_text("rev-list", "--topo-order", "--reverse", tip, "--not", *excluded, "--").split()
+    )
 
 
 def _list_own_merged_commits(reader: GitReader, branch: str, fork: str) -> list[str]:
@@ -130,7 +132,7 @@ def _list_own_merged_commits(reader: GitReader, branch: str, fork: str) -> list[
     own = {entry.identity for entry in reflog if entry.action.startswith(_COMMIT_ACTIONS)}
     if not own or reflog[-1].commit == fork:
         return []
-    log = reader.output_text(
+    log = reader.read_output_text(
         "rev-list",
         "--no-merges",
         "--topo-order",
@@ -150,17 +152,17 @@ def find_reverted_commits(reader: GitReader, head: str, commits: Sequence[str]) 
     if not commits or commits[-1] == head:
         return []
     paths = set().union(*patches.read_changed_paths(reader, [("", commit) for commit in commits]))
-    messages = _read_messages(reader, commits[-1], head, paths) if paths else {}
-    before = messages and reader.output_text("rev-parse", "-q", "--verify", f"{commits[0]}^")
+    messages = _read_commit_messages(reader, commits[-1], head, paths) if paths else {}
+    before = messages and reader.read_output_text("rev-parse", "-q", "--verify", f"{commits[0]}^")
     if not before:
         return []
     work = patches.read_patch(reader, before, commits[-1], paths)
-    if patches.read_patch(reader, before, head, paths).includes(work):
+    if patches.read_patch(reader, before, head, paths).includes_all_edits_of(work):
         return []
-    if work.files and len(_find_undone_files(reader, work, commits[-1], head, paths)) == len(work.files):
+    if work.files and len(_find_reverted_files(reader, work, commits[-1], head, paths)) == len(work.files):
         return list(commits)
-    named = _find_named_reverts(messages)
-    merges = named and reader.output_text("rev-list", "--no-walk", "--ignore-missing", "--parents", *named, "--")
+    named = _parse_reverted_commit_ids(messages)
+    merges = named and reader.read_output_text("rev-list", "--no-walk", "--ignore-missing", "--parents", *named, "--")
     if any(not set(line.split()[2:]).isdisjoint(commits) for line in (merges or "").split("\n")):
         return list(commits)
     return [commit for commit in commits if commit.startswith(named)]
@@ -175,7 +177,9 @@ def _find_squashed_commits(
     if found := _find_squashed_ancestors(reader, head, tip, unmerged, known_squashes):
         return found
     # Once a branch has merged the target, a squash of its earlier commits lies before the point where they fork.
-    merge = reader.output_text("rev-list", "--merges", "--first-parent", "--parents", "-n1", tip, "--not", head, "--")
+    merge = reader.read_output_text(
+        "rev-list", "--merges", "--first-parent", "--parents", "-n1", tip, "--not", head, "--"
+    )
     commit, ours, theirs = merge.split()[:3] or ("", "", "")
     if commit not in unmerged or ours not in unmerged or theirs in unmerged:
         return []
@@ -190,54 +194,56 @@ def _find_squashed_ancestors(
     if refs.is_ancestor(reader, head, tip):
         return []
     paths = set().union(*patches.read_changed_paths(reader, [("", item) for item in unmerged[-MAX_COMPARED_COMMITS:]]))
-    if not paths or not _read_messages(reader, tip, head, paths):
+    if not paths or not _read_commit_messages(reader, tip, head, paths):
         return []
-    found = [_find_newest_held_commit(reader, head, tip, known_squashes)]
+    found = [_find_newest_landed_commit(reader, head, tip, known_squashes)]
     if found != [tip]:
         # A stacked branch has its parent's first commits, but only the parent's whole work matches the squash.
-        related = reader.output_text(
+        related = reader.read_output_text(
             "for-each-ref", "--sort=-committerdate", "--format=%(objectname)", f"--contains={unmerged[0]}",
             refs.HEADS, SQUASHED_REFS,
         ).split()  # fmt: skip
         for other in [commit for commit in dict.fromkeys(related) if commit not in unmerged][:_MAX_RELATED_BRANCHES]:
-            held = _find_newest_held_commit(reader, head, other, known_squashes)
-            found.append(held and reader.output_text("merge-base", held, tip))
+            held = _find_newest_landed_commit(reader, head, other, known_squashes)
+            found.append(held and reader.read_output_text("merge-base", held, tip))
     return [commit for commit in found if commit in unmerged]
 
 
-def _find_newest_held_commit(reader: GitReader, head: str, tip: str, known_squashes: Mapping[str, str]) -> str:
+def _find_newest_landed_commit(reader: GitReader, head: str, tip: str, known_squashes: Mapping[str, str]) -> str:
     """Return the newest commit up to which all of a branch's work was copied to `head` and not reverted, or ""."""
-    fork, commits = reader.output_text("merge-base", tip, head), _list_commits(reader, tip, [head])
+    fork, commits = reader.read_output_text("merge-base", tip, head), _list_commits(reader, tip, [head])
     if not fork or not commits:
         return ""
     recent = commits[-MAX_COMPARED_COMMITS:]
     changed = dict(zip(recent, patches.read_changed_paths(reader, [(fork, item) for item in recent]), strict=True))
     paths = set().union(*changed.values())
-    messages = _read_messages(reader, fork, head, paths) if paths else {}
+    messages = _read_commit_messages(reader, fork, head, paths) if paths else {}
     if not messages:
         return ""
     may_hold_all = changed[tip] and changed[tip] <= patches.read_changed_paths(reader, [(fork, head)], paths)[0]
-    if may_hold_all and patches.read_patch(reader, fork, head, paths).includes(patches.read_patch(reader, fork, tip)):
+    if may_hold_all and patches.read_patch(reader, fork, head, paths).includes_all_edits_of(
+        patches.read_patch(reader, fork, tip)
+    ):
         return tip
-    recorded = reader.output_text("for-each-ref", "--format=%(refname:lstrip=3) %(objectname)", SERVER_MERGE_REFS)
+    recorded = reader.read_output_text("for-each-ref", "--format=%(refname:lstrip=3) %(objectname)", SERVER_MERGE_REFS)
     known_squashes = {**dict(re.findall(r"(\w+) (\w+)", recorded)), **known_squashes}
     squashes = {
         copy: known_squashes.get(copy) or "".join(re.findall(rf"(?m)^{SQUASH_TRAILER}(\w+)$", message)[-1:])
         for copy, message in messages.items()
     }
-    for arrival in _find_arrivals(reader, fork, changed, squashes, is_whole_branch=recent == commits):
+    for arrival in _find_tips_copied_to_target(reader, fork, changed, squashes, is_whole_branch=recent == commits):
         work, last_copy = patches.read_patch(reader, fork, arrival.tip), arrival.copies[0]
-        named = _find_named_reverts(_read_messages(reader, last_copy, head, paths))
-        if not any(copy.startswith(named) for copy in arrival.copies) and not _find_undone_files(
+        named = _parse_reverted_commit_ids(_read_commit_messages(reader, last_copy, head, paths))
+        if not any(copy.startswith(named) for copy in arrival.copies) and not _find_reverted_files(
             reader, work, last_copy, head, paths
         ):
             return arrival.tip
     return ""
 
 
-def _find_arrivals(
+def _find_tips_copied_to_target(
     reader: GitReader, fork: str, changed: dict[str, set[str]], squashes: dict[str, str], *, is_whole_branch: bool
-) -> Iterator[_Arrival]:
+) -> Iterator[_CopiedBranchTip]:
     """Yield each commit of a branch that was squashed or rebased onto the target, newest first.
 
     `changed` has the paths that differ between `fork` and each commit, oldest first. `squashes` has the target's
@@ -258,7 +264,7 @@ def _find_arrivals(
         unread = [copy for copy in candidates if copy not in copy_patches]
         work, *read = patches.read_patches(reader, [(old, new), *(("", copy) for copy in unread)], paths)
         copy_patches.update(zip(unread, read, strict=True))
-        return next((copy for copy in candidates if copy_patches[copy].includes(work)), "")
+        return next((copy for copy in candidates if copy_patches[copy].includes_all_edits_of(work)), "")
 
     rebased: list[str] = []
     for commit in commits if is_whole_branch else ():
@@ -269,21 +275,21 @@ def _find_arrivals(
         earlier = [copy for copy, squashed in squashes.items() if squashed in commits[:index]]
         claimed = next((copy for copy, squashed in squashes.items() if squashed == commit), "")
         if copy := find_equivalent_commit(fork, commit, changed[commit]) or claimed:
-            yield _Arrival(commit, (copy, *earlier))
+            yield _CopiedBranchTip(commit, (copy, *earlier))
         elif index < len(rebased):
-            yield _Arrival(commit, tuple(rebased[index::-1]))
+            yield _CopiedBranchTip(commit, tuple(rebased[index::-1]))
 
 
-def _read_messages(reader: GitReader, old: str, new: str, paths: Collection[str]) -> dict[str, str]:
+def _read_commit_messages(reader: GitReader, old: str, new: str, paths: Collection[str]) -> dict[str, str]:
     """Return the messages of the commits after `old` that change one of `paths`, by commit id, newest first."""
-    output = reader.output_text(
+    output = reader.read_output_text(
         *("rev-list", "--no-merges", "--full-history", "--topo-order", "--format=%x00%H%n%B%x00", f"{old}..{new}"),
-        *("--", *patches.pathspecs(paths)),
+        *("--", *patches.build_pathspec_args(paths)),
     )
     return dict(record.partition("\n")[::2] for record in output.split("\0")[1::2])
 
 
-def _find_named_reverts(messages: dict[str, str]) -> tuple[str, ...]:
+def _parse_reverted_commit_ids(messages: dict[str, str]) -> tuple[str, ...]:
     """Return the (possibly abbreviated) ids of the commits that these messages revert.
 
     A revert that was itself reverted does not count.
@@ -295,7 +301,7 @@ def _find_named_reverts(messages: dict[str, str]) -> tuple[str, ...]:
     return reverted
 
 
-def _find_undone_files(
+def _find_reverted_files(
     reader: GitReader, work: patches.Patch, arrived: str, head: str, paths: Collection[str]
 ) -> list[frozenset[bytes]]:
     """Return the files in which every edit of the patch `work` was later reverted.
@@ -303,7 +309,7 @@ def _find_undone_files(
     `arrived` is the commit at which the patch reached the target branch, and `head` is that branch's tip. A file that
     was merely renamed does not count as reverted.
     """
-    undone = work.files_undone_by(patches.read_patch(reader, arrived, head, paths))
+    undone = work.list_files_reverted_by(patches.read_patch(reader, arrived, head, paths))
     renames = (
         [names for names in patches.read_renamed_files(reader, arrived, head) if names not in work.files]
         if undone

@@ -22,7 +22,7 @@ _MAX_PATHSPECS = 1000
 _EDITED_LINES = re.compile(rb"(?m)(?:^ (.*)\n|^)((?:-.*\n(?:\\.*\n)?)*)((?:\+.*\n(?:\\.*\n)?)*)(?<=\n)(?= (.*)|)")
 
 
-class Edit(NamedTuple):
+class PatchEdit(NamedTuple):
     """One change in a patch: adjacent lines that were replaced, or a new file mode, name or binary content."""
 
     removed: bytes
@@ -43,14 +43,14 @@ class Patch:
         for section in (b"\n" + text).split(b"\ndiff --git ")[1:]:
             self.files.setdefault(_parse_file_names(section), []).append(section.removesuffix(b"\n") + b"\n")
 
-    def includes(self, other: Patch) -> bool:
+    def includes_all_edits_of(self, other: Patch) -> bool:
         """Return whether this patch makes every edit that `other` makes. False if `other` is empty."""
         return bool(other.files) and all(
             sections == self.files.get(names) or Counter(other.list_edits(names)) <= Counter(self.list_edits(names))
             for names, sections in other.files.items()
         )
 
-    def files_undone_by(self, later: Patch) -> list[frozenset[bytes]]:
+    def list_files_reverted_by(self, later: Patch) -> list[frozenset[bytes]]:
         """Return the files in which `later` reverses every edit of this patch."""
         return [
             names
@@ -59,7 +59,7 @@ class Patch:
             <= Counter((_sort_lines(edit.removed), _sort_lines(edit.added)) for edit in later.list_edits(names))
         ]
 
-    def list_edits(self, names: frozenset[bytes]) -> list[Edit]:
+    def list_edits(self, names: frozenset[bytes]) -> list[PatchEdit]:
         return [edit for section in self.files.get(names, ()) for edit in _parse_edits(section)]
 
 
@@ -81,17 +81,19 @@ def _parse_file_names(section: bytes) -> frozenset[bytes]:
     return frozenset((both_names[len(both_names) // 2 + 1 :].strip(b'"')[2:],))
 
 
-def _parse_edits(section: bytes) -> list[Edit]:
+def _parse_edits(section: bytes) -> list[PatchEdit]:
     header, _, hunks = section.partition(b"\n@@")
     field = partial(_find_header_field, header)
     edits = [
-        Edit(field(rb"rename from (.*)"), field(rb"rename to (.*)")),
-        Edit(field(rb"(?:old|deleted file) mode (.*)"), field(rb"(?:new|new file) mode (.*)")),
+        PatchEdit(field(rb"rename from (.*)"), field(rb"rename to (.*)")),
+        PatchEdit(field(rb"(?:old|deleted file) mode (.*)"), field(rb"(?:new|new file) mode (.*)")),
     ]
     if not hunks:
-        edits.append(Edit(field(rb"index (\w+)"), field(rb"index \w+\.\.(\w+)")))
+        edits.append(PatchEdit(field(rb"index (\w+)"), field(rb"index \w+\.\.(\w+)")))
     edits += [
-        Edit((b"\n" + removed).replace(b"\n-", b"\n ")[1:], (b"\n" + added).replace(b"\n+", b"\n ")[1:], (above, below))
+        PatchEdit(
+            (b"\n" + removed).replace(b"\n-", b"\n ")[1:], (b"\n" + added).replace(b"\n+", b"\n ")[1:], (above, below)
+        )
         for above, removed, added, below in _EDITED_LINES.findall(hunks)
         if removed or added
     ]
@@ -100,7 +102,7 @@ def _parse_edits(section: bytes) -> list[Edit]:
 
 def read_patches(reader: GitReader, ranges: Sequence[tuple[str, str]], paths: Collection[str] = ()) -> list[Patch]:
     """Return the patch for each (old, new) pair of commit ids. An empty old id means the new commit's parent."""
-    return [Patch(text) for text in _diff_ranges(reader, ranges, paths, "-p", "-U1", "-M", "--full-index")]
+    return [Patch(text) for text in _diff_commit_ranges(reader, ranges, paths, "-p", "-U1", "-M", "--full-index")]
 
 
 def read_patch(reader: GitReader, old: str, new: str, paths: Collection[str] = ()) -> Patch:
@@ -111,21 +113,21 @@ def read_changed_paths(
     reader: GitReader, ranges: Sequence[tuple[str, str]], paths: Collection[str] = ()
 ) -> list[set[str]]:
     """Like `read_patches`, but return only the changed paths, which needs no file contents."""
-    listings = _diff_ranges(reader, ranges, paths, "--name-only", "--no-renames", "-z")
+    listings = _diff_commit_ranges(reader, ranges, paths, "--name-only", "--no-renames", "-z")
     return [set(os.fsdecode(listing).lstrip("\0\n").split("\0")[:-1]) for listing in listings]
 
 
 def read_renamed_files(reader: GitReader, old: str, new: str) -> list[frozenset[bytes]]:
     """Return both names of each file that was renamed between two commits."""
-    return list(Patch(_diff_ranges(reader, [(old, new)], (), "-p", "-U0", "-M", "--diff-filter=R")[0]).files)
+    return list(Patch(_diff_commit_ranges(reader, [(old, new)], (), "-p", "-U0", "-M", "--diff-filter=R")[0]).files)
 
 
-def pathspecs(paths: Collection[str]) -> list[str]:
+def build_pathspec_args(paths: Collection[str]) -> list[str]:
     """Return the arguments that limit a git command to `paths`. With too many paths, return no arguments."""
     return [f":(top,literal){path}" for path in sorted(paths)] if len(paths) <= _MAX_PATHSPECS else []
 
 
-def _diff_ranges(
+def _diff_commit_ranges(
     reader: GitReader, ranges: Sequence[tuple[str, str]], paths: Collection[str], *options: str
 ) -> list[bytes]:
     if not ranges:
@@ -133,9 +135,9 @@ def _diff_ranges(
     separator = f"~{os.urandom(12).hex()}\n"  # git copies an input line that names no commit to its output
     lines = "".join(f"{f'{new} {old}'.strip()}\n{separator}" for old, new in ranges)
     # Git keeps a commit's substituted parent for the rest of its run, so a commit must not appear twice in `ranges`.
-    output = reader.output_bytes(
+    output = reader.read_output_bytes(
         *("diff-tree", "--stdin", "-r", "--root", "--no-commit-id", "--ignore-submodules=none", *options),
-        *("--", *pathspecs(paths)),
+        *("--", *build_pathspec_args(paths)),
         stdin=lines.encode(),
     )
     return output.split(separator.encode())[:-1]

@@ -29,7 +29,7 @@ class BranchRefs(NamedTuple):
     """The worktree that has the branch checked out."""
 
     @property
-    def ref(self) -> str:
+    def preferred_ref(self) -> str:
         """The local ref, or a remote one if only that exists. Empty if there is neither."""
         if self.commit == self.name:
             return self.commit
@@ -64,29 +64,29 @@ def read_branch(reader: GitReader, name: str) -> BranchRefs:
 
 
 def _list_refs(reader: GitReader, *refs: str) -> dict[str, tuple[str, str, str]]:
-    output = reader.output_text(
+    output = reader.read_output_text(
         "for-each-ref", "--format=%(refname)%00%(objectname)%00%(upstream)%00%(worktreepath)%00", *refs
     )
     records = (record.removesuffix("\0").split("\0") for record in re.findall(r"refs/(?:[^\0]*\0){4}", output))
     return {ref: (commit, upstream, folder) for ref, commit, upstream, folder in records if ref in refs}
 
 
-def default_branch(reader: GitReader) -> str:
+def find_default_branch(reader: GitReader) -> str:
     """Return origin's default branch, else `main` or `master`, if exactly one such local branch exists."""
     origin = f"{REMOTES}origin/"
-    named = reader.output_text("symbolic-ref", "-q", f"{origin}HEAD").removeprefix(origin)
+    named = reader.read_output_text("symbolic-ref", "-q", f"{origin}HEAD").removeprefix(origin)
     existing = list(_list_refs(reader, *(HEADS + name for name in ((named,) if named else ("main", "master")))))
     return existing[0].removeprefix(HEADS) if len(existing) == 1 else ""
 
 
-def checked_out_branch(reader: GitReader, git_folder: str) -> str:
+def read_checked_out_branch(reader: GitReader, git_folder: str) -> str:
     """Return the branch of the worktree with this git folder, or "" for a detached head."""
-    return reader.output_text(f"--git-dir={git_folder}", "symbolic-ref", "-q", "HEAD").removeprefix(HEADS)
+    return reader.read_output_text(f"--git-dir={git_folder}", "symbolic-ref", "-q", "HEAD").removeprefix(HEADS)
 
 
 def read_reflog(reader: GitReader, ref: str, git_folder: str = "") -> list[ReflogEntry]:
     """Return the reflog of an existing ref, newest first."""
-    output = reader.output_text(
+    output = reader.read_output_text(
         *[f"--git-dir={git_folder}"] * bool(git_folder),
         *("log", "-g", "--no-show-signature", "--date=unix", "--format=%H %gd %at%f %gs", ref, "--"),
     )
@@ -94,11 +94,11 @@ def read_reflog(reader: GitReader, ref: str, git_folder: str = "") -> list[Reflo
     return [ReflogEntry(commit, int(at), identity, action) for commit, at, identity, action in entries]
 
 
-def find_new_name(reader: GitReader, old_name: str) -> str:
+def find_name_after_branch_rename(reader: GitReader, old_name: str) -> str:
     """Return the name that `git branch -m` has given to a branch, or "" if it was not renamed."""
-    if not reader.output_text("for-each-ref", "--count=1", HEADS):
+    if not reader.read_output_text("for-each-ref", "--count=1", HEADS):
         return ""
-    output = reader.output_text(
+    output = reader.read_output_text(
         "log", "-g", "--no-show-signature", "--grep-reflog=^Branch: renamed", "--format=%gD %gs", "--branches", "--"
     )
     renames: dict[str, list[tuple[str, str]]] = {}
@@ -110,4 +110,4 @@ def find_new_name(reader: GitReader, old_name: str) -> str:
 
 
 def is_ancestor(reader: GitReader, commit: str, descendant: str) -> bool:
-    return commit == descendant or not reader.output_text("rev-list", "-n1", commit, "--not", descendant, "--")
+    return commit == descendant or not reader.read_output_text("rev-list", "-n1", commit, "--not", descendant, "--")

@@ -39,16 +39,16 @@ def choose_start_point(folder: str, requested: str) -> StartPoint:
     one is used.
     """
     not_found = RefusedError(f"there is no branch {requested} to start from; nothing was made")
-    if git.as_ref(requested) == requested:
+    if git.to_full_ref_name(requested) == requested:
         if not git.run(folder, "rev-parse", "-q", "--verify", f"{requested}^{{commit}}").ok:
             raise not_found
         return StartPoint(requested, requested, "")
     if not git.run(folder, "check-ref-format", refs.HEADS + requested).ok:
         raise not_found
-    branch, remotes = refs.read_branch(GitReader(folder), requested), git.output(folder, "remote").split()
+    branch, remotes = refs.read_branch(GitReader(folder), requested), git.read_output(folder, "remote").split()
     named_remote = "" if branch.commit else _find_remote(remotes, refs.REMOTES + requested)
     if named_remote:
-        alias = git.output_or_empty(folder, "symbolic-ref", "-q", refs.REMOTES + requested)  # origin/HEAD
+        alias = git.read_output_or_empty(folder, "symbolic-ref", "-q", refs.REMOTES + requested)  # origin/HEAD
         remote_ref = alias or refs.REMOTES + requested
         branch = refs.read_branch(GitReader(folder), remote_ref.removeprefix(f"{refs.REMOTES}{named_remote}/"))
     else:
@@ -56,7 +56,7 @@ def choose_start_point(folder: str, requested: str) -> StartPoint:
     remote_name = remote_ref.removeprefix(refs.REMOTES)
     remote = _find_remote(remotes, remote_ref)
     fetch = _fetch_branch(folder, remote, remote_ref) if remote else None
-    fetched = remote_ref and git.output_or_empty(folder, "rev-parse", "-q", "--verify", f"{remote_ref}^{{commit}}")
+    fetched = remote_ref and git.read_output_or_empty(folder, "rev-parse", "-q", "--verify", f"{remote_ref}^{{commit}}")
     failure = f"could not fetch {remote_name} ({fetch.error.removeprefix('fatal: ')})" if fetch and not fetch.ok else ""
     if not fetched and (named_remote or not branch.commit):
         is_offline = failure and "couldn't find remote ref" not in failure
@@ -65,7 +65,9 @@ def choose_start_point(folder: str, requested: str) -> StartPoint:
     from_remote = StartPoint(fetched, remote_name, branch.name, "" if branch.commit else remote_ref, warnings)
     if named_remote or not branch.commit:
         return from_remote
-    counts = fetched and git.output(folder, "rev-list", "--left-right", "--count", f"{branch.commit}...{fetched}", "--")
+    counts = fetched and git.read_output(
+        folder, "rev-list", "--left-right", "--count", f"{branch.commit}...{fetched}", "--"
+    )
     ahead, behind = map(int, (counts or "0 0").split())
     if behind and not ahead:
         return from_remote
@@ -82,7 +84,7 @@ def _find_remote(remotes: list[str], ref: str) -> str:
 
 def _fetch_branch(folder: str, remote: str, remote_ref: str) -> git.GitResult | None:
     """Fetch one remote-tracking ref and return git's result, or None if `sot-tui.fetch` is false."""
-    if git.output_or_empty(folder, "config", "--bool", "sot-tui.fetch") == "false":
+    if git.read_output_or_empty(folder, "config", "--bool", "sot-tui.fetch") == "false":
         return None
     name = remote_ref.removeprefix(f"{refs.REMOTES}{remote}/")
     return git.run(
@@ -101,7 +103,7 @@ def list_base_choices(folder: str) -> tuple[str, tuple[str, ...]]:
     names = [
         name
         for prefix in (refs.HEADS, refs.REMOTES)
-        for name in git.output(
+        for name in git.read_output(
             folder, "for-each-ref", "--sort=-committerdate", f"--count={MAX_LISTED_BRANCHES}",
             "--format=%(if)%(symref)%(then)%(else)%(refname:lstrip=2)%(end)", prefix,
         ).split()

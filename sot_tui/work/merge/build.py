@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git
 from sot_tui.work.merge import hooks, inspection, locking, messages, prompts, wording
-from sot_tui.work.merge.context import MergeFailure, MergeStage, MergeStoppedError, run_cancellable
+from sot_tui.work.merge.context import MergeFailure, MergeStage, MergeStoppedError, run_cancellable_command
 from sot_tui.work.merge.plan import MERGE, REBASE, SQUASH
 from sot_tui.work.merge.scratch import ScratchWorktree
 
@@ -29,23 +29,23 @@ class BuiltCommit(NamedTuple):
     used_rerere: bool = False
 
 
-def build_and_check(context: MergeContext, plan: MergePlan, options: MergeOptions) -> BuiltCommit:
+def build_and_check_merge_commit(context: MergeContext, plan: MergePlan, options: MergeOptions) -> BuiltCommit:
     """Build and check the merge commit, and copy it into the user's repository without moving any branch.
 
     Raises MergeStoppedError if the merge must not go ahead. The caller holds the repository's merge lock.
     """
     if _is_plain_fast_forward(plan, options) and not (options.check and plan.settings.check):
         return BuiltCommit(plan.source.head, plan.changes)
-    return _ResultBuilder(context, plan, options).build_and_check()
+    return _MergeCommitBuilder(context, plan, options).build_and_check()
 
 
 def _is_plain_fast_forward(plan: MergePlan, options: MergeOptions) -> bool:
     """Return whether the result is certain to be the branch's own tip, so that nothing needs to be built."""
     has_rules = plan.merge_options or {"merge.verifysignatures", "pull.twohead"}.intersection(plan.config)
-    return options.method == MERGE and not (plan.makes_commit(options) or has_rules)
+    return options.method == MERGE and not (plan.will_create_merge_or_squash_commit(options) or has_rules)
 
 
-def check_commit(context: MergeContext, plan: MergePlan, commit: str) -> None:
+def run_project_check_on_commit(context: MergeContext, plan: MergePlan, commit: str) -> None:
     """Run the project's set-up and check on one commit in the scratch worktree. Raises MergeStoppedError on failure."""
     if plan.settings.check:
         with locking.lock_repository(context, plan.common):
@@ -55,14 +55,16 @@ def check_commit(context: MergeContext, plan: MergePlan, commit: str) -> None:
             )
             scratch = ScratchWorktree(context, on_branch)
             scratch.prepare()
-            _run_setup(context, on_branch, scratch)
-            _run_check(context, on_branch, scratch)
+            _run_setup_command(context, on_branch, scratch)
+            _run_check_command(context, on_branch, scratch)
 
 
-def explain_refusal(plan: MergePlan, folder: str, outcome: CommandExit, hook: str | None) -> MergeStoppedError:
+def build_commit_refused_error(
+    plan: MergePlan, folder: str, outcome: CommandExit, hook: str | None
+) -> MergeStoppedError:
     """Return the error for a commit that git would not make in `folder`. `hook` names the hook that refused it."""
     if hook:
-        prompt = prompts.ask_to_satisfy_hook(plan, hook, outcome.output)
+        prompt = prompts.build_failed_hook_prompt(plan, hook, outcome.output)
         return MergeStoppedError(MergeFailure.REJECTED, f"The {hook} hook refused the commit", prompt, outcome.output)
     if not git.run(folder, "var", "GIT_COMMITTER_IDENT").ok:
         message = "Git does not know who you are. Set user.name and user.email with git config"
@@ -72,7 +74,7 @@ def explain_refusal(plan: MergePlan, folder: str, outcome: CommandExit, hook: st
     return MergeStoppedError(MergeFailure.REJECTED, message, output=outcome.output)
 
 
-class _ResultBuilder:
+class _MergeCommitBuilder:
     def __init__(self, context: MergeContext, plan: MergePlan, options: MergeOptions) -> None:
         self._context, self._plan, self._options = context, plan, options
         self._scratch = ScratchWorktree(context, plan)
@@ -84,128 +86,130 @@ class _ResultBuilder:
         context, plan, scratch = self._context, self._plan, self._scratch
         context.begin_stage(MergeStage.BUILDING)
         scratch.prepare()
-        set_up_tree = self._set_up_for_hooks() if self._runs_hooks else ""
+        set_up_tree = self._run_setup_command_for_hooks() if self._runs_hooks else ""
         if any(change.mode == change.old_mode == inspection.SUBMODULE_MODE for change in plan.changes):
             scratch.check_out_submodules()  # git looks into a submodule to merge two of its commits
             set_up_tree = ""
         {SQUASH: self._squash, REBASE: self._rebase}.get(self._options.method, self._merge)()
-        commit, tree = scratch.git_output("rev-parse", "HEAD", "HEAD^{tree}").split()
+        commit, tree = scratch.read_git_output("rev-parse", "HEAD", "HEAD^{tree}").split()
         if commit == plan.commits.start:
             return BuiltCommit(plan.onto, ())
         if commit != plan.source.head:
             scratch.copy_objects_to_repository(commit)
-        changes = plan.changes if tree == plan.result.tree else self._inspect_unexpected_result(commit)
+        changes = plan.changes if tree == plan.result.tree else self._validate_unpredicted_commit(commit)
         if self._options.check and plan.settings.check:
             if self._runs_hooks:  # they may have edited files without committing them
                 scratch.restore_files(keep_untracked=set_up_tree == tree)
             if set_up_tree != tree:
-                _run_setup(context, plan, scratch)
-            _run_check(context, plan, scratch)
+                _run_setup_command(context, plan, scratch)
+            _run_check_command(context, plan, scratch)
         return BuiltCommit(commit, changes, self._used_rerere)
 
-    def _set_up_for_hooks(self) -> str:
+    def _run_setup_command_for_hooks(self) -> str:
         """Run the project's set-up command on the predicted merge result, so that git hooks find their tools.
 
         Returns the predicted tree's id, or "" if there is no set-up command or no predicted tree.
         """
         plan, scratch = self._plan, self._scratch
         if not plan.settings.setup:
-            scratch.add_local_files()
+            scratch.add_included_files_and_submodules()
             return ""
-        scratch.change_files("read-tree", "--reset", "-u", plan.result.tree or plan.commits.start)
-        _run_setup(self._context, plan, scratch)
-        scratch.change_files("reset", "--quiet", "--hard")
+        scratch.run_git_without_hooks("read-tree", "--reset", "-u", plan.result.tree or plan.commits.start)
+        _run_setup_command(self._context, plan, scratch)
+        scratch.run_git_without_hooks("reset", "--quiet", "--hard")
         self._context.begin_stage(MergeStage.BUILDING)
         return plan.result.tree
 
     def _merge(self) -> None:
         message = self._options.message
         args = ("--no-ff", "--file", self._scratch.write_message_file(message)) if message else ()
-        with self._earlier_tips_merged():
+        with self._treat_earlier_squashes_as_merges():
             self._run_merge(*args)
             # A recorded resolution, or `--no-commit` in the branch's mergeOptions, leaves the commit to the user.
-            if self._scratch.git_output("rev-parse", "HEAD") == self._plan.commits.start:
+            if self._scratch.read_git_output("rev-parse", "HEAD") == self._plan.commits.start:
                 self._commit("--no-edit", *["--cleanup=strip"] * self._used_rerere)
 
     def _squash(self) -> None:
         plan, scratch = self._plan, self._scratch
-        with self._earlier_tips_merged():
+        with self._treat_earlier_squashes_as_merges():
             self._run_merge("--squash", "--ff")  # `merge.ff` is about merge commits, yet git would refuse over it
-        if scratch.git_output("diff-index", "--cached", "--name-only", "--ignore-submodules=none", "HEAD", "--"):
+        if scratch.read_git_output("diff-index", "--cached", "--name-only", "--ignore-submodules=none", "HEAD", "--"):
             message = messages.add_squash_trailer(plan, self._options.message or messages.default_squash_message(plan))
             self._commit("--file", scratch.write_message_file(message))
 
     def _rebase(self) -> None:
         plan = self._plan
-        with self._earlier_tips_merged():
+        with self._treat_earlier_squashes_as_merges():
             outcome = self._run_git("rebase", "--quiet", *self._no_verify, plan.target, plan.source.branch)
             stops = set()
             while outcome.code:
-                stop = git.output_or_empty(self._scratch.path, "rev-parse", "HEAD", "REBASE_HEAD")
+                stop = git.read_output_or_empty(self._scratch.path, "rev-parse", "HEAD", "REBASE_HEAD")
                 if stop in stops:
-                    raise self._explain_refusal(outcome)
+                    raise self._build_commit_refused_error(outcome)
                 stops.add(stop)
-                self._accept_recorded_resolutions(outcome)
+                self._stage_rerere_resolutions(outcome)
                 outcome = self._run_git("rebase", "--continue")
-        self._scratch.change_files("switch", "--quiet", plan.target)
+        self._scratch.run_git_without_hooks("switch", "--quiet", plan.target)
         self._run_merge("--ff-only", "--no-squash")
 
     def _run_merge(self, *args: str) -> None:
         common = ("--quiet", "--no-stat", "--no-edit", *self._no_verify)
         if (outcome := self._run_git("merge", *common, *args, self._plan.source.branch)).code:
-            self._accept_recorded_resolutions(outcome)
+            self._stage_rerere_resolutions(outcome)
 
     def _commit(self, *args: str) -> None:
         if (outcome := self._run_git("commit", "--quiet", *self._no_verify, *args)).code:
-            raise self._explain_refusal(outcome)
+            raise self._build_commit_refused_error(outcome)
 
     def _run_git(self, *args: str) -> CommandExit:
         return self._scratch.run_git_with_hooks(*args, show_output=self._runs_hooks)
 
     @contextmanager
-    def _earlier_tips_merged(self) -> Iterator[None]:
+    def _treat_earlier_squashes_as_merges(self) -> Iterator[None]:
         """Temporarily make git treat the branch's earlier squashes into the target as real merges.
 
         Otherwise the branch could conflict with its own squashed work.
         """
         plan, scratch = self._plan, self._scratch
         if plan.commits.earlier_tips:
-            parents = scratch.git_output("rev-parse", f"{plan.commits.start}^@").split()
-            scratch.git_output(
+            parents = scratch.read_git_output("rev-parse", f"{plan.commits.start}^@").split()
+            scratch.read_git_output(
                 "replace", "--force", "--graft", plan.commits.start, *parents, *plan.commits.earlier_tips
             )
         yield
         if plan.commits.earlier_tips:
-            scratch.git_output("replace", "--delete", plan.commits.start)
+            scratch.read_git_output("replace", "--delete", plan.commits.start)
 
-    def _accept_recorded_resolutions(self, outcome: CommandExit) -> None:
+    def _stage_rerere_resolutions(self, outcome: CommandExit) -> None:
         """Stage the conflicts that rerere resolved, after a git command has failed.
 
         Raises MergeStoppedError if conflicts remain, or if git failed for another reason.
         """
         plan, scratch = self._plan, self._scratch
-        stages = filter(None, scratch.git_output("ls-files", "--unmerged", "-z").split("\0"))
+        stages = filter(None, scratch.read_git_output("ls-files", "--unmerged", "-z").split("\0"))
         unmerged = tuple(dict.fromkeys(entry.partition("\t")[2] for entry in stages))
         if hooks.read_failed_hook(scratch.hooks_folder):
-            raise self._explain_refusal(outcome)
-        had_conflicts = unmerged or scratch.git_output("ls-files", "--resolve-undo")  # rerere may have staged them
-        if plan.uses_rerere and had_conflicts and not scratch.git_output("rerere", "remaining"):
-            scratch.change_files("add", "--update")
+            raise self._build_commit_refused_error(outcome)
+        had_conflicts = unmerged or scratch.read_git_output("ls-files", "--resolve-undo")  # rerere may have staged them
+        if plan.uses_rerere and had_conflicts and not scratch.read_git_output("rerere", "remaining"):
+            scratch.run_git_without_hooks("add", "--update")
             self._used_rerere = True
         elif unmerged or any(line.startswith("CONFLICT") for line in outcome.output):
             raise MergeStoppedError(
                 MergeFailure.CONFLICT,
                 wording.describe_conflict(plan, unmerged),
-                prompts.ask_to_resolve_conflicts(plan, unmerged, self._options.method),
+                prompts.build_resolve_conflicts_prompt(plan, unmerged, self._options.method),
             )
         else:
-            raise self._explain_refusal(outcome)
+            raise self._build_commit_refused_error(outcome)
 
-    def _explain_refusal(self, outcome: CommandExit) -> MergeStoppedError:
+    def _build_commit_refused_error(self, outcome: CommandExit) -> MergeStoppedError:
         scratch = self._scratch
-        return explain_refusal(self._plan, scratch.path, outcome, hooks.read_failed_hook(scratch.hooks_folder))
+        return build_commit_refused_error(
+            self._plan, scratch.path, outcome, hooks.read_failed_hook(scratch.hooks_folder)
+        )
 
-    def _inspect_unexpected_result(self, commit: str) -> list[inspection.ChangedPath]:
+    def _validate_unpredicted_commit(self, commit: str) -> list[inspection.ChangedPath]:
         """Check a merge commit that differs from the plan's prediction, and return the paths that it changes.
 
         A hook, a merge option or a rebase can cause the difference. Raises MergeStoppedError if the commit is unfit.
@@ -215,39 +219,43 @@ class _ResultBuilder:
         defects = inspection.find_defects(top, plan.checkout, plan.commits.start, commit)
         if any(defects):
             raise MergeStoppedError(
-                MergeFailure.UNFIT, wording.describe_defects(plan, defects), prompts.ask_to_fix_defects(plan, defects)
+                MergeFailure.UNFIT,
+                wording.describe_defects(plan, defects),
+                prompts.build_fix_defects_prompt(plan, defects),
             )
         if (
             self._options.method == REBASE
             and plan.result.tree
-            and git.output(top, "rev-list", "--merges", "-n1", f"{plan.commits.start}..{plan.source.head}", "--")
+            and git.read_output(top, "rev-list", "--merges", "-n1", f"{plan.commits.start}..{plan.source.head}", "--")
         ):
             message = f"A rebase would drop changes made in the merge commits of {plan.source.branch}. Merge or squash"
             raise MergeStoppedError(MergeFailure.BLOCKED, message)
         return changes
 
 
-def _run_setup(context: MergeContext, plan: MergePlan, scratch: ScratchWorktree) -> None:
-    scratch.add_local_files()
+def _run_setup_command(context: MergeContext, plan: MergePlan, scratch: ScratchWorktree) -> None:
+    scratch.add_included_files_and_submodules()
     if not plan.settings.setup:
         return
     context.begin_stage(MergeStage.SETUP)
     argv = ("/bin/sh", "-c", plan.settings.setup)
-    code, output = run_cancellable(context, argv, scratch.path, scratch.environ)
+    code, output = run_cancellable_command(context, argv, scratch.path, scratch.environ)
     if code and plan.settings.generated and not scratch.is_new:  # it may work only in a new worktree
         scratch.delete_untracked_files(keep_generated=False)
-        scratch.add_local_files()
-        code, output = run_cancellable(context, argv, scratch.path, scratch.environ)
+        scratch.add_included_files_and_submodules()
+        code, output = run_cancellable_command(context, argv, scratch.path, scratch.environ)
     if code:
-        prompt = prompts.ask_to_fix_command(plan, f"The set-up `{plan.settings.setup}`", output)
+        prompt = prompts.build_failed_command_prompt(plan, f"The set-up `{plan.settings.setup}`", output)
         raise MergeStoppedError(MergeFailure.SETUP, f"The set-up failed (exit {code})", prompt, output)
 
 
-def _run_check(context: MergeContext, plan: MergePlan, scratch: ScratchWorktree) -> None:
+def _run_check_command(context: MergeContext, plan: MergePlan, scratch: ScratchWorktree) -> None:
     context.begin_stage(MergeStage.CHECK)
-    code, output = run_cancellable(context, ("/bin/sh", "-c", plan.settings.check), scratch.path, scratch.environ)
+    code, output = run_cancellable_command(
+        context, ("/bin/sh", "-c", plan.settings.check), scratch.path, scratch.environ
+    )
     if code:
-        prompt = prompts.ask_to_fix_command(plan, f"The check `{plan.settings.check}`", output)
+        prompt = prompts.build_failed_command_prompt(plan, f"The check `{plan.settings.check}`", output)
         message = f"The check failed (exit {code})"
         if code == _COMMAND_NOT_FOUND and not plan.settings.setup:
             message += ". It runs in a clean checkout, so install its tools with git config sot-tui.setup"

@@ -9,7 +9,7 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import registry
 from sot_tui.work import git, remove_worktree, worktrees
-from sot_tui.work.merge.target import agents_and_shells_in
+from sot_tui.work.merge.target import list_agents_and_shells_in_checkout
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -24,7 +24,7 @@ _EXIT_POLLS, _EXIT_POLL_SECS = 50, 0.1
 """How long to wait for an ended agent's processes to leave its folder."""
 
 
-def predict_reason_to_keep(
+def predict_reason_to_keep_worktree(
     home: CommHome, repo: Repository, tree: Worktree, target: str, present: Sequence[FolderOccupant], *, committed: bool
 ) -> str:
     """Return why a worktree would be kept after its merge, or "". With `committed`, assume no uncommitted files."""
@@ -32,10 +32,10 @@ def predict_reason_to_keep(
         if occupant.in_turn or (occupant.row and not occupant.at_rest):
             return f"{occupant.name} {'is still working' if occupant.in_turn else 'may still be busy; end it first'}"
     ending = [occupant for occupant in present if occupant.row]
-    return reason_to_keep_worktree(home, repo, tree, target, ending, committed=committed)
+    return find_reason_to_keep_worktree(home, repo, tree, target, ending, committed=committed)
 
 
-def reason_to_keep_worktree(
+def find_reason_to_keep_worktree(
     home: CommHome,
     repo: Repository,
     tree: Worktree,
@@ -50,8 +50,8 @@ def reason_to_keep_worktree(
     """
     if all(tree.path != other.path for other in repo.linked):
         return "it is the project's main folder"
-    sessions = registry.read(home)
-    state = remove_worktree.read_removal_state(
+    sessions = registry.read_registry(home)
+    state = remove_worktree.read_worktree_state_for_removal(
         repo, tree, None if isinstance(sessions, registry.RegistryReadFailed) else sessions, home.clock.now(), target
     )
     if ending is not None:
@@ -69,8 +69,8 @@ def reason_to_keep_worktree(
         )
     if any(reasons):
         return "; ".join(filter(None, reasons))
-    return remove_worktree.reason_to_keep_for_stacked_worktrees(repo, tree, target) or (
-        remove_worktree.find_extra_removal_blocker(tree.path, [item.row for item in ending or ()])
+    return remove_worktree.find_stacked_worktree_blocker(repo, tree, target) or (
+        remove_worktree.find_hidden_removal_blocker(tree.path, [item.row for item in ending or ()])
     )
 
 
@@ -84,12 +84,14 @@ def remove_merged_worktree(
     confirmed_rows = {occupant.row for occupant in confirmed}
     if busy := [
         occupant.name
-        for occupant in agents_and_shells_in(source.path, context.list_occupants())
+        for occupant in list_agents_and_shells_in_checkout(source.path, context.list_occupants())
         if occupant.in_turn or (occupant.row and not (occupant.at_rest and occupant.row in confirmed_rows))
     ]:
         raise RefusedError(f"{busy[0]} has started working there")
     if confirmed and (  # the check may have taken minutes, and no agent should end for a worktree that stays
-        reason := reason_to_keep_worktree(context.home, git.find_repository(source.path), source, target, confirmed)
+        reason := find_reason_to_keep_worktree(
+            context.home, git.find_repository(source.path), source, target, confirmed
+        )
     ):
         raise RefusedError(reason)
     for row in sorted(confirmed_rows):
@@ -105,7 +107,7 @@ def remove_merged_worktree(
     repo = git.find_repository(source.path)
     if source not in repo.linked:
         raise RefusedError(f"{source.branch} has changed since")
-    if reason := reason_to_keep_worktree(context.home, repo, source, target):
+    if reason := find_reason_to_keep_worktree(context.home, repo, source, target):
         raise RefusedError(reason)
     reason = remove_worktree.remove_worktree_and_branch(repo, source)
     return f"Removed its worktree; the branch stays: {reason}" if reason else "Removed its worktree and branch"

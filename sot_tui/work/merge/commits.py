@@ -26,7 +26,9 @@ class MergeCommits(NamedTuple):
     """Whether part of the branch is on the target's remote copy, to which the target cannot be fast-forwarded."""
 
 
-def select_commits(folder: str, branch: str, tip: str, target: str, onto: str, *, is_current: bool) -> MergeCommits:
+def select_commits_to_merge(
+    folder: str, branch: str, tip: str, target: str, onto: str, *, is_current: bool
+) -> MergeCommits:
     """Select the commits of `branch` to merge onto the commit `onto`.
 
     With `is_current`, `onto` is the tip of `target`. Otherwise it is the tip that `target` would have after other
@@ -44,13 +46,14 @@ def select_commits(folder: str, branch: str, tip: str, target: str, onto: str, *
     if earlier and comparison.unmerged:
         earlier = landed.compare_with_target(reader, start, tip).squashed
         needs_pull = needs_pull or earlier != comparison.squashed
-    subjects = git.output(
+    subjects = git.read_output(
         folder, "rev-list", "--no-walk=unsorted", "--format=>%s", "--stdin",
         stdin_data="\n".join(comparison.unmerged).encode(),
     ) if comparison.unmerged else ""  # fmt: skip
     knows_of_revert = comparison.reverted and landed.find_reverted_commits(reader, comparison.fork, comparison.reverted)
     return MergeCommits(
         start, comparison.fork, tuple(line[1:] for line in subjects.split("\n") if line.startswith(">")), earlier,
-        behind=comparison.behind if is_current else int(git.output(folder, "rev-list", "--count", f"{tip}..{onto}")),
+        behind=comparison.behind if is_current
+        else int(git.read_output(folder, "rev-list", "--count", f"{tip}..{onto}")),
         reverted=0 if knows_of_revert else len(comparison.reverted), needs_pull=needs_pull,
     )  # fmt: skip

@@ -111,7 +111,7 @@ class OutputTail:
 
     def lines(self) -> list[str]:
         """Return the last lines of output, without colour codes. They are untrusted."""
-        return project.output_lines(self._data)[-_TAIL_LINES:]
+        return project.split_output_into_lines(self._data)[-_TAIL_LINES:]
 
 
 class CommandExit(NamedTuple):
@@ -121,7 +121,7 @@ class CommandExit(NamedTuple):
     output: list[str]
 
 
-def run_cancellable(
+def run_cancellable_command(
     context: MergeContext, argv: Sequence[str], folder: str, environ: dict[str, str], *, show_output: bool = True
 ) -> CommandExit:
     """Run a program until it ends or the merge is cancelled. Processes that it leaves running are stopped."""

@@ -31,7 +31,7 @@ def try_merge(folder: str, onto: str, tip: str, earlier: list[str]) -> TrialMerg
     """
     if earlier:
         parents = (arg for parent in (onto, *earlier) for arg in ("-p", parent))
-        onto = git.output(
+        onto = git.read_output(
             folder, "commit-tree", "-m", "Trial merge", *parents, f"{onto}^{{tree}}", extra_env=_PLACEHOLDER_IDENTITY
         )
     result = git.run(folder, "merge-tree", "--write-tree", "--name-only", "--no-messages", "-z", onto, tip)
@@ -45,15 +45,15 @@ def _merge_in_temporary_index(folder: str, onto: str, tip: str) -> TrialMerge:
     """Merge with `git merge-recursive` in an empty temp folder. It follows renames and writes only merged files."""
     from tempfile import TemporaryDirectory  # noqa: PLC0415  (slow to import)
 
-    bases = git.output(folder, "merge-base", "--all", onto, tip).split()
+    bases = git.read_output(folder, "merge-base", "--all", onto, tip).split()
     with TemporaryDirectory(prefix="sot-merge-") as scratch:
         os.mkdir(empty := f"{scratch}/tree")
-        env = {"GIT_DIR": git.git_folder(folder), "GIT_INDEX_FILE": f"{scratch}/index", "GIT_WORK_TREE": empty}
-        git.output(empty, *_PLAIN_INDEX, "read-tree", onto, extra_env=env)
+        env = {"GIT_DIR": git.find_git_folder(folder), "GIT_INDEX_FILE": f"{scratch}/index", "GIT_WORK_TREE": empty}
+        git.read_output(empty, *_PLAIN_INDEX, "read-tree", onto, extra_env=env)
         result = git.run(empty, *_PLAIN_INDEX, "merge-recursive", *bases, "--", onto, tip, extra_env=env)
         if result.ok:
-            return TrialMerge(git.output(empty, *_PLAIN_INDEX, "write-tree", extra_env=env))
+            return TrialMerge(git.read_output(empty, *_PLAIN_INDEX, "write-tree", extra_env=env))
         if b"CONFLICT" not in result.out:
             raise RefusedError(result.error)
-        stages = git.output_entries(empty, "ls-files", "--unmerged", "-z", extra_env=env)
+        stages = git.read_nul_separated_output(empty, "ls-files", "--unmerged", "-z", extra_env=env)
         return TrialMerge("", tuple(dict.fromkeys(entry.partition("\t")[2] for entry in stages)))

@@ -29,10 +29,10 @@ _SECTOR = 512
 """An interrupted write ends at a multiple of this."""
 
 
-def is_branch_moving(top: str) -> bool:
+def is_fast_forward_in_progress(top: str) -> bool:
     """Return whether a merge is updating this checkout right now, or a killed merge's git process still is."""
     try:
-        with open(f"{git.git_folder(top)}/{JOURNAL_FILE}", "rb") as journal:
+        with open(f"{git.find_git_folder(top)}/{JOURNAL_FILE}", "rb") as journal:
             fcntl.flock(journal, fcntl.LOCK_SH | fcntl.LOCK_NB)
     except BlockingIOError:
         return True
@@ -45,9 +45,9 @@ def find_interrupted_fast_forward(top: str, git_folder: str) -> tuple[str, str] 
     """Return the old and new commits of an unfinished move of this checkout's branch, or None."""
     with suppress(FileNotFoundError, ValueError), open(f"{git_folder}/{JOURNAL_FILE}", encoding="ascii") as journal:
         old, new, *reflog_length = journal.read().split()
-        if old == git.output(top, "rev-parse", "HEAD") and git.run(top, "cat-file", "-e", new).ok:
+        if old == git.read_output(top, "rev-parse", "HEAD") and git.run(top, "cat-file", "-e", new).ok:
             # It is not unfinished if git completed it after we were killed and the user then reset the branch.
-            reflog = git.output_or_empty(top, "rev-list", "--walk-reflogs", "HEAD", "--").split()
+            reflog = git.read_output_or_empty(top, "rev-list", "--walk-reflogs", "HEAD", "--").split()
             added = len(reflog) - int(reflog_length[0] if reflog_length else 0)
             return None if new in (reflog[:added] if added >= 0 else reflog) else (old, new)
     return None
@@ -82,12 +82,15 @@ def _move_branch(
     action: str,
 ) -> None:
     old, new = commits
-    git_folder = git.output(top, "rev-parse", "--absolute-git-dir")
+    git_folder = git.read_output(top, "rev-parse", "--absolute-git-dir")
     with _lock_journal(git_folder) as journal:
         if not _has_disk_space(top, git_folder, changes):
             raise RefusedError(f"There is not enough free disk space in {top}")
-        reflog_length = git.output_or_empty(top, "rev-list", "--count", "--walk-reflogs", "HEAD", "--") or 0
-        if git.output(top, "rev-parse", "HEAD", "--symbolic-full-name", "HEAD").split() != [old, git.as_ref(branch)]:
+        reflog_length = git.read_output_or_empty(top, "rev-list", "--count", "--walk-reflogs", "HEAD", "--") or 0
+        if git.read_output(top, "rev-parse", "HEAD", "--symbolic-full-name", "HEAD").split() != [
+            old,
+            git.to_full_ref_name(branch),
+        ]:
             raise RefusedError(f"{branch} has just changed. Try again")
         os.ftruncate(journal, 0)
         os.pwrite(journal, f"{old} {new} {reflog_length}\n".encode(), 0)
@@ -95,9 +98,9 @@ def _move_branch(
         env = {"GIT_REFLOG_ACTION": action}
         # Git inherits the journal as its stdin, so the lock stays held even if we are killed.
         result = git.run(top, *args, timeout=git.WRITE_TIMEOUT_S, detached=True, stdin_data=journal, extra_env=env)
-        succeeded = result.ok or _has_moved(top, old, new)
+        succeeded = result.ok or _has_branch_moved(top, old, new)
         try:
-            if not succeeded and git.output(top, "rev-parse", "HEAD") == old:
+            if not succeeded and git.read_output(top, "rev-parse", "HEAD") == old:
                 _revert_written_files(top, old, new)
         except (RefusedError, OSError) as error:
             raise RefusedError(f"Git was interrupted ({result.error}). Try again to repair {top}") from error
@@ -106,15 +109,15 @@ def _move_branch(
             raise RefusedError(result.error)
 
 
-def _has_moved(top: str, old: str, new: str) -> bool:
+def _has_branch_moved(top: str, old: str, new: str) -> bool:
     """Return whether git moved the branch although it reported a failure, as it does if a hook fails afterwards."""
-    head = git.output_or_empty(top, "rev-parse", "HEAD")
+    head = git.read_output_or_empty(top, "rev-parse", "HEAD")
     return head != old and git.run(top, "merge-base", "--is-ancestor", new, head).ok
 
 
 def undo_interrupted_fast_forward(top: str) -> None:
     """Revert the files that an interrupted fast-forward has written. Raises RefusedError or OSError on failure."""
-    git_folder = git.output(top, "rev-parse", "--absolute-git-dir")
+    git_folder = git.read_output(top, "rev-parse", "--absolute-git-dir")
     with _lock_journal(git_folder) as journal:
         if commits := find_interrupted_fast_forward(top, git_folder):
             _revert_written_files(top, *commits)
@@ -142,7 +145,7 @@ def _list_written_files(changes: Sequence[inspection.ChangedPath]) -> list[inspe
 
 def _has_disk_space(top: str, git_folder: str, changes: Sequence[inspection.ChangedPath]) -> bool:
     blobs = "".join(f"{change.id}\n" for change in _list_written_files(changes))
-    sizes = git.output(top, "cat-file", "--batch-check=%(objectsize)", stdin_data=blobs.encode()).split("\n")
+    sizes = git.read_output(top, "cat-file", "--batch-check=%(objectsize)", stdin_data=blobs.encode()).split("\n")
     disk, needed = os.statvfs(top), _SPARE_BYTES
     with suppress(FileNotFoundError):
         needed += os.path.getsize(f"{git_folder}/index")
@@ -153,15 +156,15 @@ def _has_disk_space(top: str, git_folder: str, changes: Sequence[inspection.Chan
 def _revert_written_files(top: str, old: str, new: str) -> None:
     changes = inspection.list_changed_paths(top, old, new)
     if not git.run(top, "diff-index", "--cached", "--quiet", old, "--").ok:
-        git.output(top, "read-tree", "-m", "-i", new, old)
+        git.read_output(top, "read-tree", "-m", "-i", new, old)
     for change in _list_written_files(changes):
         if _was_written_by_merge(top, change.name, change.id):
             os.unlink(f"{top}/{change.name}")
             with suppress(OSError):
                 os.removedirs(os.path.dirname(f"{top}/{change.name}"))
     names = {change.name for change in changes}
-    if missing := [name for name in git.output_entries(top, "ls-files", "-z", "--deleted") if name in names]:
-        git.output(top, "checkout-index", "-z", "--stdin", stdin_data=git.join_with_nul(missing))
+    if missing := [name for name in git.read_nul_separated_output(top, "ls-files", "-z", "--deleted") if name in names]:
+        git.read_output(top, "checkout-index", "-z", "--stdin", stdin_data=git.join_with_nul(missing))
 
 
 def _was_written_by_merge(top: str, name: str, blob: str) -> bool:
@@ -170,7 +173,7 @@ def _was_written_by_merge(top: str, name: str, blob: str) -> bool:
     if os.path.realpath(os.path.dirname(path)) != os.path.dirname(path):
         return False
     if os.path.islink(path):
-        return os.readlink(path) == git.output_or_empty(top, "cat-file", "blob", blob)
+        return os.readlink(path) == git.read_output_or_empty(top, "cat-file", "blob", blob)
     if not os.path.isfile(path):
         return False
     expected = git.run(top, "cat-file", "--filters", f"--path={name}", blob)

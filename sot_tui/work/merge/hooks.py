@@ -49,7 +49,9 @@ def find_hooks(
     modes: dict[str, str] = {}
     if not os.path.isabs(folder) and not os.path.normpath(folder).startswith(".."):
         folder = os.path.normpath(folder)
-        listing = git.output_entries(checkout, "--literal-pathspecs", "ls-tree", "-z", onto, "--", f"{folder}/")
+        listing = git.read_nul_separated_output(
+            checkout, "--literal-pathspecs", "ls-tree", "-z", onto, "--", f"{folder}/"
+        )
         modes = {entry.partition("\t")[2]: entry.split()[0] for entry in listing}
         modes |= {change.name: change.mode for change in changes if change.mode in {"100755", "120000"}}
     hooks = []

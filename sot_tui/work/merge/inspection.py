@@ -36,7 +36,9 @@ def list_changed_paths(folder: str, old: str, new: str, *options: str) -> list[C
 
     If `options` turn on rename detection, a renamed file is listed under its new name.
     """
-    fields = iter(git.output_entries(folder, "diff-tree", "-r", "-z", "--ignore-submodules=none", *options, old, new))
+    fields = iter(
+        git.read_nul_separated_output(folder, "diff-tree", "-r", "-z", "--ignore-submodules=none", *options, old, new)
+    )
     changes = []
     for header in fields:
         *modes_and_ids, status = header.removeprefix(":").split()
@@ -62,11 +64,11 @@ def find_defects(source: str, checkout: str, onto: str, result: str) -> ResultDe
 
 def _find_conflict_markers(folder: str, onto: str, result: str) -> tuple[str, ...]:
     def has_new_markers(change: ChangedPath) -> bool:
-        size = git.output_entries(folder, "check-attr", "-z", "conflict-marker-size", "--", change.name)[-1]
+        size = git.read_nul_separated_output(folder, "check-attr", "-z", "conflict-marker-size", "--", change.name)[-1]
         length = int(size) if size.isdigit() and len(size) < 5 else _MARKER_SIZE
         marker = re.compile(rf"(?m)^(?:<{{{length}}}|>{{{length}}})(?=\s|$)")
         old, new = (
-            "" if mode in {ABSENT_MODE, SUBMODULE_MODE} else git.output(folder, "cat-file", "blob", blob)
+            "" if mode in {ABSENT_MODE, SUBMODULE_MODE} else git.read_output(folder, "cat-file", "blob", blob)
             for mode, blob in ((change.old_mode, change.old_id), (change.mode, change.id))
         )
         return "\0" not in new and len(marker.findall(new)) > len(marker.findall(old))
@@ -77,7 +79,7 @@ def _find_conflict_markers(folder: str, onto: str, result: str) -> tuple[str, ..
 
 def read_submodule_names(folder: str, tree: str) -> dict[str, str]:
     """Return the name of each submodule in a tree's `.gitmodules`, by its path."""
-    listing = git.output_or_empty(folder, "config", "-z", f"--blob={tree}:.gitmodules", "--list")
+    listing = git.read_output_or_empty(folder, "config", "-z", f"--blob={tree}:.gitmodules", "--list")
     entries = re.findall(r"(?:^|\0)submodule\.([^\n\0]+)\.path\n([^\0]+)", listing)
     return {path: name for name, path in entries if ".." not in name.split("/")}
 
@@ -85,8 +87,8 @@ def read_submodule_names(folder: str, tree: str) -> dict[str, str]:
 def find_submodule_clone(checkout: str, path: str, name: str) -> str:
     """Return the git folder of a checkout's clone of a submodule, or "" if it has none."""
     if os.path.lexists(f"{checkout}/{path}/.git"):
-        return git.git_folder(f"{checkout}/{path}")
-    stored = f"{git.git_folder(checkout)}/modules/{name}"
+        return git.find_git_folder(f"{checkout}/{path}")
+    stored = f"{git.find_git_folder(checkout)}/modules/{name}"
     return stored if os.path.isfile(f"{stored}/HEAD") else ""
 
 

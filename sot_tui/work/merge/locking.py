@@ -34,15 +34,15 @@ def lock_repository(context: MergeContext, common: str, target_folder: str = "")
     try:
         _wait_until(context, lambda: _try_lock(lock))
         if target_folder:
-            wait_for_moving_branch(context, target_folder)
+            wait_for_running_fast_forward(context, target_folder)
         yield
     finally:
         os.close(lock)
 
 
-def wait_for_moving_branch(context: MergeContext, folder: str) -> None:
+def wait_for_running_fast_forward(context: MergeContext, folder: str) -> None:
     """Wait until no merge is updating the branch that is checked out in `folder`."""
-    _wait_until(context, lambda: not fast_forward.is_branch_moving(folder))
+    _wait_until(context, lambda: not fast_forward.is_fast_forward_in_progress(folder))
 
 
 def _try_lock(descriptor: int) -> bool:

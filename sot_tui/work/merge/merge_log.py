@@ -8,7 +8,7 @@ from contextlib import suppress
 from sot_tui.base import log_file, paths
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 
 if TYPE_CHECKING:
     from sot_tui.work.merge.context import MergeContext
@@ -20,6 +20,6 @@ def log_merge_event(context: MergeContext, project: str, text: str, *, good: boo
     if context.log:
         context.log(line, good)
         return
-    data = f"{format_timestamp(context.home.clock.now())} merge {sanitize(line)}\n".encode("utf-8", "replace")
+    data = f"{format_timestamp(context.home.clock.now())} merge {sanitize_line(line)}\n".encode("utf-8", "replace")
     with suppress(OSError):
-        log_file.append_with_rotation(context.home.disk, paths.events_log(os.environ), data)
+        log_file.append_with_rotation(context.home.disk, paths.events_log_path(os.environ), data)

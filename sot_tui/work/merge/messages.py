@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.work import git, worktrees
 from sot_tui.work.branches.landed import SQUASH_TRAILER
 
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 def suggest_commit_message(plan: MergePlan) -> str:
     """Return a message for committing the files that the agent left uncommitted, such as `Update a.py, b.py`."""
-    names = [sanitize(os.path.basename(name.rstrip("/"))) for name in plan.uncommitted_files]
+    names = [sanitize_line(os.path.basename(name.rstrip("/"))) for name in plan.uncommitted_files]
     return f"Update {worktrees.join_truncated(names, 3)}"
 
 
@@ -23,7 +23,7 @@ def default_squash_message(plan: MergePlan) -> str:
     """Join the messages of the branch's commits, oldest first, with all their trailers in one block at the end."""
     commits = (plan.source.head, "--not", plan.commits.start, *plan.commits.earlier_tips, "--")
     options = ("-z", "--no-show-signature", "--no-merges", "--reverse", "--format=%B%x00%(trailers)")
-    fields = git.output(plan.source.path, "log", *options, *commits).split("\0")
+    fields = git.read_output(plan.source.path, "log", *options, *commits).split("\0")
     bodies: list[str] = []
     trailers: dict[str, None] = {}
     for message, block in zip(fields[::2], fields[1::2], strict=False):
@@ -40,7 +40,7 @@ def default_squash_message(plan: MergePlan) -> str:
 def add_squash_trailer(plan: MergePlan, message: str) -> str:
     """Append a trailer that names the squashed commit, in the same block as the message's existing trailers."""
     parse = ("interpret-trailers", "--parse", "--no-divider")
-    has_trailers = git.output(plan.source.path, *parse, stdin_data=os.fsencode(f"{message}\n"))
+    has_trailers = git.read_output(plan.source.path, *parse, stdin_data=os.fsencode(f"{message}\n"))
     separator = "\n" if has_trailers else "\n\n"
     return f"{message.rstrip()}{separator}{SQUASH_TRAILER}{plan.source.head}"
 

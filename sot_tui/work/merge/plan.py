@@ -13,7 +13,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.github.status_text import describe_status
 from sot_tui.work import checkout, git, project, worktree_journal, worktree_state, worktrees
 from sot_tui.work.merge import cleanup, dry_run, fast_forward, hooks, inspection, target as targets, uncommitted
-from sot_tui.work.merge.commits import MergeCommits, select_commits
+from sot_tui.work.merge.commits import MergeCommits, select_commits_to_merge
 from sot_tui.work.pulls.tracking import PullRequestTracker
 
 if TYPE_CHECKING:
@@ -86,19 +86,19 @@ class MergePlan(NamedTuple):
     """A description of the branch's open pull request and its checks, as last fetched, or ""."""
 
     @property
-    def subjects(self) -> tuple[str, ...]:
+    def commit_subjects(self) -> tuple[str, ...]:
         """The subjects of the commits to merge, oldest first."""
         return self.commits.subjects
 
     @property
-    def behind(self) -> int:
+    def commits_behind_target(self) -> int:
         """How many of the target's commits the branch lacks."""
         return self.commits.behind
 
     @property
     def default_method(self) -> str:
         """The default merge method, used unless the user chooses another."""
-        return (self.settings.method if self.subjects or self.uncommitted_files else "") or MERGE
+        return (self.settings.method if self.commit_subjects or self.uncommitted_files else "") or MERGE
 
     @property
     def merge_options(self) -> str:
@@ -106,7 +106,7 @@ class MergePlan(NamedTuple):
         return self.config.get(f"branch.{self.target}.mergeoptions", "")
 
     @property
-    def only_fast_forwards(self) -> bool:
+    def is_fast_forward_only(self) -> bool:
         """Whether git's settings are known to forbid a merge commit."""
         return self.config.get("merge.ff") == "only" and "-ff" not in self.merge_options.replace("--ff-only", "")
 
@@ -116,31 +116,35 @@ class MergePlan(NamedTuple):
         setting = self.config.get("rerere.enabled")
         return os.path.isdir(f"{self.common}/rr-cache") if setting is None else setting.lower() not in _FALSE_WORDS
 
-    def will_commit(self, options: MergeOptions) -> bool:
+    def will_commit_uncommitted_files(self, options: MergeOptions) -> bool:
         """Return whether the agent's uncommitted files are committed before the merge."""
         return bool(options.commit_message and self.uncommitted_files)
 
-    def reason_to_keep(self, options: MergeOptions) -> str:
+    def get_reason_to_keep_worktree(self, options: MergeOptions) -> str:
         """Return why the worktree would be kept after a merge with these options, or ""."""
-        return self.keep_reason_if_committed if self.will_commit(options) else self.keep_reason
+        return self.keep_reason_if_committed if self.will_commit_uncommitted_files(options) else self.keep_reason
 
-    def makes_commit(self, options: MergeOptions) -> bool:
+    def will_create_merge_or_squash_commit(self, options: MergeOptions) -> bool:
         """Return whether git makes a squash or merge commit, as opposed to a fast-forward or a rebase."""
         if options.method != MERGE:
             return options.method == SQUASH
         never_forwards = self.config.get("merge.ff", "").lower() in _FALSE_WORDS
         by_option = any(word in self.merge_options for word in ("--no-ff", "--squash", "ours"))
-        return bool(self.behind or options.message or never_forwards or by_option)
+        return bool(self.commits_behind_target or options.message or never_forwards or by_option)
 
     def hooks_to_run(self, options: MergeOptions) -> list[str]:
         """Return the names of the installed git hooks that will run before the merge result is committed."""
         names: list[str] = []
-        if options.method == REBASE and self.behind:
+        if options.method == REBASE and self.commits_behind_target:
             names += hooks.REBASE_HOOKS
-        if options.method == MERGE and self.makes_commit(options):
+        if options.method == MERGE and self.will_create_merge_or_squash_commit(options):
             names += hooks.MERGE_HOOKS
         is_left_to_commit = bool(names) and (not self.result.tree or "--no-commit" in self.merge_options)
-        if options.method == SQUASH or self.will_commit(options) or (options.method == MERGE and is_left_to_commit):
+        if (
+            options.method == SQUASH
+            or self.will_commit_uncommitted_files(options)
+            or (options.method == MERGE and is_left_to_commit)
+        ):
             names += hooks.COMMIT_HOOKS
         names = list(dict.fromkeys(names))
         installed = {hook.name for hook in self.hooks}
@@ -155,11 +159,11 @@ def plan_merge(
     `clean=False` skips the slow check of whether the worktree could be removed afterwards.
     """
     try:
-        plan = plan_commits(work_tree := _find_source_checkout(folder, into), all_occupants)
-        status = PullRequestTracker(home).find_cached(work_tree)
+        plan = plan_merge_of_committed_work(work_tree := _find_source_checkout(folder, into), all_occupants)
+        status = PullRequestTracker(home).find_cached_pull_request(work_tree)
         if status.pull and status.pull.is_open:
             plan = plan._replace(open_pull_request=describe_status(status, home.clock.now(), detailed=True))
-        present = targets.agents_and_shells_in(plan.source.path, all_occupants)
+        present = targets.list_agents_and_shells_in_checkout(plan.source.path, all_occupants)
         interrupted = worktree_state.find_interrupted_operation(plan.repo, plan.source.path)
         if interrupted == worktree_journal.CREATION:
             raise RefusedError(f"The creation of {plan.source.path} was interrupted. Run sot-tui worktree-clean")
@@ -172,7 +176,7 @@ def plan_merge(
         )
         if not clean:
             return plan
-        predict = partial(cleanup.predict_reason_to_keep, home, plan.repo, plan.source, plan.target, present)
+        predict = partial(cleanup.predict_reason_to_keep_worktree, home, plan.repo, plan.source, plan.target, present)
         reason = predict(committed=False)
         return plan._replace(
             keep_reason=reason, keep_reason_if_committed=predict(committed=True) if files.names else reason
@@ -181,13 +185,13 @@ def plan_merge(
         raise RefusedError(describe_error(error)) from error
 
 
-def list_targets(plan: MergePlan) -> list[str]:
+def list_target_branches(plan: MergePlan) -> list[str]:
     """List the local branches that could be the merge target.
 
     The planned target comes first, and `wt/` branches come last. Otherwise the most recently changed come first.
     """
     options = ("--sort=-committerdate", f"--count={_MAX_TARGETS}", "--format=%(refname:lstrip=2)")
-    names = git.output(plan.source.path, "for-each-ref", *options, "refs/heads").split("\n")
+    names = git.read_output(plan.source.path, "for-each-ref", *options, "refs/heads").split("\n")
     others = sorted(names, key=lambda name: name.startswith(worktrees.BRANCH_PREFIX))
     return [name for name in dict.fromkeys((plan.target, *others)) if name != plan.source.branch]
 
@@ -197,7 +201,7 @@ def _find_source_checkout(folder: str, into: str) -> checkout.Checkout:
         work_tree = checkout.find_checkout(folder)
     except SotError as error:
         raise RefusedError(f"Nothing to merge in {folder}: {error.message}") from error
-    if operation := worktrees.operation_in_progress(os.listdir(work_tree.git_folder)):
+    if operation := worktrees.detect_git_operation_in_progress(os.listdir(work_tree.git_folder)):
         raise RefusedError(f"{operation.capitalize()} is under way in {work_tree.top}. Finish or abort it first")
     if not work_tree.head or not work_tree.branch:
         raise RefusedError(
@@ -210,7 +214,9 @@ def _find_source_checkout(folder: str, into: str) -> checkout.Checkout:
     return work_tree._replace(base=into or work_tree.base)
 
 
-def plan_commits(work_tree: checkout.Checkout, all_occupants: Sequence[FolderOccupant], onto: str = "") -> MergePlan:
+def plan_merge_of_committed_work(
+    work_tree: checkout.Checkout, all_occupants: Sequence[FolderOccupant], onto: str = ""
+) -> MergePlan:
     """Plan the merge of a checkout's head into its base, without looking at the checkout's files.
 
     If `onto` is given, plan as if the base branch were at that commit.
@@ -219,7 +225,7 @@ def plan_commits(work_tree: checkout.Checkout, all_occupants: Sequence[FolderOcc
     if not (current := read_branch_tip(top, target)):
         raise RefusedError(f"There is no branch {target}")
     onto = onto or current
-    commits = select_commits(top, work_tree.branch, tip, target, onto, is_current=onto == current)
+    commits = select_commits_to_merge(top, work_tree.branch, tip, target, onto, is_current=onto == current)
     if not commits.fork:
         hint = " in this shallow clone. Run git fetch --unshallow" if "shallow" in work_tree.notes else ""
         raise RefusedError(f"{work_tree.branch} and {target} have no commit in common{hint}")
@@ -241,7 +247,7 @@ def plan_commits(work_tree: checkout.Checkout, all_occupants: Sequence[FolderOcc
         result = dry_run.try_merge(user_checkout, start, tip, list(commits.earlier_tips))
         changes = inspection.list_changed_paths(top, onto, result.tree) if result.tree else []
     compared = (start, result.tree) if result.tree else (commits.fork, tip)
-    size = git.output(top, "diff-tree", "-r", "-M", "--shortstat", *compared) if commits.subjects else ""
+    size = git.read_output(top, "diff-tree", "-r", "-M", "--shortstat", *compared) if commits.subjects else ""
     state = targets.inspect_target_checkout(repo, target, changes, all_occupants)
     if (state.blocker or state.interrupted) and state.folder and _is_being_merged_into(state.folder, target, current):
         state = targets.TargetCheckout(state.folder)  # it is inspected again once that merge has finished
@@ -258,11 +264,11 @@ def plan_commits(work_tree: checkout.Checkout, all_occupants: Sequence[FolderOcc
 
 def read_branch_tip(folder: str, branch: str) -> str:
     """Return the commit of a local branch, or "" if there is no such branch."""
-    return git.output_or_empty(folder, "show-ref", "--verify", "--hash", f"refs/heads/{branch}")
+    return git.read_output_or_empty(folder, "show-ref", "--verify", "--hash", f"refs/heads/{branch}")
 
 
 def _is_being_merged_into(folder: str, target: str, onto: str) -> bool:
-    return fast_forward.is_branch_moving(folder) or read_branch_tip(folder, target) != onto
+    return fast_forward.is_fast_forward_in_progress(folder) or read_branch_tip(folder, target) != onto
 
 
 def find_repository(folder: str) -> Repository:
@@ -270,5 +276,5 @@ def find_repository(folder: str) -> Repository:
     repo = git.find_repository(folder)
     if repo.main.bare or os.path.isdir(f"{repo.main.path}/.git"):
         return repo
-    top = git.output_or_empty(repo.main.path, "rev-parse", "--show-toplevel")
+    top = git.read_output_or_empty(repo.main.path, "rev-parse", "--show-toplevel")
     return repo._replace(main=repo.main._replace(path=top or repo.main.path))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import shlex
 
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.work.merge.plan import REBASE
 from sot_tui.work.worktrees import join_truncated
 
@@ -18,20 +18,20 @@ if TYPE_CHECKING:
 _MAX_LISTED_FILES = 50
 
 
-def ask_to_resolve_conflicts(plan: MergePlan, files: Sequence[str], method: str) -> str:
+def build_resolve_conflicts_prompt(plan: MergePlan, files: Sequence[str], method: str) -> str:
     command, finish = ("rebase", "finish the rebase") if method == REBASE else ("merge", "commit")
     return (
-        f"Your branch {plan.source.branch} conflicts with {plan.target}:\n{_format_list(files)}\n\n"
+        f"Your branch {plan.source.branch} conflicts with {plan.target}:\n{_format_file_list(files)}\n\n"
         f"Please run `git {command} {shlex.quote(plan.target)}` in your folder, resolve the conflicts so that both "
         f"changes keep working, and {finish}. Do not change {plan.target} itself."
     )
 
 
-def ask_to_commit(plan: MergePlan) -> str:
+def build_commit_work_prompt(plan: MergePlan) -> str:
     return f"Please commit your work on {plan.source.branch}, so that it can be merged into {plan.target}."
 
 
-def ask_to_restore_reverted_work(plan: MergePlan) -> str:
+def build_restore_reverted_work_prompt(plan: MergePlan) -> str:
     return (
         f"Earlier commits of your branch {plan.source.branch} were merged into {plan.target} and then reverted there, "
         f"so another merge would leave them out. Please run `git merge {shlex.quote(plan.target)}` in your folder, "
@@ -40,28 +40,29 @@ def ask_to_restore_reverted_work(plan: MergePlan) -> str:
     )
 
 
-def ask_to_fix_defects(plan: MergePlan, defects: ResultDefects) -> str:
+def build_fix_defects_prompt(plan: MergePlan, defects: ResultDefects) -> str:
     """Ask the agent to remove conflict markers, or to publish the submodule commits that its branch points at."""
     if defects.files_with_markers:
         return (
-            f"Your branch {plan.source.branch} adds conflict markers to:\n{_format_list(defects.files_with_markers)}"
+            f"Your branch {plan.source.branch} adds conflict markers "
+            f"to:\n{_format_file_list(defects.files_with_markers)}"
             "\n\nPlease finish resolving those conflicts so that both changes keep working, and commit."
         )
     return (
         f"Your branch {plan.source.branch} points at submodule commits that nobody else can fetch:\n"
-        f"{_format_list(defects.unreachable_submodules)}\n\n"
+        f"{_format_file_list(defects.unreachable_submodules)}\n\n"
         "Please point each at a commit that its remote has, or tell me what has to be pushed there first. "
         "If one is a nested repository that was added by mistake, remove it from the branch."
     )
 
 
-def ask_to_fix_command(plan: MergePlan, command: str, output: Sequence[str]) -> str:
+def build_failed_command_prompt(plan: MergePlan, command: str, output: Sequence[str]) -> str:
     """Return a prompt that asks the agent to fix a command that failed on the merged result.
 
     `command` is the subject of the prompt's first sentence: "<command> fails on ...".
     """
     branch, target = plan.source.branch, plan.target
-    if target == branch or not plan.behind:
+    if target == branch or not plan.commits_behind_target:
         request = f"{command} fails on a clean checkout of {branch}. Please fix that and commit."
     else:
         request = (
@@ -70,22 +71,22 @@ def ask_to_fix_command(plan: MergePlan, command: str, output: Sequence[str]) -> 
             f"Do not change {target} itself."
         )
     if plan.uncommitted_files:
-        names = join_truncated([sanitize(name) for name in plan.uncommitted_files])
+        names = join_truncated([sanitize_line(name) for name in plan.uncommitted_files])
         request += f" It ran without your uncommitted changes to {names}."
-    return _append_output(request, output)
+    return _append_command_output(request, output)
 
 
-def ask_to_satisfy_hook(plan: MergePlan, hook: str, output: Sequence[str]) -> str:
-    return _append_output(
+def build_failed_hook_prompt(plan: MergePlan, hook: str, output: Sequence[str]) -> str:
+    return _append_command_output(
         f"The repository's {hook} hook refuses your work on {plan.source.branch}, so it cannot be merged into "
         f"{plan.target}. Please fix what it reports and commit, without changing or skipping the hook.",
         output,
     )
 
 
-def _append_output(request: str, output: Sequence[str]) -> str:
-    return "\n> ".join((f"{request} Its output ends with:\n", *map(sanitize, output))) if output else request
+def _append_command_output(request: str, output: Sequence[str]) -> str:
+    return "\n> ".join((f"{request} Its output ends with:\n", *map(sanitize_line, output))) if output else request
 
 
-def _format_list(names: Sequence[str]) -> str:
-    return join_truncated([f"- {sanitize(name)}" for name in names], _MAX_LISTED_FILES, "\n")
+def _format_file_list(names: Sequence[str]) -> str:
+    return join_truncated([f"- {sanitize_line(name)}" for name in names], _MAX_LISTED_FILES, "\n")

@@ -41,26 +41,26 @@ class MergeRecord(NamedTuple):
 
 def read_records(home: CommHome, common: str) -> list[MergeRecord]:
     """Return the recorded merges, oldest first. Raises UnreadableError."""
-    return _records_file(home, common).load(_parse_records, [])
+    return _open_records_file(home, common).load(_parse_records, [])
 
 
 def add_record(home: CommHome, common: str, record: MergeRecord) -> None:
     """Record a merge. A damaged list is replaced, since it must not stop all merging. Raises UnreadableError."""
-    file = _records_file(home, common)
-    earlier: list[MergeRecord] = file.read_or(_parse_records, [])
+    file = _open_records_file(home, common)
+    earlier: list[MergeRecord] = file.read_or_default(_parse_records, [])
     merges = [*earlier, record][-MAX_RECORDS:]
     file.save({"merges": [merge._asdict() for merge in merges]})
 
 
-def has_landed(folder: str, record: MergeRecord) -> bool:
+def is_merge_in_target_branch(folder: str, record: MergeRecord) -> bool:
     """Return whether the target branch contains the merge's result now."""
-    return git.run(folder, "merge-base", "--is-ancestor", record.new, git.as_ref(record.target)).ok
+    return git.run(folder, "merge-base", "--is-ancestor", record.new, git.to_full_ref_name(record.target)).ok
 
 
-def list_refs_containing(folder: str, commit: str) -> list[str]:
+def list_refs_containing_commit(folder: str, commit: str) -> list[str]:
     """List the branches, remote-tracking branches and tags that have a commit in their history."""
     kinds = ("refs/heads", "refs/remotes", "refs/tags")
-    return git.output(folder, "for-each-ref", "--format=%(refname)", f"--contains={commit}", *kinds).split()
+    return git.read_output(folder, "for-each-ref", "--format=%(refname)", f"--contains={commit}", *kinds).split()
 
 
 def find_landed_merge(home: CommHome, folder: str, merge_id: str) -> MergeRecord | None:
@@ -69,16 +69,16 @@ def find_landed_merge(home: CommHome, folder: str, merge_id: str) -> MergeRecord
     First waits for the git process of a killed merge, which may still be moving the target. `folder` is any checkout of
     the repository. Raises SotError if the answer is not known.
     """
-    common = git.common_git_folder(folder)
+    common = git.find_common_git_folder(folder)
     attempts = [record for record in read_records(home, common) if record.id == merge_id]
     repo = git.find_repository(folder)
     for tree in (repo.main, *repo.linked):
         if any(record.target == tree.branch for record in attempts) and not tree.bare and not tree.missing:
-            locking.wait_for_moving_branch(MergeContext(home, tuple, lambda _: None, lambda _: None), tree.path)
-    return next((record for record in reversed(attempts) if has_landed(folder, record)), None)
+            locking.wait_for_running_fast_forward(MergeContext(home, tuple, lambda _: None, lambda _: None), tree.path)
+    return next((record for record in reversed(attempts) if is_merge_in_target_branch(folder, record)), None)
 
 
-def _records_file(home: CommHome, common: str) -> JsonFile:
+def _open_records_file(home: CommHome, common: str) -> JsonFile:
     return JsonFile(home.disk, f"{locking.merge_data_folder(common)}/merges.json")
 
 

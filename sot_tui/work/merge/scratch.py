@@ -17,7 +17,7 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work import git, ignored_files, project_environment
 from sot_tui.work.merge import hooks, inspection, locking
-from sot_tui.work.merge.context import run_cancellable
+from sot_tui.work.merge.context import run_cancellable_command
 
 if TYPE_CHECKING:
     from sot_tui.work.merge.context import CommandExit, MergeContext
@@ -65,7 +65,7 @@ class ScratchWorktree:
         # Outside the project, or tools would find the main checkout's node_modules and settings in a parent folder.
         digest = hashlib.sha256(os.fsencode(plan.common)).hexdigest()[:16]
         self._parent = os.path.realpath(f"{paths.tui_state_folder(os.environ)}/scratch/{digest}")
-        self.path = f"{self._parent}/work/{os.path.basename(plan.repo.project) or 'project'}"
+        self.path = f"{self._parent}/work/{os.path.basename(plan.repo.project_path) or 'project'}"
         self.environ = _build_clean_environment(self.path, (plan.source.path, plan.checkout))
         self.is_new = not os.path.isdir(self.path)
         """Whether nothing is left in it from earlier merges."""
@@ -76,8 +76,8 @@ class ScratchWorktree:
         The scratch worktree is created or repaired first if needed.
         """
         try:
-            previous = git.output_or_empty(self.path, *self._places(), "rev-parse", "HEAD")
-            self._write_repository()
+            previous = git.read_output_or_empty(self.path, *self._build_git_location_options(), "rev-parse", "HEAD")
+            self._recreate_git_folder()
             self.restore_files(is_outdated=previous != self._plan.commits.start)
         except (RefusedError, OSError):
             self._context.raise_if_cancelled()
@@ -90,7 +90,7 @@ class ScratchWorktree:
         _delete_path(self._parent)
         _delete_path(self._git_folder)
         self.is_new = True
-        self._write_repository()
+        self._recreate_git_folder()
         self.restore_files()
 
     def restore_files(self, *, keep_untracked: bool = False, is_outdated: bool = False) -> None:
@@ -101,8 +101,11 @@ class ScratchWorktree:
         """
         if os.path.lexists(f"{self.path}/.gitmodules") and not keep_untracked:
             self._empty_submodule_folders()
-        if is_outdated or not git.run(self.path, *self._places(), "diff-index", "--quiet", "HEAD", "--").ok:
-            self.change_files("reset", "--quiet", "--hard")
+        if (
+            is_outdated
+            or not git.run(self.path, *self._build_git_location_options(), "diff-index", "--quiet", "HEAD", "--").ok
+        ):
+            self.run_git_without_hooks("reset", "--quiet", "--hard")
         if not keep_untracked:
             self.delete_untracked_files(keep_generated=True)
 
@@ -110,12 +113,12 @@ class ScratchWorktree:
         """Delete untracked and ignored files, optionally except the folders that `sot-tui.made` names."""
         folders = [name.rstrip("/") for name in self._plan.settings.generated if keep_generated]
         patterns = (name[1:] if name.startswith("./") else name for name in folders)
-        self.change_files("clean", "-ffdxq", *(f"--exclude={pattern}/" for pattern in patterns))
+        self.run_git_without_hooks("clean", "-ffdxq", *(f"--exclude={pattern}/" for pattern in patterns))
 
-    def change_files(self, *args: str) -> None:
+    def run_git_without_hooks(self, *args: str) -> None:
         """Run a git command that rewrites the scratch worktree, without hooks. Raises RefusedError if it fails."""
-        argv = ["git", *self._places(), "-c", f"core.hooksPath={self._git_folder}/no-hooks", *args]
-        code, output = run_cancellable(self._context, argv, self.path, self.environ, show_output=False)
+        argv = ["git", *self._build_git_location_options(), "-c", f"core.hooksPath={self._git_folder}/no-hooks", *args]
+        code, output = run_cancellable_command(self._context, argv, self.path, self.environ, show_output=False)
         if code:
             raise RefusedError(f"The scratch worktree {self.path} could not be prepared: {' '.join(output[-2:])}")
 
@@ -123,20 +126,22 @@ class ScratchWorktree:
         """Run git as the user would, with the hooks that can refuse a commit."""
         argv = ["git", "-c", f"core.hooksPath={self.hooks_folder}", *args]
         environ = self.environ | {"GIT_EDITOR": ":", "GIT_TERMINAL_PROMPT": "0"}
-        return run_cancellable(self._context, argv, self.path, environ, show_output=show_output)
+        return run_cancellable_command(self._context, argv, self.path, environ, show_output=show_output)
 
-    def git_output(self, *args: str) -> str:
+    def read_git_output(self, *args: str) -> str:
         """Run a git command that only reads or sets refs, and return its output. Raises RefusedError if it fails."""
-        return git.output(self.path, *self._places(), "-c", f"core.hooksPath={self._git_folder}/no-hooks", *args)
+        return git.read_output(
+            self.path, *self._build_git_location_options(), "-c", f"core.hooksPath={self._git_folder}/no-hooks", *args
+        )
 
     def write_message_file(self, message: str) -> str:
         """Store a commit message outside the work tree, and return the file's path."""
         _write_file(path := f"{self._git_folder}/sot-tui-message", f"{message}\n")
         return path
 
-    def add_local_files(self) -> None:
+    def add_included_files_and_submodules(self) -> None:
         """Add what the project's commands need besides tracked files: `.worktreeinclude` files and submodules."""
-        if errors := ignored_files.copy_included_files(self._plan.checkout, self.path):
+        if errors := ignored_files.copy_worktreeinclude_files(self._plan.checkout, self.path):
             raise RefusedError(f"The scratch worktree could not be prepared: {errors[0]}")
         self.check_out_submodules()
 
@@ -144,7 +149,7 @@ class ScratchWorktree:
         """Check out each submodule from its clone in the user's or the agent's checkout, without using the network."""
         if not os.path.lexists(f"{self.path}/.gitmodules"):
             return
-        tree = self.git_output("write-tree")
+        tree = self.read_git_output("write-tree")
         for path, name in inspection.read_submodule_names(self.path, tree).items():
             commit = self._list_submodule_commits().get(path)
             for checkout in (self._plan.checkout, self._plan.source.path) if commit else ():
@@ -156,25 +161,25 @@ class ScratchWorktree:
                     settings = ("protocol.file.allow=always", f"submodule.{name}.url={clone}")
                     options = [word for setting in settings for word in ("-c", setting)]
                     update = ("submodule", "--quiet", "update", "--init", "--checkout", "--no-recommend-shallow")
-                    self.change_files(*options, *update, "--", f":(literal){path}")
-                    self.change_files("submodule", "--quiet", "sync", "--", f":(literal){path}")
+                    self.run_git_without_hooks(*options, *update, "--", f":(literal){path}")
+                    self.run_git_without_hooks("submodule", "--quiet", "sync", "--", f":(literal){path}")
                     break
 
     def copy_objects_to_repository(self, commit: str) -> None:
         """Copy the git objects that the scratch repository created for `commit` into the user's repository."""
         wanted = f"{commit}\n^{self._plan.commits.start}\n^{self._plan.source.head}\n".encode()
-        args = (*self._places(), "pack-objects", "--revs", "--local", "--stdout", "--quiet")
+        args = (*self._build_git_location_options(), "pack-objects", "--revs", "--local", "--stdout", "--quiet")
         pack = git.run(self.path, *args, stdin_data=wanted, timeout=git.WRITE_TIMEOUT_S)
         if not pack.ok:
             raise RefusedError(pack.error)
-        git.output(self._plan.source.path, "unpack-objects", "-q", stdin_data=pack.out)
+        git.read_output(self._plan.source.path, "unpack-objects", "-q", stdin_data=pack.out)
 
-    def _places(self) -> tuple[str, str]:
+    def _build_git_location_options(self) -> tuple[str, str]:
         """Return the `--git-dir` and `--work-tree` options, so that git never falls back to a user's repository."""
         return f"--git-dir={self._git_folder}", f"--work-tree={self.path}"
 
     def _list_submodule_commits(self) -> dict[str, str]:
-        entries = self.git_output("ls-files", "--stage", "-z").split("\0")
+        entries = self.read_git_output("ls-files", "--stage", "-z").split("\0")
         return {
             entry.partition("\t")[2]: entry.split()[1]
             for entry in entries
@@ -187,7 +192,7 @@ class ScratchWorktree:
                 _delete_path(folder)
                 os.mkdir(folder)
 
-    def _write_repository(self) -> None:
+    def _recreate_git_folder(self) -> None:
         """Write the scratch git folder anew, which also ends any merge or rebase that was left unfinished in it."""
         plan, folder = self._plan, self._git_folder
         if os.path.realpath(self.path) != self.path:
@@ -220,7 +225,7 @@ class ScratchWorktree:
 
     def _format_refs(self) -> str:
         plan = self._plan
-        listing = git.output(plan.source.path, "for-each-ref", "--format=%(objectname) %(refname)", *_COPIED_REFS)
+        listing = git.read_output(plan.source.path, "for-each-ref", "--format=%(objectname) %(refname)", *_COPIED_REFS)
         refs = {line.partition(" ")[2]: line.partition(" ")[0] for line in listing.split("\n") if line}
         for branch, commit in ((plan.target, plan.commits.start), (plan.source.branch, plan.source.head)):
             refs.pop(f"refs/tags/{branch}", None)  # git would merge the tag in place of the branch
@@ -259,7 +264,7 @@ class ScratchWorktree:
 
 
 def _list_config_files(folder: str) -> list[str]:
-    origins = git.output_entries(folder, "config", "-z", "--list", "--show-origin", "--name-only")[::2]
+    origins = git.read_nul_separated_output(folder, "config", "-z", "--list", "--show-origin", "--name-only")[::2]
     files = (origin.removeprefix("file:") for origin in dict.fromkeys(origins) if origin.startswith("file:"))
     return [os.path.realpath(os.path.join(folder, path)) for path in files]
 

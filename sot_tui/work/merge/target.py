@@ -33,7 +33,7 @@ class TargetCheckout(NamedTuple):
     """Whether git was killed while it updated the folder, so that its files must be restored first."""
 
 
-def agents_and_shells_in(top: str, all_occupants: Sequence[FolderOccupant]) -> list[FolderOccupant]:
+def list_agents_and_shells_in_checkout(top: str, all_occupants: Sequence[FolderOccupant]) -> list[FolderOccupant]:
     """Return the agents and shells that are working in a checkout, excluding those in a nested checkout."""
 
     def find_checkout_root(folder: str) -> str:
@@ -50,7 +50,7 @@ def find_checkouts_of_branch(repo: Repository, branch: str) -> list[Worktree]:
     return [
         tree
         for tree in (repo.main, *repo.linked)
-        if not tree.bare and (tree.branch or _branch_before_detach(tree)) == branch
+        if not tree.bare and (tree.branch or _find_branch_before_detach(tree)) == branch
     ]
 
 
@@ -67,11 +67,11 @@ def inspect_target_checkout(
         return TargetCheckout("", f"{prefix} and in {trees[1].path}. Switch one of them to another branch")
     if trees[0].missing or not os.path.isdir(top):
         return TargetCheckout("", f"{prefix}, which is gone. Bring it back, or run git worktree prune")
-    present, git_folder = agents_and_shells_in(top, all_occupants), git.git_folder(top)
+    present, git_folder = list_agents_and_shells_in_checkout(top, all_occupants), git.find_git_folder(top)
     if working := [item.name for item in present if item.in_turn]:
         return TargetCheckout(top, f"{prefix}, where {working[0]} is working. Try again when its turn has ended")
     prefix += f" (used by {present[0].name})" if present else ""
-    if operation := worktrees.operation_in_progress(os.listdir(git_folder)):
+    if operation := worktrees.detect_git_operation_in_progress(os.listdir(git_folder)):
         return TargetCheckout(top, f"{prefix}, where {operation} is under way. Finish or abort it first")
     interrupted = bool(fast_forward.find_interrupted_fast_forward(top, git_folder))
     if os.path.lexists(f"{git_folder}/index.lock"):
@@ -84,10 +84,12 @@ def inspect_target_checkout(
 def _describe_files_in_the_way(top: str, changes: Sequence[ChangedPath]) -> str:
     if edited := _list_edited_files(top, {change.name for change in changes}):
         return f"which has uncommitted changes to {worktrees.join_truncated(edited, 3)}. Commit or stash them first"
-    occupied = _list_occupied_paths(top, changes)
+    occupied = _list_paths_blocking_new_files(top, changes)
     for start in range(0, len(occupied), _MAX_PATHSPECS):
         paths = occupied[start : start + _MAX_PATHSPECS]
-        if untracked := git.output_entries(top, "--literal-pathspecs", "ls-files", "--others", "-z", "--", *paths):
+        if untracked := git.read_nul_separated_output(
+            top, "--literal-pathspecs", "ls-files", "--others", "-z", "--", *paths
+        ):
             return f"where git would overwrite {untracked[0]}. Move it away first"
     return ""
 
@@ -97,11 +99,11 @@ def _list_edited_files(top: str, names: Collection[str]) -> list[str]:
         return []
     options = ("--porcelain=v1", "-z", "--no-renames", "--untracked-files=no", "--ignore-submodules=all")
     paths = names if len(names) <= _MAX_PATHSPECS else ()
-    status = git.output_entries(top, "--literal-pathspecs", "status", *options, "--", *paths)
+    status = git.read_nul_separated_output(top, "--literal-pathspecs", "status", *options, "--", *paths)
     return [entry[3:] for entry in status if entry[3:] in names]
 
 
-def _list_occupied_paths(top: str, changes: Sequence[ChangedPath]) -> list[str]:
+def _list_paths_blocking_new_files(top: str, changes: Sequence[ChangedPath]) -> list[str]:
     """List the existing paths that are in the way of a new file in `changes`, or of one of its parent folders."""
     occupied = set()
     for change in changes:
@@ -117,9 +119,9 @@ def _list_occupied_paths(top: str, changes: Sequence[ChangedPath]) -> list[str]:
     return sorted(occupied)
 
 
-def _branch_before_detach(tree: Worktree) -> str:
+def _find_branch_before_detach(tree: Worktree) -> str:
     """Return the branch that a detached head returns to after its rebase or bisection, or ""."""
-    git_folder = git.git_folder(tree.path)
+    git_folder = git.find_git_folder(tree.path)
     for name in ("rebase-merge/head-name", "rebase-apply/head-name", "BISECT_START"):
         with suppress(FileNotFoundError), open(f"{git_folder}/{name}", "rb") as file:
             return os.fsdecode(file.read()).strip().removeprefix("refs/heads/")

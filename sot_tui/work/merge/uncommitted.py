@@ -8,7 +8,7 @@ from contextlib import contextmanager, suppress
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git, project, remove_worktree
 from sot_tui.work.merge import hooks
-from sot_tui.work.merge.context import run_cancellable
+from sot_tui.work.merge.context import run_cancellable_command
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -38,7 +38,7 @@ def read_uncommitted_files(top: str) -> UncommittedFiles:
     import hashlib  # noqa: PLC0415  (slow to import)
 
     options = ("--porcelain=v1", "-z", "--no-renames", "--untracked-files=all", "--ignore-submodules=dirty")
-    entries, digest = git.output_entries(top, "status", *options), hashlib.sha256()
+    entries, digest = git.read_nul_separated_output(top, "status", *options), hashlib.sha256()
     for entry in entries:
         digest.update(os.fsencode(f"{entry[3:]}\0"))
         with suppress(OSError):
@@ -53,37 +53,39 @@ def commit_all_files(
 ) -> FailedCommit | None:
     """Run `git add --all` and `git commit` in a worktree, with the user's hooks even if the worktree lacks them."""
     if read_uncommitted_files(tree.path).partly_staged:
-        staged = git.output(tree.path, "write-tree")
-        saved = git.output(tree.path, "commit-tree", "-p", tree.head, "-m", "Staged changes", staged)
+        staged = git.read_output(tree.path, "write-tree")
+        saved = git.read_output(tree.path, "commit-tree", "-p", tree.head, "-m", "Staged changes", staged)
         remove_worktree.save_commit_ref(tree.path, remove_worktree.REFLOG_REFS, tree.branch, saved)
-    with _index_with_all_files(tree.path) as index:
+    with _stage_all_in_temporary_index(tree.path) as index:
         wrappers = f"{os.path.dirname(index)}/hooks"
         hooks.write_hook_wrappers(wrappers, installed_hooks, announce=True)
         argv = ["git", "-c", f"core.hooksPath={wrappers}", "commit", "--quiet", f"--message={message}"]
-        environ = project.environment_without_repository() | {"GIT_INDEX_FILE": index}
+        environ = project.environ_without_git_repo_variables() | {"GIT_INDEX_FILE": index}
         try:
-            outcome = run_cancellable(context, [*argv, *["--no-verify"] * (not verify)], tree.path, environ)
+            outcome = run_cancellable_command(context, [*argv, *["--no-verify"] * (not verify)], tree.path, environ)
         finally:
-            if git.output(tree.path, "rev-parse", "HEAD") != tree.head:
-                git.output(tree.path, "reset", "--quiet")  # the real index follows the new commit
+            if git.read_output(tree.path, "rev-parse", "HEAD") != tree.head:
+                git.read_output(tree.path, "reset", "--quiet")  # the real index follows the new commit
         return FailedCommit(outcome, hooks.read_failed_hook(wrappers)) if outcome.code else None
 
 
 def preview_commit(tree: Worktree, message: str) -> str:
     """Return a commit with all of a worktree's files, without putting it on the branch or running hooks."""
-    with _index_with_all_files(tree.path) as index:
-        files = git.output(tree.path, "write-tree", extra_env={"GIT_INDEX_FILE": index})
-    sign = ["-S"] * (git.output_or_empty(tree.path, "config", "--bool", "commit.gpgSign") == "true")
-    return git.output(tree.path, "commit-tree", *sign, "-p", tree.head, files, stdin_data=os.fsencode(f"{message}\n"))
+    with _stage_all_in_temporary_index(tree.path) as index:
+        files = git.read_output(tree.path, "write-tree", extra_env={"GIT_INDEX_FILE": index})
+    sign = ["-S"] * (git.read_output_or_empty(tree.path, "config", "--bool", "commit.gpgSign") == "true")
+    return git.read_output(
+        tree.path, "commit-tree", *sign, "-p", tree.head, files, stdin_data=os.fsencode(f"{message}\n")
+    )
 
 
 @contextmanager
-def _index_with_all_files(top: str) -> Iterator[str]:
+def _stage_all_in_temporary_index(top: str) -> Iterator[str]:
     import shutil  # noqa: PLC0415  (slow to import)
     from tempfile import TemporaryDirectory  # noqa: PLC0415  (slow to import)
 
-    git_folder = git.output(top, "rev-parse", "--absolute-git-dir")
+    git_folder = git.read_output(top, "rev-parse", "--absolute-git-dir")
     with TemporaryDirectory(prefix="sot-tui-commit-", dir=git_folder) as folder:
         shutil.copy2(f"{git_folder}/index", index := f"{folder}/index")
-        git.output(top, "add", "--all", extra_env={"GIT_INDEX_FILE": index})
+        git.read_output(top, "add", "--all", extra_env={"GIT_INDEX_FILE": index})
         yield index

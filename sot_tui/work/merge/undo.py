@@ -50,28 +50,33 @@ def plan_undo(home: CommHome, folder: str, all_occupants: Sequence[FolderOccupan
     """
     try:
         repo = plans.find_repository(folder)
-        top, common = repo.main.path, git.common_git_folder(folder)
+        top, common = repo.main.path, git.find_common_git_folder(folder)
         record = next(
-            (item for item in reversed(records.read_records(home, common)) if records.has_landed(top, item)), None
+            (
+                item
+                for item in reversed(records.read_records(home, common))
+                if records.is_merge_in_target_branch(top, item)
+            ),
+            None,
         )
         if record is None:
-            raise RefusedError(f"There is no merge to undo in {repo.project}")
+            raise RefusedError(f"There is no merge to undo in {repo.project_path}")
         changes = inspection.list_changed_paths(top, record.new, record.old)
         state = targets.inspect_target_checkout(repo, record.target, changes, all_occupants)
         is_removed = not plans.read_branch_tip(top, record.branch)
         return UndoPlan(
-            repo, common, record, _find_dependent_work(repo, record) or state.blocker, state.folder, state.interrupted,
-            restores_branch=is_removed,
+            repo, common, record, _describe_work_built_on_merge(repo, record) or state.blocker, state.folder,
+            state.interrupted, restores_branch=is_removed,
             restores_worktree=is_removed and bool(record.origin) and not os.path.lexists(record.folder),
         )  # fmt: skip
     except OSError as error:
         raise RefusedError(describe_error(error)) from error
 
 
-def _find_dependent_work(repo: Repository, record: records.MergeRecord) -> str:
+def _describe_work_built_on_merge(repo: Repository, record: records.MergeRecord) -> str:
     top, advice = repo.main.path, "Use git revert instead"
-    unaffected = {git.as_ref(record.target), *record.earlier_refs.split()}
-    refs = [ref for ref in records.list_refs_containing(top, record.new) if ref not in unaffected]
+    unaffected = {git.to_full_ref_name(record.target), *record.earlier_refs.split()}
+    refs = [ref for ref in records.list_refs_containing_commit(top, record.new) if ref not in unaffected]
     if record.new == record.tip:  # the agent's own branch may have been pushed since
         refs = [ref for ref in refs if ref.split("/", 3)[3:] != [record.branch] or not ref.startswith("refs/remotes/")]
     if pushed := [ref for ref in refs if ref.startswith("refs/remotes/") and not ref.endswith("/HEAD")]:
@@ -119,28 +124,30 @@ def execute_undo(context: MergeContext, shown: UndoPlan) -> MergeResult:
             if blocker := "The last merge is another one now. Look again" if plan.record != record else plan.blocker:
                 result = MergeResult(ok=False, message=blocker, failure=MergeFailure.BLOCKED)
             else:
-                result = _take_back(plan)
+                result = _restore_state_before_merge(plan)
     except (SotError, OSError) as error:
         result = MergeResult(ok=False, message=describe_error(error), failure=MergeFailure.ERROR)
     text = result.message if result.ok else f"the merge of {record.branch} was not undone: {result.message}"
-    log_merge_event(context, shown.repo.project, text, good=result.ok)
+    log_merge_event(context, shown.repo.project_path, text, good=result.ok)
     return result
 
 
-def _take_back(plan: UndoPlan) -> MergeResult:
+def _restore_state_before_merge(plan: UndoPlan) -> MergeResult:
     record, top = plan.record, plan.repo.main.path
     remove_worktree.save_commit_ref(top, UNDONE_REFS, record.target, record.new)
     if plan.restores_branch:
-        git.output(top, "update-ref", "-m", "undo merge", git.as_ref(record.branch), record.tip, "")
+        git.read_output(top, "update-ref", "-m", "undo merge", git.to_full_ref_name(record.branch), record.tip, "")
     if plan.target_folder:
         fast_forward.rewind_branch(plan.target_folder, record.target, record.new, record.old)
     else:
-        git.output(top, "update-ref", "-m", "undo merge", git.as_ref(record.target), record.old, record.new)
+        git.read_output(
+            top, "update-ref", "-m", "undo merge", git.to_full_ref_name(record.target), record.old, record.new
+        )
     message = f"Undid the {record.method} of {record.branch}: {record.target} is at {record.old[:12]} again"
     try:
-        if git.run(top, "merge-base", "--is-ancestor", record.tip, git.as_ref(record.branch)).ok:
+        if git.run(top, "merge-base", "--is-ancestor", record.tip, git.to_full_ref_name(record.branch)).ok:
             # The branch has these commits, and this ref would say that they are merged.
-            git.output(top, "update-ref", "-d", f"{remove_worktree.SQUASHED_REFS}/{record.branch}/{record.tip}")
+            git.read_output(top, "update-ref", "-d", f"{remove_worktree.SQUASHED_REFS}/{record.branch}/{record.tip}")
         else:
             message += f". The undone work is in {UNDONE_REFS}/{record.target}/{record.new}"
         if plan.restores_worktree:
@@ -157,14 +164,14 @@ def _recreate_worktree(top: str, record: records.MergeRecord) -> None:
     args = ("worktree", "add", "--quiet", "--", record.folder, record.branch)
     if not (result := git.run(top, *args, timeout=git.WRITE_TIMEOUT_S, detached=True)).ok:
         raise RefusedError(result.error)
-    git_folder = git.output(record.folder, "rev-parse", "--absolute-git-dir")
+    git_folder = git.read_output(record.folder, "rev-parse", "--absolute-git-dir")
     files = {worktrees.ORIGIN_FILE: record.origin}
     if project.read_settings(top).setup:
         files[project.SETUP_PENDING_FILE] = ""
     for name, text in files.items():
         with open(f"{git_folder}/{name}", "wb") as file:
             file.write(os.fsencode(text))
-    if errors := ignored_files.copy_included_files(top, record.folder) + worktree_hooks.install_hooks(
+    if errors := ignored_files.copy_worktreeinclude_files(top, record.folder) + worktree_hooks.install_hooks(
         top, record.folder
     ):
         raise RefusedError(errors[0])

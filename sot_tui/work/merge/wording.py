@@ -21,20 +21,20 @@ _VERBS = {SQUASH: ("Squash", "Squashed", "into"), REBASE: ("Rebase", "Rebased", 
 _MERGE_VERB = ("Merge", "Merged", "into")
 
 
-def has_work(plan: MergePlan, options: MergeOptions) -> bool:
+def has_work_to_merge(plan: MergePlan, options: MergeOptions) -> bool:
     """Return whether there is anything to merge, counting the uncommitted files if they are to be committed."""
-    return bool(plan.subjects) or plan.will_commit(options)
+    return bool(plan.commit_subjects) or plan.will_commit_uncommitted_files(options)
 
 
-def format_title(plan: MergePlan, options: MergeOptions, *, done: bool = False) -> str:
+def format_merge_title(plan: MergePlan, options: MergeOptions, *, done: bool = False) -> str:
     """Return a plan's heading, such as `Merge wt/fix into main`, or with `done` the same in the past tense."""
-    if not has_work(plan, options):
+    if not has_work_to_merge(plan, options):
         return f"{plan.source.branch} has no commits to merge into {plan.target}"
     present, past, preposition = _VERBS.get(options.method, _MERGE_VERB)
     return f"{past if done else present} {plan.source.branch} {preposition} {plan.target}"
 
 
-def find_obstacle(plan: MergePlan, options: MergeOptions) -> MergeResult | None:
+def find_merge_blocker(plan: MergePlan, options: MergeOptions) -> MergeResult | None:
     """Return a failed result if the plan already shows that the merge cannot succeed, or None if it can start."""
 
     def build_failure(failure: MergeFailure, message: str, prompt: str = "") -> MergeResult:
@@ -42,7 +42,7 @@ def find_obstacle(plan: MergePlan, options: MergeOptions) -> MergeResult | None:
 
     if options.method == PULL_REQUEST:
         return build_failure(MergeFailure.BLOCKED, "A pull request is not a local merge. Use sot-tui merge --pr")
-    commits_first = plan.will_commit(options)
+    commits_first = plan.will_commit_uncommitted_files(options)
     if commits_first and plan.working_agent:
         return build_failure(
             MergeFailure.BLOCKED, f"{plan.working_agent} is still working. Commit when its turn has ended"
@@ -52,52 +52,52 @@ def find_obstacle(plan: MergePlan, options: MergeOptions) -> MergeResult | None:
             f"{plan.target} has reverted {_pluralize(plan.commits.reverted, 'commit')} of {plan.source.branch}, which "
             f"git would not merge again. Merge {plan.target} into the branch and revert the revert there"
         )
-        return build_failure(MergeFailure.CONFLICT, message, prompts.ask_to_restore_reverted_work(plan))
-    if not has_work(plan, options):
+        return build_failure(MergeFailure.CONFLICT, message, prompts.build_restore_reverted_work_prompt(plan))
+    if not has_work_to_merge(plan, options):
         message = f"There is nothing to merge until the work in {plan.source.branch} is committed"
         return (
-            build_failure(MergeFailure.BLOCKED, message, prompts.ask_to_commit(plan))
+            build_failure(MergeFailure.BLOCKED, message, prompts.build_commit_work_prompt(plan))
             if plan.uncommitted_files
             else None
         )
     if not commits_first:  # otherwise the new commit may be the fix
-        if not plan.result.tree and not _may_resolve_conflicts(plan, options):
-            prompt = prompts.ask_to_resolve_conflicts(plan, plan.result.conflicts, options.method)
+        if not plan.result.tree and not _might_git_resolve_conflicts(plan, options):
+            prompt = prompts.build_resolve_conflicts_prompt(plan, plan.result.conflicts, options.method)
             return build_failure(MergeFailure.CONFLICT, describe_conflict(plan, ()), prompt)
         if any(plan.defects):
-            prompt = prompts.ask_to_fix_defects(plan, plan.defects)
+            prompt = prompts.build_fix_defects_prompt(plan, plan.defects)
             return build_failure(MergeFailure.UNFIT, describe_defects(plan, plan.defects), prompt)
-    return _find_obstacle_in_target(plan, options)
+    return _find_blocker_in_target_branch(plan, options)
 
 
-def _find_obstacle_in_target(plan: MergePlan, options: MergeOptions) -> MergeResult | None:
+def _find_blocker_in_target_branch(plan: MergePlan, options: MergeOptions) -> MergeResult | None:
     message = plan.target_blocker
     if plan.commits.needs_pull and options.method != MERGE:
         message = (
             f"{plan.source.branch} has commits from the remote's {plan.target}. Pull {plan.target} first, or merge"
         )
-    if options.method == MERGE and plan.only_fast_forwards and (plan.behind or options.message):
+    if options.method == MERGE and plan.is_fast_forward_only and (plan.commits_behind_target or options.message):
         message = "The git setting merge.ff allows no merge commit. Squash or rebase"
     return MergeResult(ok=False, message=message, failure=MergeFailure.BLOCKED) if message else None
 
 
-def _may_resolve_conflicts(plan: MergePlan, options: MergeOptions) -> bool:
+def _might_git_resolve_conflicts(plan: MergePlan, options: MergeOptions) -> bool:
     """Return whether a rebase, rerere or a merge option might resolve the conflicts that the plan predicts."""
     return options.method == REBASE or plan.uses_rerere or bool(plan.merge_options) or "pull.twohead" in plan.config
 
 
-def merge_blocked_reason(plan: MergePlan, options: MergeOptions) -> str:
+def describe_merge_blocker(plan: MergePlan, options: MergeOptions) -> str:
     """Return why the merge cannot go ahead with these options and what to do about it, or "" if it can."""
-    return obstacle.message if (obstacle := find_obstacle(plan, options)) else ""
+    return obstacle.message if (obstacle := find_merge_blocker(plan, options)) else ""
 
 
-def prompt_to_unblock_merge(plan: MergePlan, options: MergeOptions) -> str:
+def build_unblock_merge_prompt(plan: MergePlan, options: MergeOptions) -> str:
     """Return a prompt that asks the agent to resolve conflicts or commit its work, or "" if neither would help."""
-    if (obstacle := find_obstacle(plan, options)) and obstacle.fix_prompt:
+    if (obstacle := find_merge_blocker(plan, options)) and obstacle.fix_prompt:
         return obstacle.fix_prompt
     if not plan.result.tree:
-        return prompts.ask_to_resolve_conflicts(plan, plan.result.conflicts, options.method)
-    return prompts.ask_to_commit(plan) if plan.uncommitted_files and not obstacle else ""
+        return prompts.build_resolve_conflicts_prompt(plan, plan.result.conflicts, options.method)
+    return prompts.build_commit_work_prompt(plan) if plan.uncommitted_files and not obstacle else ""
 
 
 def describe_conflict(plan: MergePlan, files: Sequence[str]) -> str:
@@ -115,22 +115,25 @@ def describe_defects(plan: MergePlan, defects: ResultDefects) -> str:
 
 def will_remove_worktree(plan: MergePlan, options: MergeOptions) -> bool:
     """Return whether the worktree will be removed after the merge."""
-    return options.clean and not plan.reason_to_keep(options)
+    return options.clean and not plan.get_reason_to_keep_worktree(options)
 
 
 def describe_plan(plan: MergePlan, options: MergeOptions) -> list[tuple[str, str]]:
     """Return everything that the merge will do, and what it skips, as (label, text) pairs."""
-    source, details = plan.source, _describe_merge(plan, options) if has_work(plan, options) else []
-    if plan.uncommitted_files and not plan.will_commit(options):
+    source, details = plan.source, _describe_merge(plan, options) if has_work_to_merge(plan, options) else []
+    if plan.uncommitted_files and not plan.will_commit_uncommitted_files(options):
         count = _pluralize(len(plan.uncommitted_files), "file")
         details.append(("Left out", f"{count} not committed: {join_truncated(plan.uncommitted_files, 3)}"))
     branch_and_folder = f"Branch {source.branch} and {source.path}"
     if will_remove_worktree(plan, options):
         details += [("Ends", ", ".join(occupant.name for occupant in plan.rows)), ("Removes", branch_and_folder)]
     else:
-        details += [("Keeps", branch_and_folder), ("Reason", plan.reason_to_keep(options) if options.clean else "")]
-    rewrites = options.method == SQUASH or (options.method == REBASE and plan.behind)
-    if plan.commits.earlier_tips or (rewrites and has_work(plan, options)):
+        details += [
+            ("Keeps", branch_and_folder),
+            ("Reason", plan.get_reason_to_keep_worktree(options) if options.clean else ""),
+        ]
+    rewrites = options.method == SQUASH or (options.method == REBASE and plan.commits_behind_target)
+    if plan.commits.earlier_tips or (rewrites and has_work_to_merge(plan, options)):
         details.append(("Saves", f"Its commits, under {SQUASHED_REFS}/{source.branch}"))
     return [(label, text) for label, text in details if text]
 
@@ -140,19 +143,19 @@ def _describe_merge(plan: MergePlan, options: MergeOptions) -> list[tuple[str, s
     size = f"{_pluralize(counts.get('file', 0), 'file')}, +{counts.get('ins', 0)} -{counts.get('del', 0)}"
     check, hooks = plan.settings.check if options.check else "", plan.hooks_to_run(options)
     conflicts = "None" if plan.result.tree else join_truncated(plan.result.conflicts) or "In renamed folders"
-    if not plan.result.tree and _may_resolve_conflicts(plan, options):
+    if not plan.result.tree and _might_git_resolve_conflicts(plan, options):
         conflicts += ", unless git resolves them"
-    if plan.result.tree and plan.will_commit(options):
+    if plan.result.tree and plan.will_commit_uncommitted_files(options):
         conflicts += ", not counting the uncommitted files"
     files = f"{_pluralize(len(plan.uncommitted_files), 'file')} first: {join_truncated(plan.uncommitted_files)}"
     return [
         ("Set-up", plan.settings.setup if check or hooks else ""),  # the commands come first, to be always visible
         ("Check", check),
         ("Bypasses", plan.open_pull_request),
-        ("Commits", files if plan.will_commit(options) else ""),
-        ("Adds", f"{_pluralize(len(plan.subjects), 'commit')}, {size}" if plan.subjects else ""),
-        ("", join_truncated([subject.removesuffix(".") for subject in plan.subjects], 3, "; ")),
-        ("Conflicts", conflicts if plan.subjects else ""),
+        ("Commits", files if plan.will_commit_uncommitted_files(options) else ""),
+        ("Adds", f"{_pluralize(len(plan.commit_subjects), 'commit')}, {size}" if plan.commit_subjects else ""),
+        ("", join_truncated([subject.removesuffix(".") for subject in plan.commit_subjects], 3, "; ")),
+        ("Conflicts", conflicts if plan.commit_subjects else ""),
         (
             "Pulls",
             f"The newer commits of the remote's {plan.target} that it is built on" * (plan.commits.start != plan.onto),
@@ -163,29 +166,29 @@ def _describe_merge(plan: MergePlan, options: MergeOptions) -> list[tuple[str, s
     ]
 
 
-def list_steps_skipped_on_request(plan: MergePlan, options: MergeOptions) -> list[str]:
+def list_checks_disabled_by_options(plan: MergePlan, options: MergeOptions) -> list[str]:
     """Name the project's check command and the git hooks that the user's merge options turn off."""
     would_run = plan.hooks_to_run(options._replace(hooks=True))
     unverified = [name for name in would_run if name not in plan.hooks_to_run(options)]
-    return ["the check"] * bool(plan.settings.check and not options.check) + [_name_hooks(unverified)] * bool(
+    return ["the check"] * bool(plan.settings.check and not options.check) + [_format_hook_names(unverified)] * bool(
         unverified
     )
 
 
 def _list_skipped_steps(plan: MergePlan, options: MergeOptions) -> list[str]:
-    installed, skipped = [hook.name for hook in plan.hooks], list_steps_skipped_on_request(plan, options)
-    commits = plan.makes_commit(options) or plan.will_commit(options)
+    installed, skipped = [hook.name for hook in plan.hooks], list_checks_disabled_by_options(plan, options)
+    commits = plan.will_create_merge_or_squash_commit(options) or plan.will_commit_uncommitted_files(options)
     if not commits and {"pre-commit", "pre-merge-commit", "commit-msg"}.intersection(installed):
         skipped.append(f"commit hooks, as git does in a {'rebase' if options.method == REBASE else 'fast-forward'}")
-    if options.method == REBASE and plan.behind and "post-rewrite" in installed:
-        skipped.append(_name_hooks(["post-rewrite"]))
+    if options.method == REBASE and plan.commits_behind_target and "post-rewrite" in installed:
+        skipped.append(_format_hook_names(["post-rewrite"]))
     after = ("post-merge", "post-commit") if options.method == SQUASH else ("post-merge",)
     if not plan.target_folder and (unannounced := [name for name in after if name in installed]):
-        skipped.append(f"{_name_hooks(unannounced)}, as {plan.target} is not checked out")
+        skipped.append(f"{_format_hook_names(unannounced)}, as {plan.target} is not checked out")
     return skipped
 
 
-def _name_hooks(names: Sequence[str]) -> str:
+def _format_hook_names(names: Sequence[str]) -> str:
     return f"the {', '.join(names)} hook{'s' * (len(names) > 1)}"
 
 

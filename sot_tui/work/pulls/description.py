@@ -6,7 +6,7 @@ import re
 
 from sot_tui.agents.transcripts.reading import entries, logs
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.text import sanitize, sanitize_lines
+from sot_tui.base.text import sanitize_line, sanitize_lines
 from sot_tui.work import git
 
 if TYPE_CHECKING:
@@ -48,7 +48,7 @@ def summarize_conversation(session: Session | None) -> ConversationSummary:
     answers, prompts = [], []
     if session.transcript and logs.has_transcript_reader(session.agent):
         try:
-            page = logs.open_transcript(session.agent, session.transcript, session.id).page_before(None)
+            page = logs.open_transcript(session.agent, session.transcript, session.id).read_page_before(None)
             answers = [entry.text for entry in page.entries if entry.kind == entries.ANSWER]
             prompts = [" ".join(entry.text.split()) for entry in page.entries if entry.kind == entries.PROMPT]
         except OSError:
@@ -57,7 +57,7 @@ def summarize_conversation(session: Session | None) -> ConversationSummary:
     return ConversationSummary(session.title, answers[-1] if answers else "", is_prompt)
 
 
-def suggest_text(
+def suggest_title_and_body(
     folder: str, branch: str, commits: Sequence[CommitSummary], conversation: ConversationSummary, template: str
 ) -> PullRequestText:
     """Suggest a title and body. Without a conversation they come from the commits, skipping ones such as "wip"."""
@@ -68,11 +68,13 @@ def suggest_text(
     if conversation.last_answer:
         summary = conversation.last_answer
     elif len(telling) == 1:
-        summary = git.output_or_empty(folder, "log", "-1", "--no-show-signature", "--format=%b", telling[0].id, "--")
+        summary = git.read_output_or_empty(
+            folder, "log", "-1", "--no-show-signature", "--format=%b", telling[0].id, "--"
+        )
     else:
         summary = "\n".join(f"- {commit.subject}" for commit in telling)
     body = "\n\n".join(filter(None, (summary[:_MAX_PART_CHARS].strip(), template)))
-    return PullRequestText(sanitize(title, MAX_TITLE_CHARS), sanitize_lines(body, _MAX_PART_CHARS))
+    return PullRequestText(sanitize_line(title, MAX_TITLE_CHARS), sanitize_lines(body, _MAX_PART_CHARS))
 
 
 def read_template(folder: str, commit: str) -> str:
@@ -80,10 +82,10 @@ def read_template(folder: str, commit: str) -> str:
 
     A folder of templates is used only if it contains exactly one.
     """
-    listed = git.output_entries(folder, "ls-tree", "-z", "--full-tree", commit)
-    listed += git.output_entries(folder, "ls-tree", "-z", "-r", "--full-tree", commit, ".github", "docs")
+    listed = git.read_nul_separated_output(folder, "ls-tree", "-z", "--full-tree", commit)
+    listed += git.read_nul_separated_output(folder, "ls-tree", "-z", "-r", "--full-tree", commit, ".github", "docs")
     files = (entry.split(None, 3) for entry in listed if entry.startswith("100"))
     blobs = {path: blob for _, _, blob, path in files if _TEMPLATE_PATH.fullmatch(path)}
     single = [path for path in blobs if "template/" not in path.lower()]
     paths = sorted(single, key=lambda path: (not path.startswith("."), "/" in path)) or [*blobs] * (len(blobs) == 1)
-    return git.output(folder, "cat-file", "blob", blobs[paths[0]])[:_MAX_PART_CHARS].strip() if paths else ""
+    return git.read_output(folder, "cat-file", "blob", blobs[paths[0]])[:_MAX_PART_CHARS].strip() if paths else ""

@@ -11,7 +11,7 @@ import unicodedata
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.github.values import CHANGE_REQUEST, FAILED_CHECK
 from sot_tui.work import gh, project
 from sot_tui.work.pulls import remotes
@@ -57,8 +57,8 @@ def build_feedback_prompt(tracker: PullRequestTracker, folder: str, checkout: Ch
     feedback.
     """
     layout = remotes.read_remote_layout(checkout.top)
-    pull, reply = tracker.look_up(checkout, layout, with_text=True)
-    tracker.link_folder(folder, checkout)
+    pull, reply = tracker.fetch_pull_request(checkout, layout, with_text=True)
+    tracker.link_folder_to_pull_request(folder, checkout)
     if pull is None or not pull.is_open:
         raise RefusedError(f"{checkout.branch} has no open pull request")
     items = [item for item in reply.feedback[pull.number] if item.id in (pull.new_feedback or pull.feedback)]
@@ -66,7 +66,7 @@ def build_feedback_prompt(tracker: PullRequestTracker, folder: str, checkout: Ch
         raise RefusedError(f"Pull request #{pull.number} has no failed checks or unresolved comments")
     text, included, notes = _PREAMBLE.format(number=pull.number), [], [pull.omitted]
     if pull.head != checkout.head:
-        text += f"\nIt is about commit {sanitize(pull.head[:10])}, which is not the one that you have checked out."
+        text += f"\nIt is about commit {sanitize_line(pull.head[:10])}, which is not the one that you have checked out."
     for index, item in enumerate(items):
         log: list[str] = []
         if item.kind == FAILED_CHECK and (job := _JOB_URL.search(item.url)):
@@ -74,7 +74,7 @@ def build_feedback_prompt(tracker: PullRequestTracker, folder: str, checkout: Ch
                 log = _download_log_excerpt(layout.project, job[1]) if index < MAX_LOGS else []
             except RefusedError as error:
                 notes.append(f"The log of {item.subject} could not be read: {error.message}")
-        section = _format_item(item, log)
+        section = _format_feedback_item(item, log)
         if len(text) + len(section) > MAX_PROMPT_CHARS:
             notes.append(f"{len(items) - index} more did not fit, and will be offered next")
             break
@@ -83,7 +83,7 @@ def build_feedback_prompt(tracker: PullRequestTracker, folder: str, checkout: Ch
     return FeedbackPrompt(pull.number, text, tuple(included), tuple(filter(None, notes)))
 
 
-def _format_item(item: FeedbackItem, log: list[str]) -> str:
+def _format_feedback_item(item: FeedbackItem, log: list[str]) -> str:
     if item.kind == FAILED_CHECK:
         heading, lines = "A check failed:", [item.subject, *filter(None, [item.url])]
     else:
@@ -100,14 +100,16 @@ def _format_item(item: FeedbackItem, log: list[str]) -> str:
 def quote_lines(lines: Iterable[str]) -> str:
     """Prefix each line with `> `, and make visible any character that an agent would read but the user cannot see."""
     visible = (  # a long line is split, because the screen would show only its start
-        sanitize(line[at : at + _MAX_LINE_CHARS])
+        sanitize_line(line[at : at + _MAX_LINE_CHARS])
         for line in (line.expandtabs(4) for line in lines)
         for at in range(0, len(line) or 1, _MAX_LINE_CHARS)
     )
-    return "\n".join(f"> {line if line.isascii() else _reveal_invisible(line)}".rstrip() for line in visible)
+    return "\n".join(
+        f"> {line if line.isascii() else _replace_invisible_characters(line)}".rstrip() for line in visible
+    )
 
 
-def _reveal_invisible(line: str) -> str:
+def _replace_invisible_characters(line: str) -> str:
     return "".join(
         "\ufffd" if unicodedata.category(char) in {"Cf", "Co", "Cn", "Zl", "Zp"} or char >= "\U000e0000" else char
         for char in line
@@ -130,7 +132,9 @@ def extract_log_excerpt(log: bytes) -> list[str]:
     That is the failed step's command, its first lines that look like errors, and its end. The steps before it and the
     clean-up after it are left out.
     """
-    lines = [stripped for line in project.output_lines(log) if (stripped := _TIMESTAMP.sub("", line).rstrip())]
+    lines = [
+        stripped for line in project.split_output_into_lines(log) if (stripped := _TIMESTAMP.sub("", line).rstrip())
+    ]
     errors = [index for index, line in enumerate(lines) if line.startswith("##[error]")]
     steps = [index for index, line in enumerate(lines) if line.startswith("##[group]Run ")]
     start = max((index for index in steps if not errors or index < errors[0]), default=0)
@@ -144,7 +148,7 @@ def extract_log_excerpt(log: bytes) -> list[str]:
         if len(kept) + _LINES_BEFORE_ERROR + _LINES_AFTER_ERROR < MAX_LOG_LINES and _LOOKS_LIKE_ERROR.search(line):
             kept.update(range(index - _LINES_BEFORE_ERROR, index + _LINES_AFTER_ERROR + 1))
     return [
-        sanitize(line, _MAX_LOG_LINE_CHARS) if index in kept else "[…]"
+        sanitize_line(line, _MAX_LOG_LINE_CHARS) if index in kept else "[…]"
         for index, line in enumerate(step)
         if index in kept or index - 1 in kept
     ]

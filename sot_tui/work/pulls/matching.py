@@ -16,27 +16,29 @@ _MAX_COMMITS = 2000
 
 def _read_upstream_name(checkout: Checkout) -> str:
     """Return the name of the remote branch that the checkout's branch tracks, unless that is its base."""
-    name = git.output_or_empty(checkout.top, "config", f"branch.{checkout.branch}.merge").removeprefix("refs/heads/")
+    name = git.read_output_or_empty(checkout.top, "config", f"branch.{checkout.branch}.merge").removeprefix(
+        "refs/heads/"
+    )
     return "" if name == checkout.base else name
 
 
-def list_remote_names(checkout: Checkout) -> list[str]:
+def list_possible_remote_branch_names(checkout: Checkout) -> list[str]:
     """Return the names under which a checkout's branch may be on a remote: its own, then its upstream's."""
     return list(dict.fromkeys(filter(None, (checkout.branch, _read_upstream_name(checkout)))))
 
 
-def describe_pushes(checkout: Checkout) -> str:
+def fingerprint_branch_pushes(checkout: Checkout) -> str:
     """Return a string that changes whenever this clone pushes the branch, or "" if it has never pushed it."""
     if not (checkout.branch and checkout.base):
         return ""
     upstream = _read_upstream_name(checkout)  # a single-branch clone records nothing else about a push
     patterns = [f"refs/remotes/*/{name}" for name in (checkout.branch, upstream) if name]
-    return upstream + git.output_or_empty(checkout.top, "for-each-ref", "--format=%(objectname)", *patterns)
+    return upstream + git.read_output_or_empty(checkout.top, "for-each-ref", "--format=%(objectname)", *patterns)
 
 
-def list_former_tips(checkout: Checkout) -> list[str]:
+def list_former_branch_tips(checkout: Checkout) -> list[str]:
     """Return every commit that the branch has pointed at, as far as its reflog goes back."""
-    reflog = git.output_or_empty(checkout.top, "rev-list", "--walk-reflogs", f"refs/heads/{checkout.branch}", "--")
+    reflog = git.read_output_or_empty(checkout.top, "rev-list", "--walk-reflogs", f"refs/heads/{checkout.branch}", "--")
     return list(dict.fromkeys([checkout.head, *reflog.split()]))
 
 
@@ -49,20 +51,23 @@ def find_pull_request(checkout: Checkout, pulls: Sequence[PullRequest]) -> PullR
     """
     if not (pulls and checkout.branch and checkout.head and checkout.base):
         return None
-    names = list_remote_names(checkout)
+    names = list_possible_remote_branch_names(checkout)
     if not (candidates := [pull for pull in pulls if pull.branch in names or pull.head == checkout.head]):
         return None
-    tips = "\n".join([*list_former_tips(checkout), f"^{checkout.base_ref or checkout.base}"]).encode()
+    tips = "\n".join([*list_former_branch_tips(checkout), f"^{checkout.base_ref or checkout.base}"]).encode()
     own = set(git.run(checkout.top, "rev-list", f"-n{_MAX_COMMITS}", "--stdin", stdin_data=tips).out.decode().split())
     matches = [
         pull
         for pull in candidates
         if not own.isdisjoint((pull.head, *pull.commits))
-        or (pull.branch in names and (holds_commit(pull, checkout.head) or (pull.is_open and not pull.head)))
+        or (
+            pull.branch in names
+            and (is_commit_in_pull_request(pull, checkout.head) or (pull.is_open and not pull.head))
+        )
     ]
     return min(matches, key=lambda pull: (not pull.is_open, pull.branch not in names), default=None)
 
 
-def holds_commit(pull: PullRequest, commit: str) -> bool:
+def is_commit_in_pull_request(pull: PullRequest, commit: str) -> bool:
     """Return whether `commit` is the pull request's head or one of its listed commits."""
     return commit == pull.head or commit in pull.commits

@@ -67,7 +67,7 @@ class PullRequestPlan(NamedTuple):
     """The ids of those that are on the local base branch, and so are not the agent's."""
     text: PullRequestText = PullRequestText()
     template: str = ""
-    uncommitted: worktrees.UncommittedCounts = worktrees.count_uncommitted(b"")
+    uncommitted: worktrees.UncommittedCounts = worktrees.count_uncommitted_files(b"")
     merge_methods: tuple[str, ...] = ()
     checking: merge_plans.MergePlan | None = None
     """The local plan whose set-up and check run before a push. None if the project has no check."""
@@ -96,31 +96,37 @@ def plan_pull_request(
         if not gh.is_installed():
             raise RefusedError("A pull request needs GitHub's gh, which is not installed")
         layout = remotes.read_remote_layout(checkout.top)
-        pull, reply = tracker.look_up(checkout, layout)
+        pull, reply = tracker.fetch_pull_request(checkout, layout)
     except SotError:
-        if (pull := tracker.find_cached(checkout).pull) is None or pull.state != MERGED:
+        if (pull := tracker.find_cached_pull_request(checkout).pull) is None or pull.state != MERGED:
             raise
-        return plan_clean_up(home, plan._replace(pull=pull), occupants)  # a merge is final, so the cache will do
-    tracker.link_folder(folder, checkout)
-    if pull and not pull.is_open and into and _strip_remote(into, layout) != pull.base:
+        return plan_clean_up_after_merge(
+            home, plan._replace(pull=pull), occupants
+        )  # a merge is final, so the cache will do
+    tracker.link_folder_to_pull_request(folder, checkout)
+    if pull and not pull.is_open and into and _strip_remote_prefix(into, layout) != pull.base:
         pull = None  # the same work is now meant for another branch
     plan = plan._replace(pull=pull, project=layout.project, project_remote=_find_project_remote(layout))
-    plan = _plan_with_github(plan, layout, reply)
+    plan = _complete_plan_from_github_reply(plan, layout, reply)
     if plan.step is PullRequestStep.CLEAN_UP:
-        return plan_clean_up(home, plan, occupants)
+        return plan_clean_up_after_merge(home, plan, occupants)
     if plan.blocker:
         return plan
     if plan.step is PullRequestStep.MERGE:
-        return plan._replace(removal=_plan_locally(home, plan, occupants, clean=True))
+        return plan._replace(removal=_plan_local_merge(home, plan, occupants, clean=True))
     if plan.step in PUSHING_STEPS and project.read_settings(checkout.top).check:
-        plan = plan._replace(checking=_plan_locally(home, plan, occupants, clean=False))
+        plan = plan._replace(checking=_plan_local_merge(home, plan, occupants, clean=False))
     if plan.step is not PullRequestStep.OPEN:
         return plan
     own = [commit for commit in plan.commits if commit.id not in plan.inherited]
-    return plan._replace(text=description.suggest_text(checkout.top, checkout.branch, own, conversation, plan.template))
+    return plan._replace(
+        text=description.suggest_title_and_body(checkout.top, checkout.branch, own, conversation, plan.template)
+    )
 
 
-def plan_clean_up(home: CommHome, plan: PullRequestPlan, occupants: Sequence[FolderOccupant]) -> PullRequestPlan:
+def plan_clean_up_after_merge(
+    home: CommHome, plan: PullRequestPlan, occupants: Sequence[FolderOccupant]
+) -> PullRequestPlan:
     """Plan the clean-up after the pull request `plan.pull` was merged.
 
     Fetches the base branch first. The plan is blocked if that branch does not contain the merged work.
@@ -129,16 +135,16 @@ def plan_clean_up(home: CommHome, plan: PullRequestPlan, occupants: Sequence[Fol
         return plan
     plan = plan._replace(step=PullRequestStep.CLEAN_UP, base=pull.base or plan.base, push=None)
     if plan.project_remote:
-        server_merges.fetch_base(plan.checkout.top, plan.project_remote, plan.base)
+        server_merges.fetch_base_branch(plan.checkout.top, plan.project_remote, plan.base)
     server_merges.record_server_merge(plan.checkout, pull)
-    removal = _plan_locally(home, plan, occupants, clean=True)
-    if removal.subjects or removal.commits.reverted:
+    removal = _plan_local_merge(home, plan, occupants, clean=True)
+    if removal.commit_subjects or removal.commits.reverted:
         problem = f"{removal.target} does not hold the work of #{pull.number}"
         return plan._replace(blocker=f"{problem}: it has not been pulled yet, or was reverted")
     return plan._replace(removal=removal)
 
 
-def _plan_locally(
+def _plan_local_merge(
     home: CommHome, plan: PullRequestPlan, occupants: Sequence[FolderOccupant], *, clean: bool
 ) -> merge_plans.MergePlan:
     target = plan.base if merge_plans.read_branch_tip(plan.checkout.top, plan.base) else ""
@@ -150,7 +156,7 @@ def _find_branch_checkout(folder: str, into: str) -> Checkout:
         checkout = checkouts.find_checkout(folder)
     except SotError as error:
         raise RefusedError(f"No pull request can be made from {folder}: {error.message}") from error
-    if operation := worktrees.operation_in_progress(os.listdir(checkout.git_folder)):
+    if operation := worktrees.detect_git_operation_in_progress(os.listdir(checkout.git_folder)):
         raise RefusedError(f"{operation.capitalize()} is under way in {checkout.top}. Finish or abort it first")
     if not (checkout.head and checkout.branch):
         raise RefusedError(f"No pull request can be made from {checkout.top}: it is not on a branch with commits")
@@ -161,19 +167,21 @@ def _find_branch_checkout(folder: str, into: str) -> Checkout:
     return checkout._replace(base=checkout.base or into)
 
 
-def _strip_remote(branch: str, layout: remotes.RemoteLayout) -> str:
+def _strip_remote_prefix(branch: str, layout: remotes.RemoteLayout) -> str:
     remote, _, name = branch.partition("/")
     return name if name and any(other.name == remote for other in layout.remotes) else branch
 
 
-def _plan_with_github(plan: PullRequestPlan, layout: remotes.RemoteLayout, reply: GitHubReply) -> PullRequestPlan:
+def _complete_plan_from_github_reply(
+    plan: PullRequestPlan, layout: remotes.RemoteLayout, reply: GitHubReply
+) -> PullRequestPlan:
     checkout, pull, top = plan.checkout, plan.pull, plan.checkout.top
-    if pull and pull.state == MERGED and matching.holds_commit(pull, checkout.head):
+    if pull and pull.state == MERGED and matching.is_commit_in_pull_request(pull, checkout.head):
         return plan._replace(step=PullRequestStep.CLEAN_UP)
     existing = pull if pull and pull.is_open else None
-    base = (existing and existing.base) or _strip_remote(plan.base, layout)
+    base = (existing and existing.base) or _strip_remote_prefix(plan.base, layout)
     branch = existing.branch if existing else checkout.branch
-    if plan.into and base != _strip_remote(plan.into, layout):
+    if plan.into and base != _strip_remote_prefix(plan.into, layout):
         raise RefusedError(f"The open pull request of {branch} goes into {base}, not into {plan.into}")
     if branch in {"main", "master", reply.default_branch, base}:
         raise RefusedError(f"{branch} is a shared branch, so push it yourself")
@@ -191,12 +199,12 @@ def _plan_with_github(plan: PullRequestPlan, layout: remotes.RemoteLayout, reply
     url = remote.push_urls[0]
     remote_refs = project_refs if url == layout.project_url else push.list_remote_refs(top, url)
     commits = push.list_commits(top, [checkout.head], [base_tip])
-    local_base = git.output_or_empty(
+    local_base = git.read_output_or_empty(
         top, "rev-parse", "-q", "--verify", f"{checkout.base_ref or checkout.base}^{{commit}}"
     )
     own = push.list_commits(top, [checkout.head], filter(None, [base_tip, local_base]))
-    status = git.output(top, "status", "--porcelain=v1", "-z", "--untracked-files=normal")
-    push_plan = push.plan_push(checkout, remote, branch, remote_refs, push.ProjectCommits(base_tip, public_tips))
+    status = git.read_output(top, "status", "--porcelain=v1", "-z", "--untracked-files=normal")
+    push_plan = push.plan_push(checkout, remote, branch, remote_refs, push.TargetRepositoryTips(base_tip, public_tips))
     plan = plan._replace(
         base=base,
         push=push_plan,
@@ -204,22 +212,22 @@ def _plan_with_github(plan: PullRequestPlan, layout: remotes.RemoteLayout, reply
         commits=commits,
         inherited=frozenset(commit.id for commit in set(commits) - set(own)),
         template="" if existing else description.read_template(top, base_tip),
-        uncommitted=worktrees.count_uncommitted(os.fsencode(status)),
+        uncommitted=worktrees.count_uncommitted_files(os.fsencode(status)),
         merge_methods=reply.merge_methods,
     )
     fetch = f"git fetch {plan.project_remote or push.hide_credentials(layout.project_url)} {shlex.quote(base)}"
     if existing:
         return _plan_for_open_pull_request(plan, existing, push_plan, fetch, allows_auto_merge=reply.allows_auto_merge)
-    if pull and pull.state == MERGED and (follow_up := _plan_after_merge(plan, pull, base_tip, fetch)):
+    if pull and pull.state == MERGED and (follow_up := _plan_for_changes_since_merge(plan, pull, base_tip, fetch)):
         return follow_up
-    return _block_unsafe_push(plan, push_plan) if own else _block_empty_branch(plan)
+    return _block_unsafe_push(plan, push_plan) if own else _block_plan_for_empty_branch(plan)
 
 
 def _find_project_remote(layout: remotes.RemoteLayout) -> str:
     return next((remote.name for remote in layout.remotes if remote.fetch_url == layout.project_url), "")
 
 
-def _block_empty_branch(plan: PullRequestPlan) -> PullRequestPlan:
+def _block_plan_for_empty_branch(plan: PullRequestPlan) -> PullRequestPlan:
     if plan.uncommitted.changed or plan.uncommitted.untracked:
         branch = plan.checkout.branch
         return plan._replace(
@@ -249,7 +257,9 @@ def _block_unsafe_push(plan: PullRequestPlan, push_plan: push.PushPlan) -> PullR
     )
 
 
-def _plan_after_merge(plan: PullRequestPlan, merged: PullRequest, base_tip: str, fetch: str) -> PullRequestPlan | None:
+def _plan_for_changes_since_merge(
+    plan: PullRequestPlan, merged: PullRequest, base_tip: str, fetch: str
+) -> PullRequestPlan | None:
     """Plan for a branch that has changed since its pull request was merged.
 
     Returns None if a new pull request can be opened for the branch as it is.
@@ -259,7 +269,7 @@ def _plan_after_merge(plan: PullRequestPlan, merged: PullRequest, base_tip: str,
         top, [f"{merged.head}...{head}"], [base_tip], "--cherry-pick", "--right-only", "--no-merges"
     ):
         return plan._replace(step=PullRequestStep.CLEAN_UP)  # it was only rebased, or merged with its base
-    if not (landed := [commit.id for commit in plan.commits if matching.holds_commit(merged, commit.id)]):
+    if not (landed := [commit.id for commit in plan.commits if matching.is_commit_in_pull_request(merged, commit.id)]):
         return None
     return plan._replace(
         blocker=f"#{merged.number} is merged. The commits since then must be rebased before they get a pull request",
@@ -293,10 +303,10 @@ def _plan_for_open_pull_request(
         )
     if pull.state == DRAFT:
         return plan._replace(step=PullRequestStep.MARK_READY)
-    return _plan_server_merge(plan, pull, allows_auto_merge=allows_auto_merge)
+    return _plan_merge_on_github(plan, pull, allows_auto_merge=allows_auto_merge)
 
 
-def _plan_server_merge(plan: PullRequestPlan, pull: PullRequest, *, allows_auto_merge: bool) -> PullRequestPlan:
+def _plan_merge_on_github(plan: PullRequestPlan, pull: PullRequest, *, allows_auto_merge: bool) -> PullRequestPlan:
     """Choose between merging a pull request on GitHub now and turning on auto-merge.
 
     GitHub accepts auto-merge only while a requirement, such as a review, is unmet. If neither is possible, the returned

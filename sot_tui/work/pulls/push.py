@@ -37,7 +37,7 @@ class CommitSummary(NamedTuple):
     subject: str
 
 
-class ProjectCommits(NamedTuple):
+class TargetRepositoryTips(NamedTuple):
     """The commits that a pull request's target repository already has: its base branch's tip, and all its tips."""
 
     base_tip: str
@@ -96,11 +96,11 @@ def download_missing_commits(
     Returns the ids of those remote tips that the clone has afterwards. A failed fetch is not an error: the push plan
     merely lists too many commits. A shallow clone fetches only the refs in `essential`.
     """
-    present = _filter_present_commits(folder, remote_refs.values())
+    present = _filter_locally_available_commits(folder, remote_refs.values())
     missing = sorted(
         (name for name in remote_refs if remote_refs[name] not in present), key=lambda name: name not in essential
     )
-    if missing and git.output_or_empty(folder, "rev-parse", "--is-shallow-repository") == "true":
+    if missing and git.read_output_or_empty(folder, "rev-parse", "--is-shallow-repository") == "true":
         missing = [name for name in missing if name in essential]
     if not missing:
         return present
@@ -108,12 +108,12 @@ def download_missing_commits(
     git.run(
         folder, "fetch", *options, "--", url, *missing[:_MAX_FETCHED_REFS], timeout=_NETWORK_TIMEOUT_S, detached=True
     )
-    return _filter_present_commits(folder, remote_refs.values())
+    return _filter_locally_available_commits(folder, remote_refs.values())
 
 
-def _filter_present_commits(folder: str, ids: Iterable[str]) -> set[str]:
+def _filter_locally_available_commits(folder: str, ids: Iterable[str]) -> set[str]:
     stdin = "".join(f"{commit}\n" for commit in set(ids)).encode()
-    types = git.output(folder, "cat-file", "--batch-check=%(objectname) %(objecttype)", stdin_data=stdin)
+    types = git.read_output(folder, "cat-file", "--batch-check=%(objectname) %(objecttype)", stdin_data=stdin)
     return set(re.findall(r"(?m)^(\w+) commit$", types))
 
 
@@ -123,12 +123,12 @@ def list_commits(
     """Return the commits of `revisions` that no commit in `excluded` contains, oldest first."""
     stdin = os.fsencode("".join(f"{line}\n" for line in (*revisions, *(f"^{commit}" for commit in excluded))))
     args = ("rev-list", "--reverse", "--topo-order", "--format=%H%x00%s", *options, "--stdin")
-    lines = git.output(folder, *args, stdin_data=stdin, extra_env=_TRUE_HISTORY).split("\n")
+    lines = git.read_output(folder, *args, stdin_data=stdin, extra_env=_TRUE_HISTORY).split("\n")
     return tuple(CommitSummary(*line.split("\0", 1)) for line in lines if "\0" in line)
 
 
 def plan_push(
-    checkout: Checkout, remote: Remote, branch: str, remote_refs: dict[str, str], project_commits: ProjectCommits
+    checkout: Checkout, remote: Remote, branch: str, remote_refs: dict[str, str], project_commits: TargetRepositoryTips
 ) -> PushPlan:
     """Plan pushing the checkout's commit to `branch`, given the refs that the remote has now."""
     url, (base_tip, public_tips) = remote.push_urls[0], project_commits
@@ -144,23 +144,23 @@ def plan_push(
         remote.name, url, branch, checkout.head, remote_tip, new_commits,
         catch_up=tuple(commit.id for commit in arriving if commit.id not in new_ids),
         replaced=replaced,
-        may_replace=bool(replaced) and _are_agents_own_commits(checkout, remote_tip, base_tip),
+        may_replace=bool(replaced) and _is_force_push_safe(checkout, remote_tip, base_tip),
     )  # fmt: skip
 
 
-def _are_agents_own_commits(checkout: Checkout, remote_tip: str, base_tip: str) -> bool:
+def _is_force_push_safe(checkout: Checkout, remote_tip: str, base_tip: str) -> bool:
     """Return whether a force push would replace only commits that were made on the local branch.
 
     The local branch must also have contained `remote_tip` at some point. Commits are matched by author time and
     subject, which a rebase keeps. The author's name is not used, since it proves nothing.
     """
     top, reader = checkout.top, timed_process.GitReader(checkout.top)
-    if list_commits(top, [remote_tip], matching.list_former_tips(checkout)):
+    if list_commits(top, [remote_tip], matching.list_former_branch_tips(checkout)):
         return False
     reflog = [*refs.read_reflog(reader, refs.HEADS + checkout.branch), *refs.read_reflog(reader, "HEAD")]
     own = {entry.identity for entry in reflog if _CREATES_COMMIT.match(entry.action)}
     kept = [f"^{commit}" for commit in (checkout.head, base_tip, *filter(None, [checkout.base_ref]))]
-    lost = git.output(
+    lost = git.read_output(
         top, "rev-list", "--format=>%at%f", "--stdin", stdin_data=os.fsencode("\n".join([remote_tip, *kept]))
     )
     return own.issuperset(re.findall(r"(?m)^>(.*)$", lost))
@@ -182,11 +182,11 @@ def execute_push(checkout: Checkout, plan: PushPlan, *, run_hooks: bool = True) 
     )
     command = ["git", "push", *options, "--", plan.remote, f"{plan.head}:{ref}"]
     try:
-        code, out, stderr = timed_process.run(command, checkout.top, _PUSH_ENV, git.WRITE_TIMEOUT_S, b"")
+        code, out, stderr = timed_process.run_with_timeout(command, checkout.top, _PUSH_ENV, git.WRITE_TIMEOUT_S, b"")
     except OSError as error:
         raise RefusedError(f"git push did not finish: {error.strerror}") from error
     if code:
-        raise PushRefusedError(_extract_refusal(out + b"\n" + stderr.encode()))
+        raise PushRefusedError(_extract_push_error_lines(out + b"\n" + stderr.encode()))
     _set_upstream(checkout, plan)
 
 
@@ -196,9 +196,9 @@ def _set_upstream(checkout: Checkout, plan: PushPlan) -> None:
     git.run(checkout.top, "config", f"branch.{checkout.branch}.merge", f"refs/heads/{plan.branch}")
 
 
-def _extract_refusal(output: bytes) -> list[str]:
+def _extract_push_error_lines(output: bytes) -> list[str]:
     """Return the end of a failed push's output, without git's own advice and progress lines."""
-    lines = [hide_credentials(line.rstrip()) for line in project.output_lines(output)]
+    lines = [hide_credentials(line.rstrip()) for line in project.split_output_into_lines(output)]
     noise = re.compile(r"To \S+$|Done$|hint:|remote:$|error: failed to push some refs")
     words = [re.sub(r"^!\s+\S+:\S+\s+", "", line) for line in lines if not noise.match(line)]
     return (words or lines)[-_MAX_REFUSAL_LINES:]

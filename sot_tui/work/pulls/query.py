@@ -164,34 +164,36 @@ def build_query(branch_variables: Collection[str], numbers: Collection[int]) -> 
 }}{_FRAGMENT}"""
 
 
-def _lookup(data: Any, *keys: str) -> Any:
+def _get_nested_value(data: Any, *keys: str) -> Any:
     """Return the value at a path of keys, or None. GitHub sends null for deleted users, forks and so on."""
     for key in keys:
         data = data and data.get(key)
     return data
 
 
-def _string(data: Any, *keys: str) -> str:
-    return str(_lookup(data, *keys) or "").encode(errors="replace").decode()
+def _get_nested_string(data: Any, *keys: str) -> str:
+    return str(_get_nested_value(data, *keys) or "").encode(errors="replace").decode()
 
 
-def _nodes(data: Any, *keys: str) -> list[Any]:
-    return [node for node in _lookup(data, *keys, "nodes") or () if node]
+def _get_graphql_nodes(data: Any, *keys: str) -> list[Any]:
+    return [node for node in _get_nested_value(data, *keys, "nodes") or () if node]
 
 
 def _parse_reply(data: Any, branch_by_field: dict[str, Any]) -> GitHubReply:
     repository = data["repository"]
     nodes = [node for key, node in repository.items() if key.startswith("number") and node]
-    nodes += [node for key in {"pullRequests", *branch_by_field} for node in _nodes(repository, key)]
+    nodes += [node for key in {"pullRequests", *branch_by_field} for node in _get_graphql_nodes(repository, key)]
     parsed = {int(node["number"]): _parse_pull_request(node) for node in nodes}
     methods = [method for method, setting in _MERGE_METHODS.items() if repository.get(setting, True)]
-    methods.sort(key=lambda method: method != _string(repository, "viewerDefaultMergeMethod").lower())
-    crowded = [name for key, name in branch_by_field.items() if _lookup(repository, key, "pageInfo", "hasNextPage")]
+    methods.sort(key=lambda method: method != _get_nested_string(repository, "viewerDefaultMergeMethod").lower())
+    crowded = [
+        name for key, name in branch_by_field.items() if _get_nested_value(repository, key, "pageInfo", "hasNextPage")
+    ]
     return GitHubReply(
         pulls=tuple(parsed[number][0] for number in sorted(parsed, reverse=True)),
         feedback={number: items for number, (_, items) in parsed.items()},
-        login=_string(data, "viewer", "login"),
-        default_branch=_string(repository, "defaultBranchRef", "name"),
+        login=_get_nested_string(data, "viewer", "login"),
+        default_branch=_get_nested_string(repository, "defaultBranchRef", "name"),
         merge_methods=tuple(methods),
         allows_auto_merge=bool(repository.get("autoMergeAllowed")),
         omitted=f"Only the latest {MAX_PER_BRANCH} pull requests from {crowded[0]} were read" if crowded else "",
@@ -199,32 +201,41 @@ def _parse_reply(data: Any, branch_by_field: dict[str, Any]) -> GitHubReply:
 
 
 def _parse_pull_request(node: Any) -> tuple[PullRequest, tuple[FeedbackItem, ...]]:
-    rollup = next((_lookup(item, "commit", "statusCheckRollup") for item in _nodes(node, "statusCheckRollup")), None)
-    head, state = _string(node, "headRefOid"), node["state"].lower()
+    rollup = next(
+        (
+            _get_nested_value(item, "commit", "statusCheckRollup")
+            for item in _get_graphql_nodes(node, "statusCheckRollup")
+        ),
+        None,
+    )
+    head, state = _get_nested_string(node, "headRefOid"), node["state"].lower()
     passed, running, failed = _tally_checks(rollup, head)
-    verdicts = _latest_review_verdicts(node)
-    states = {_string(review, "state").lower() for review in verdicts}
+    verdicts = _list_latest_review_verdicts(node)
+    states = {_get_nested_string(review, "state").lower() for review in verdicts}
     decision = next((verdict for verdict in (CHANGES_REQUESTED, APPROVED) if verdict in states), "")
     feedback = (*failed, *_list_review_feedback(node, verdicts), *_list_comment_feedback(node))
-    partial = ["checks"] * bool(_lookup(rollup, "contexts", "pageInfo", "hasNextPage"))
+    partial = ["checks"] * bool(_get_nested_value(rollup, "contexts", "pageInfo", "hasNextPage"))
     lists = {"reviews": "reviews", "reviewThreads": "review threads", "comments": "comments"}
-    partial += [noun for key, noun in lists.items() if _lookup(node, key, "pageInfo", "hasPreviousPage")]
+    partial += [noun for key, noun in lists.items() if _get_nested_value(node, key, "pageInfo", "hasPreviousPage")]
     pull = PullRequest(
         number=int(node["number"]),
-        url=_string(node, "url"),
+        url=_get_nested_string(node, "url"),
         state=DRAFT if state == OPEN and node.get("isDraft") else state,
-        branch=_string(node, "headRefName"),
+        branch=_get_nested_string(node, "headRefName"),
         head=head,
         passed=passed,
         running=running,
         failed=tuple(item.subject for item in failed),
-        base=_string(node, "baseRefName"),
-        head_owner=(_string(node, "headRepositoryOwner", "login") or "?") if node.get("isCrossRepository") else "",
-        commits=tuple(_string(item, "commit", "oid") for item in _nodes(node, "commits")),
-        review=_string(node, "reviewDecision").lower() or decision,  # GitHub decides only if reviews are required
-        merge_state=_string(node, "mergeStateStatus").lower(),
+        base=_get_nested_string(node, "baseRefName"),
+        head_owner=(_get_nested_string(node, "headRepositoryOwner", "login") or "?")
+        if node.get("isCrossRepository")
+        else "",
+        commits=tuple(_get_nested_string(item, "commit", "oid") for item in _get_graphql_nodes(node, "commits")),
+        review=_get_nested_string(node, "reviewDecision").lower()
+        or decision,  # GitHub decides only if reviews are required
+        merge_state=_get_nested_string(node, "mergeStateStatus").lower(),
         auto_merge=bool(node.get("autoMergeRequest")),
-        merge_commit=_string(node, "mergeCommit", "oid"),
+        merge_commit=_get_nested_string(node, "mergeCommit", "oid"),
         by_someone_else=node.get("viewerDidAuthor") is False,
         feedback=tuple(item.id for item in feedback),
         omitted=f"Only {MAX_ITEMS} of its {' and '.join(partial)} were read" if partial else "",
@@ -237,63 +248,90 @@ def _tally_checks(rollup: Any, head: str) -> tuple[int, int, list[FeedbackItem]]
     latest = {}
     # Unfinished runs sort last, because a queued run has no start time.
     for run in sorted(
-        _nodes(rollup, "contexts"),
-        key=lambda run: (run.get("status", "COMPLETED") != "COMPLETED", _string(run, "startedAt")),
+        _get_graphql_nodes(rollup, "contexts"),
+        key=lambda run: (run.get("status", "COMPLETED") != "COMPLETED", _get_nested_string(run, "startedAt")),
     ):
-        workflow_run = _lookup(run, "checkSuite", "workflowRun")
-        name = _string(run, "name") or _string(run, "context")
-        latest[_string(workflow_run, "workflow", "name"), _string(workflow_run, "event"), name] = run
+        workflow_run = _get_nested_value(run, "checkSuite", "workflowRun")
+        name = _get_nested_string(run, "name") or _get_nested_string(run, "context")
+        latest[
+            _get_nested_string(workflow_run, "workflow", "name"), _get_nested_string(workflow_run, "event"), name
+        ] = run
     passed, running, failed = 0, 0, []
     for (_, _, name), run in latest.items():
-        result = _string(run, "conclusion") or _string(run, "state")
+        result = _get_nested_string(run, "conclusion") or _get_nested_string(run, "state")
         passed, running = passed + (result in _PASSED), running + (result in _RUNNING)
         if result not in _PASSED | _RUNNING:
-            text = "\n".join(filter(None, (_string(run, key) for key in ("title", "summary", "description"))))
-            url = _string(run, "detailsUrl") or _string(run, "targetUrl")
+            text = "\n".join(
+                filter(None, (_get_nested_string(run, key) for key in ("title", "summary", "description")))
+            )
+            url = _get_nested_string(run, "detailsUrl") or _get_nested_string(run, "targetUrl")
             failed.append(FeedbackItem(f"{FAILED_CHECK}:{run.get('id') or f'{head}:{name}'}", name, (("", text),), url))
-    if _lookup(rollup, "contexts", "pageInfo", "hasNextPage") and not failed:  # the total covers the unread checks too
-        total = _string(rollup, "state")
+    if (
+        _get_nested_value(rollup, "contexts", "pageInfo", "hasNextPage") and not failed
+    ):  # the total covers the unread checks too
+        total = _get_nested_string(rollup, "state")
         running = running or int(total in _RUNNING)
         if total not in _PASSED | _RUNNING:
             failed.append(FeedbackItem(f"{FAILED_CHECK}:{head}", f"a check after the first {MAX_ITEMS}", ()))
     return passed, running, failed
 
 
-def _latest_review_verdicts(node: Any) -> list[Any]:
+def _list_latest_review_verdicts(node: Any) -> list[Any]:
     """Return each reviewer's last approval, change request or dismissed review. Plain comments are ignored."""
-    reviews = (review for review in _nodes(node, "reviews") if review.get("state") not in {"COMMENTED", "PENDING"})
-    return list({_string(review, "author", "login"): review for review in reviews}.values())
+    reviews = (
+        review for review in _get_graphql_nodes(node, "reviews") if review.get("state") not in {"COMMENTED", "PENDING"}
+    )
+    return list({_get_nested_string(review, "author", "login"): review for review in reviews}.values())
 
 
-def _to_message(comment: Any) -> tuple[str, str]:
-    return _string(comment, "author", "login") or "a deleted user", _string(comment, "body")
+def _get_comment_author_and_body(comment: Any) -> tuple[str, str]:
+    return _get_nested_string(comment, "author", "login") or "a deleted user", _get_nested_string(comment, "body")
 
 
 def _is_from_another_person(comment: Any, node: Any) -> bool:
     """Return whether a comment is neither by a bot nor by the pull request's author."""
-    author = _lookup(comment, "author")
-    return _string(author, "__typename") != "Bot" and _string(author, "login") != _string(node, "author", "login")
+    author = _get_nested_value(comment, "author")
+    return _get_nested_string(author, "__typename") != "Bot" and _get_nested_string(
+        author, "login"
+    ) != _get_nested_string(node, "author", "login")
 
 
 def _list_review_feedback(node: Any, verdicts: list[Any]) -> Iterator[FeedbackItem]:
-    for review in _nodes(node, "reviews"):
+    for review in _get_graphql_nodes(node, "reviews"):
         if review in verdicts and review["state"] == "CHANGES_REQUESTED":
-            yield FeedbackItem(f"{CHANGE_REQUEST}:{_string(review, 'id')}", "", (_to_message(review),))
+            yield FeedbackItem(
+                f"{CHANGE_REQUEST}:{_get_nested_string(review, 'id')}", "", (_get_comment_author_and_body(review),)
+            )
         elif review.get("state") == "COMMENTED" and review.get("body") and _is_from_another_person(review, node):
-            yield FeedbackItem(f"{COMMENT}:{_string(review, 'id')}", "", (_to_message(review),))
+            yield FeedbackItem(
+                f"{COMMENT}:{_get_nested_string(review, 'id')}", "", (_get_comment_author_and_body(review),)
+            )
 
 
 def _list_comment_feedback(node: Any) -> Iterator[FeedbackItem]:
     """Yield the unresolved threads that await an answer, then other people's general comments."""
-    for thread in _nodes(node, "reviewThreads"):
-        comments = _nodes(thread, "comments")
+    for thread in _get_graphql_nodes(node, "reviewThreads"):
+        comments = _get_graphql_nodes(thread, "comments")
         if thread.get("isResolved") or not comments or comments[-1].get("state") == "PENDING":
             continue
-        is_reply = (_lookup(thread, "comments", "totalCount") or len(comments)) > 1
-        if not (is_reply and _string(comments[-1], "author", "login") == _string(node, "author", "login")):
-            line = _string(thread, "line") or _string(thread, "originalLine")
-            place = _string(thread, "path") + (line and f":{line}") + " (outdated)" * bool(thread.get("isOutdated"))
-            yield FeedbackItem(f"{COMMENT}:{_string(comments[-1], 'id')}", place, tuple(map(_to_message, comments)))
-    for comment in _nodes(node, "comments"):
+        is_reply = (_get_nested_value(thread, "comments", "totalCount") or len(comments)) > 1
+        if not (
+            is_reply
+            and _get_nested_string(comments[-1], "author", "login") == _get_nested_string(node, "author", "login")
+        ):
+            line = _get_nested_string(thread, "line") or _get_nested_string(thread, "originalLine")
+            place = (
+                _get_nested_string(thread, "path")
+                + (line and f":{line}")
+                + " (outdated)" * bool(thread.get("isOutdated"))
+            )
+            yield FeedbackItem(
+                f"{COMMENT}:{_get_nested_string(comments[-1], 'id')}",
+                place,
+                tuple(map(_get_comment_author_and_body, comments)),
+            )
+    for comment in _get_graphql_nodes(node, "comments"):
         if _is_from_another_person(comment, node) and not comment.get("isMinimized"):
-            yield FeedbackItem(f"{COMMENT}:{_string(comment, 'id')}", "", (_to_message(comment),))
+            yield FeedbackItem(
+                f"{COMMENT}:{_get_nested_string(comment, 'id')}", "", (_get_comment_author_and_body(comment),)
+            )

@@ -84,7 +84,7 @@ class RemoteLayout(NamedTuple):
 def read_remote_layout(folder: str) -> RemoteLayout:
     """Read a clone's remotes, without using the network. Raises RefusedError if none is on GitHub."""
     urls: dict[str, dict[str, list[str]]] = {}
-    for name, url, use in re.findall(r"(?m)^(\S+)\t(.*?) \((fetch|push)\)", git.output(folder, "remote", "-v")):
+    for name, url, use in re.findall(r"(?m)^(\S+)\t(.*?) \((fetch|push)\)", git.read_output(folder, "remote", "-v")):
         urls.setdefault(name, {"fetch": [], "push": []})[use].append(url)
     addresses = {
         url: _parse_github_url(folder, url) for url in {u for by in urls.values() for u in by["fetch"] + by["push"]}
@@ -96,7 +96,7 @@ def read_remote_layout(folder: str) -> RemoteLayout:
     ]
     if not any(remote.fetches_from for remote in remotes):
         raise RefusedError(NOT_ON_GITHUB)
-    entries = (entry.partition("\n") for entry in git.output_entries(folder, "config", "-z", "--list"))
+    entries = (entry.partition("\n") for entry in git.read_nul_separated_output(folder, "config", "-z", "--list"))
     settings = {key: value for key, _, value in entries}
     remotes.sort(
         key=lambda remote: (
@@ -114,7 +114,7 @@ def read_remote_layout(folder: str) -> RemoteLayout:
 
 def has_github_remote(folder: str) -> bool:
     """Return whether the clone fetches from a GitHub repository."""
-    urls = re.findall(r"(?m)^\S+\t(.*?) \(fetch\)", git.output(folder, "remote", "-v"))
+    urls = re.findall(r"(?m)^\S+\t(.*?) \(fetch\)", git.read_output(folder, "remote", "-v"))
     return any(_parse_github_url(folder, url) for url in urls)
 
 

@@ -32,7 +32,7 @@ def record_server_merge(checkout: Checkout, pull: PullRequest) -> None:
         git.run(checkout.top, "update-ref", f"{SERVER_MERGE_REFS}/{pull.merge_commit}", checkout.head)
 
 
-def fetch_base(folder: str, remote: str, base: str) -> None:
+def fetch_base_branch(folder: str, remote: str, base: str) -> None:
     """Update the remote-tracking branch of a pull request's base, if the remote can be reached."""
     refspec = f"+refs/heads/{base}:refs/remotes/{remote}/{base}"
     options = ("--quiet", "--no-tags", "--no-write-fetch-head", "--recurse-submodules=no")
@@ -44,11 +44,13 @@ def record_merged_pull_requests(home: CommHome, folders: Iterable[str]) -> None:
     tracker, pushed = PullRequestTracker(home), []
     for folder in folders if gh.is_installed() else ():
         with suppress(SotError):
-            if matching.describe_pushes(checkout := checkouts.find_checkout(folder)):
+            if matching.fingerprint_branch_pushes(checkout := checkouts.find_checkout(folder)):
                 pushed.append(checkout)
-    if unknown := [item for item in pushed if not ((pull := tracker.find_cached(item).pull) and pull.state == MERGED)]:
+    if unknown := [
+        item for item in pushed if not ((pull := tracker.find_cached_pull_request(item).pull) and pull.state == MERGED)
+    ]:
         with suppress(SotError, OSError):
-            tracker.poll(unknown[0].common, unknown)
+            tracker.poll_repository(unknown[0].common, unknown)
     for checkout in pushed:
-        if (pull := tracker.find_cached(checkout).pull) and pull.state == MERGED:
+        if (pull := tracker.find_cached_pull_request(checkout).pull) and pull.state == MERGED:
             record_server_merge(checkout, pull)

@@ -16,7 +16,7 @@ from sot_tui.work.merge import build, cleanup
 from sot_tui.work.merge.context import MergeResult, MergeStage, MergeStoppedError
 from sot_tui.work.merge.merge_log import log_merge_event
 from sot_tui.work.pulls import description, feedback, push, wording
-from sot_tui.work.pulls.plan import PUSHING_STEPS, PullRequestStep, plan_clean_up, plan_pull_request
+from sot_tui.work.pulls.plan import PUSHING_STEPS, PullRequestStep, plan_clean_up_after_merge, plan_pull_request
 from sot_tui.work.pulls.tracking import PullRequestTracker
 
 if TYPE_CHECKING:
@@ -64,13 +64,15 @@ def execute_plan(
 
     `is_fresh` means that the plan was just made. It is then verified only after the project's check command has run.
     """
-    result = _check_and_take_step(context, shown, options, is_fresh=is_fresh)
+    result = _validate_and_run_planned_action(context, shown, options, is_fresh=is_fresh)
     if not shown.blocker:
-        log_merge_event(context, shown.checkout.top, f"{wording.format_title(shown)}: {result.message}", good=result.ok)
+        log_merge_event(
+            context, shown.checkout.top, f"{wording.format_plan_title(shown)}: {result.message}", good=result.ok
+        )
     return result
 
 
-def _check_and_take_step(
+def _validate_and_run_planned_action(
     context: MergeContext, shown: PullRequestPlan, options: PullRequestOptions, *, is_fresh: bool
 ) -> MergeResult:
     if shown.blocker:
@@ -78,7 +80,7 @@ def _check_and_take_step(
     try:
         _raise_if_options_are_invalid(shown, options)
         if checking := options.check and shown.checking:
-            build.check_commit(context, checking, shown.checkout.head)
+            build.run_project_check_on_commit(context, checking, shown.checkout.head)
         plan = shown
         if checking or not is_fresh:
             plan = plan_pull_request(context.home, shown.folder, context.list_occupants(), shown.into)
@@ -87,7 +89,7 @@ def _check_and_take_step(
             if plan.blocker or fingerprint_plan(plan) != fingerprint_plan(shown):
                 raise RefusedError(plan.blocker or describe_outdated_plan(shown))
         context.raise_if_cancelled()
-        return MergeResult(ok=True, message=_take_step(context, plan, options))
+        return MergeResult(ok=True, message=_run_planned_action(context, plan, options))
     except MergeStoppedError as stopped:
         return stopped.result._replace(message=stopped.message.replace("Nothing was merged", "Nothing was changed"))
     except push.PushRefusedError as refused:
@@ -104,7 +106,7 @@ def describe_outdated_plan(plan: PullRequestPlan) -> str:
 
 
 def _raise_if_options_are_invalid(plan: PullRequestPlan, options: PullRequestOptions) -> None:
-    if wording.needs_force(plan) and not options.allow_force:
+    if wording.needs_force_push(plan) and not options.allow_force:
         raise RefusedError(
             f"{plan.checkout.branch} was rebased or amended, so pushing it replaces commits. "
             "Add --force-with-lease to agree to that"
@@ -119,7 +121,7 @@ def _raise_if_options_are_invalid(plan: PullRequestPlan, options: PullRequestOpt
         raise RefusedError(f"{plan.project.full_name} allows only these methods: {', '.join(plan.merge_methods)}")
 
 
-def _take_step(context: MergeContext, plan: PullRequestPlan, options: PullRequestOptions) -> str:
+def _run_planned_action(context: MergeContext, plan: PullRequestPlan, options: PullRequestOptions) -> str:
     tracker, pull, push_plan = PullRequestTracker(context.home), plan.pull, plan.push
     if push_plan and plan.step in PUSHING_STEPS:
         context.on_stage(MergeStage.LANDING)
@@ -129,13 +131,13 @@ def _take_step(context: MergeContext, plan: PullRequestPlan, options: PullReques
     if pull is None:
         raise RefusedError(f"{plan.checkout.branch} has no pull request")
     if plan.step is PullRequestStep.CLEAN_UP:
-        return _clean_up(context, plan, options, f"Pull request #{pull.number} has been merged")
+        return _remove_worktree_if_requested(context, plan, options, f"Pull request #{pull.number} has been merged")
     if plan.step not in PUSHING_STEPS:
-        return _change_pull_request(context, plan, pull, options)
+        return _mark_ready_or_merge_pull_request(context, plan, pull, options)
     # The checks of the old commit no longer count. Everything else is corrected by the next poll.
     comments = tuple(item for item in pull.feedback if not item.startswith(FAILED_CHECK))
     pushed = pull._replace(head=plan.checkout.head, passed=0, running=0, failed=(), merge_state="", feedback=comments)
-    tracker.store_own_change(plan.folder, plan.checkout, plan.project, pushed._replace(review=""))
+    tracker.cache_pushed_pull_request(plan.folder, plan.checkout, plan.project, pushed._replace(review=""))
     if plan.step is PullRequestStep.OPEN:
         return f"Opened a {'draft ' * options.draft}pull request: {pull.url}"
     return f"Pushed {plan.checkout.branch} to its open pull request: {pull.url}"
@@ -156,7 +158,7 @@ def _open_pull_request(plan: PullRequestPlan, pushed: push.PushPlan, options: Pu
     return PullRequest(int(link[1]), link[0], state, pushed.branch, base=plan.base, head_owner=fork_owner)
 
 
-def _change_pull_request(
+def _mark_ready_or_merge_pull_request(
     context: MergeContext, plan: PullRequestPlan, pull: PullRequest, options: PullRequestOptions
 ) -> str:
     """Mark a draft as ready, merge or enable auto-merge. GitHub refuses a merge if the branch has moved."""
@@ -168,8 +170,8 @@ def _change_pull_request(
     result = gh.run("/", "pr", *args, f"--repo={plan.project.gh_argument}", str(pull.number), timeout=_WRITE_TIMEOUT_S)
     status = PullRequestTracker(context.home).refresh_now(plan.folder, plan.checkout)
     if status.pull and status.pull.state == MERGED:  # even if gh's reply was lost
-        after = plan_clean_up(context.home, plan._replace(pull=status.pull), context.list_occupants())
-        return _clean_up(
+        after = plan_clean_up_after_merge(context.home, plan._replace(pull=status.pull), context.list_occupants())
+        return _remove_worktree_if_requested(
             context,
             plan._replace(blocker=after.blocker),
             options,
@@ -184,7 +186,9 @@ def _change_pull_request(
     return f"Asked GitHub to merge pull request #{pull.number}. Clean up when it shows as merged"
 
 
-def _clean_up(context: MergeContext, plan: PullRequestPlan, options: PullRequestOptions, summary: str) -> str:
+def _remove_worktree_if_requested(
+    context: MergeContext, plan: PullRequestPlan, options: PullRequestOptions, summary: str
+) -> str:
     if not (options.clean and plan.removal):
         return summary
     source = plan.removal.source

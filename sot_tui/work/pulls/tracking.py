@@ -11,7 +11,7 @@ from contextlib import suppress
 
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.github.cache import CachedRepository, FolderLink, PullRequestCache
+from sot_tui.github.cache import CachedRepository, FolderPullRequestLink, PullRequestCache
 from sot_tui.github.values import MERGED, NO_PULL_REQUEST, NOT_ON_GITHUB, GitHubRepository, PullRequestStatus
 from sot_tui.work import gh
 from sot_tui.work.pulls import matching, query, remotes
@@ -44,66 +44,75 @@ class PullRequestTracker:
     def __init__(self, home: CommHome, environ: Mapping[str, str] = os.environ) -> None:
         self.cache, self._clock = PullRequestCache(home, environ), home.clock
 
-    def find_cached(self, checkout: Checkout) -> PullRequestStatus:
+    def find_cached_pull_request(self, checkout: Checkout) -> PullRequestStatus:
         """Return a checkout's pull request from the cache, without contacting GitHub or writing anything."""
         if (cached := self.cache.read().repositories.get(checkout.common)) is None:
             return NO_PULL_REQUEST
         pull = matching.find_pull_request(checkout, cached.pulls)
-        if pull and not (pull.is_open or matching.holds_commit(pull, checkout.head)):
+        if pull and not (pull.is_open or matching.is_commit_in_pull_request(pull, checkout.head)):
             pull = None  # the branch has moved on since
         return PullRequestStatus(pull, checkout.head, cached.fetched_at, cached.error)
 
-    def link_folder(self, folder: str, checkout: Checkout) -> PullRequestStatus:
+    def link_folder_to_pull_request(self, folder: str, checkout: Checkout) -> PullRequestStatus:
         """Record which cached pull request belongs to an agent's folder, and return it."""
-        status, link = self._find_link(checkout)
+        status, link = self._find_status_and_folder_link(checkout)
         if self.cache.read().links.get(folder) != link:
-            with suppress(OSError), self.cache.editing() as contents:
-                status, link = self._find_link(checkout)  # another process may have opened one meanwhile
+            with suppress(OSError), self.cache.edit_under_lock() as contents:
+                status, link = self._find_status_and_folder_link(
+                    checkout
+                )  # another process may have opened one meanwhile
                 contents.links.pop(folder, None)
                 contents.links.update({folder: link} if link else {})
         return status
 
-    def _find_link(self, checkout: Checkout) -> tuple[PullRequestStatus, FolderLink | None]:
-        status = self.find_cached(checkout)
-        if status.pull or (status.error and matching.describe_pushes(checkout)):
-            return status, FolderLink(checkout.common, status.pull.number if status.pull else 0, checkout.head)
+    def _find_status_and_folder_link(
+        self, checkout: Checkout
+    ) -> tuple[PullRequestStatus, FolderPullRequestLink | None]:
+        status = self.find_cached_pull_request(checkout)
+        if status.pull or (status.error and matching.fingerprint_branch_pushes(checkout)):
+            return status, FolderPullRequestLink(
+                checkout.common, status.pull.number if status.pull else 0, checkout.head
+            )
         return status, None
 
-    def look_up(
+    def fetch_pull_request(
         self, checkout: Checkout, layout: remotes.RemoteLayout, *, with_text: bool = False
     ) -> tuple[PullRequest | None, query.GitHubReply]:
         """Ask GitHub for a checkout's pull request now. Raises RefusedError if there is no answer."""
         known = self.cache.read().repositories.get(checkout.common, CachedRepository(layout.project))
         pull = matching.find_pull_request(checkout, known.pulls) if known.address == layout.project else None
         reply = query.fetch_pull_requests(
-            layout.project, matching.list_remote_names(checkout), [pull.number] if pull else [], with_text=with_text
+            layout.project,
+            matching.list_possible_remote_branch_names(checkout),
+            [pull.number] if pull else [],
+            with_text=with_text,
         )
-        pulls = self._store_reply(
+        pulls = self._cache_github_reply(
             checkout.common, layout.project, reply, layout.push_owners, {pull.number} if pull else ()
         )
         return matching.find_pull_request(checkout, pulls), reply
 
     def refresh_now(self, folder: str, checkout: Checkout) -> PullRequestStatus:
         """Return a checkout's pull request, asking GitHub now if it may be open. Falls back to the cache on failure."""
-        if not _may_be_open(status := self.find_cached(checkout), checkout):
+        if not _may_have_open_pull_request(status := self.find_cached_pull_request(checkout), checkout):
             return status
         try:
-            self.look_up(checkout, remotes.read_remote_layout(checkout.top))
+            self.fetch_pull_request(checkout, remotes.read_remote_layout(checkout.top))
         except SotError as error:
             return status if error.message == NOT_ON_GITHUB else status._replace(error=error.message)
-        return self.link_folder(folder, checkout)
+        return self.link_folder_to_pull_request(folder, checkout)
 
     def refresh_if_due(self, folder: str, checkout: Checkout, timeout: float = gh.TIMEOUT_S) -> PullRequestStatus:
         """Like `refresh_now`, but rate-limited: return the cached pull request if GitHub was asked too recently."""
-        status = self.find_cached(checkout)
+        status = self.find_cached_pull_request(checkout)
         if not (gh.is_installed() and checkout.branch and checkout.base):
             return status
         with suppress(SotError, OSError):  # gh knows no repository either, or the cache cannot be written
             if not remotes.has_github_remote(checkout.top):
                 self._poll_without_remote(checkout, timeout)
-            elif _may_be_open(status, checkout):
-                self.poll(checkout.common, [checkout], timeout)
-        return self.link_folder(folder, checkout)
+            elif _may_have_open_pull_request(status, checkout):
+                self.poll_repository(checkout.common, [checkout], timeout)
+        return self.link_folder_to_pull_request(folder, checkout)
 
     def _poll_without_remote(self, checkout: Checkout, timeout: float) -> None:
         """Cache a branch's open pull requests for a clone that has no remote on a known GitHub host.
@@ -113,7 +122,7 @@ class PullRequestTracker:
         if self._claim_poll(checkout.common, GitHubRepository()) is None:
             return
         pulls = query.list_open_pull_requests(checkout.top, checkout.branch, timeout)
-        with self.cache.editing() as contents:
+        with self.cache.edit_under_lock() as contents:
             cached = contents.repositories.get(checkout.common, CachedRepository())
             others = (pull for pull in cached.pulls if pull.branch != checkout.branch)
             contents.repositories[checkout.common] = cached._replace(
@@ -127,15 +136,15 @@ class PullRequestTracker:
         cached one.
         """
         now = self._clock.now()
-        with self.cache.editing() as contents:
+        with self.cache.edit_under_lock() as contents:
             cached = contents.repositories.get(git_dir, CachedRepository())
-            cached = contents.repositories[git_dir] = _with_address(cached, address or cached.address)
+            cached = contents.repositories[git_dir] = _set_cached_repository_address(cached, address or cached.address)
             if seconds_until_next_poll(contents, cached.address, now):
                 return None
             contents.repositories[git_dir] = cached._replace(polled_at=now)
         return contents
 
-    def poll(self, git_dir: str, unlinked: Collection[Checkout] = (), timeout: float = gh.TIMEOUT_S) -> bool:
+    def poll_repository(self, git_dir: str, unlinked: Collection[Checkout] = (), timeout: float = gh.TIMEOUT_S) -> bool:
         """Refresh a clone's open pull requests, and look for new ones for the checkouts in `unlinked`.
 
         This takes one request. Returns False, without sending it, if the last one was too recent. A failed request is
@@ -148,30 +157,38 @@ class PullRequestTracker:
         cached = contents.repositories[git_dir]
         linked = {link.number for link in contents.links.values() if link.git_dir == git_dir}
         numbers = {pull.number for pull in cached.pulls if pull.is_open and pull.number in linked}
-        branches = list(dict.fromkeys(name for checkout in unlinked for name in matching.list_remote_names(checkout)))
+        branches = list(
+            dict.fromkeys(
+                name for checkout in unlinked for name in matching.list_possible_remote_branch_names(checkout)
+            )
+        )
         try:
             reply = query.fetch_pull_requests(cached.address, branches, numbers, timeout=timeout)
         except RefusedError as error:
-            with self.cache.editing() as contents:
+            with self.cache.edit_under_lock() as contents:
                 contents.repositories[git_dir] = contents.repositories.get(git_dir, cached)._replace(
                     error=error.message
                 )
         else:
             owners = layout.push_owners if layout else {pull.head_owner.lower() for pull in cached.pulls}
-            self._store_reply(git_dir, cached.address, reply, owners, numbers)
+            self._cache_github_reply(git_dir, cached.address, reply, owners, numbers)
         return True
 
-    def store_own_change(self, folder: str, checkout: Checkout, project: GitHubRepository, pull: PullRequest) -> None:
+    def cache_pushed_pull_request(
+        self, folder: str, checkout: Checkout, project: GitHubRepository, pull: PullRequest
+    ) -> None:
         """Cache a pull request that has just been opened or pushed to, and link the agent's folder to it."""
-        with suppress(OSError), self.cache.editing() as contents:
-            cached = _with_address(contents.repositories.get(checkout.common, CachedRepository()), project)
+        with suppress(OSError), self.cache.edit_under_lock() as contents:
+            cached = _set_cached_repository_address(
+                contents.repositories.get(checkout.common, CachedRepository()), project
+            )
             others = (other for other in cached.pulls if other.number != pull.number)
             contents.repositories[checkout.common] = cached._replace(
                 pulls=(pull, *others), fetched_at=self._clock.now()
             )
-            contents.links[folder] = FolderLink(checkout.common, pull.number, checkout.head)
+            contents.links[folder] = FolderPullRequestLink(checkout.common, pull.number, checkout.head)
 
-    def _store_reply(
+    def _cache_github_reply(
         self,
         git_dir: str,
         address: GitHubRepository,
@@ -184,10 +201,10 @@ class PullRequestTracker:
             self._clock.now(),
             [pull for pull in reply.pulls if pull.head_owner.lower() in {"", "?", *owners}],
         )
-        with suppress(OSError), self.cache.editing() as contents:
-            cached = _with_address(contents.repositories.get(git_dir, CachedRepository()), address)
+        with suppress(OSError), self.cache.edit_under_lock() as contents:
+            cached = _set_cached_repository_address(contents.repositories.get(git_dir, CachedRepository()), address)
             known = {pull.number: pull for pull in cached.pulls}
-            fetched = [_carry_over_marks(pull, known.get(pull.number), now) for pull in fetched]
+            fetched = [_carry_over_handled_feedback(pull, known.get(pull.number), now) for pull in fetched]
             kept = {number: pull for number, pull in known.items() if number not in asked}
             pulls = sorted((kept | {pull.number: pull for pull in fetched}).values(), reverse=True)
             linked = {link.number for link in contents.links.values() if link.git_dir == git_dir}
@@ -198,19 +215,19 @@ class PullRequestTracker:
         return tuple(fetched)
 
 
-def _may_be_open(status: PullRequestStatus, checkout: Checkout) -> bool:
+def _may_have_open_pull_request(status: PullRequestStatus, checkout: Checkout) -> bool:
     return gh.is_installed() and bool(
-        status.pull.state != MERGED if status.pull else matching.describe_pushes(checkout)
+        status.pull.state != MERGED if status.pull else matching.fingerprint_branch_pushes(checkout)
     )
 
 
-def _with_address(cached: CachedRepository, address: GitHubRepository) -> CachedRepository:
+def _set_cached_repository_address(cached: CachedRepository, address: GitHubRepository) -> CachedRepository:
     """Return the cache entry with `address` as its GitHub repository. An entry for another repository is emptied."""
     is_same = not cached.address.host or cached.address.is_same_as(address)
     return cached._replace(address=address) if is_same else CachedRepository(address)
 
 
-def _carry_over_marks(pull: PullRequest, previous: PullRequest | None, now: float) -> PullRequest:
+def _carry_over_handled_feedback(pull: PullRequest, previous: PullRequest | None, now: float) -> PullRequest:
     """Return a freshly fetched pull request with the cached record of which feedback the user has handled.
 
     `feedback_at` is set to `now` if there is new feedback.

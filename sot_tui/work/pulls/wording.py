@@ -34,17 +34,19 @@ _BUTTONS = {
 }
 
 
-def format_title(plan: PullRequestPlan) -> str:
+def format_plan_title(plan: PullRequestPlan) -> str:
     """Return a plan's heading, such as `Pull request from wt/fix into main`."""
     return _TITLES[plan.step].format(branch=plan.checkout.branch, base=plan.base, number=plan.pull and plan.pull.number)
 
 
 def format_button_label(plan: PullRequestPlan) -> str:
     """Return the label of the button that carries out a pull request plan."""
-    return "Force push and open" if plan.step is PullRequestStep.OPEN and needs_force(plan) else _BUTTONS[plan.step]
+    return (
+        "Force push and open" if plan.step is PullRequestStep.OPEN and needs_force_push(plan) else _BUTTONS[plan.step]
+    )
 
 
-def needs_force(plan: PullRequestPlan) -> bool:
+def needs_force_push(plan: PullRequestPlan) -> bool:
     """Return whether carrying a plan out would replace commits on the remote."""
     return plan.step in PUSHING_STEPS and plan.push is not None and bool(plan.push.replaced)
 
@@ -68,7 +70,7 @@ def describe_plan(plan: PullRequestPlan, *, check: bool = True, clean: bool = Tr
     if plan.push and plan.step in PUSHING_STEPS:
         details += _describe_push(plan, plan.push)
     elif plan.push and plan.push.replaced:
-        details += _list_commits("Also has", f"{{}} that {plan.checkout.branch} lacks", plan.push.replaced)
+        details += _format_commit_list("Also has", f"{{}} that {plan.checkout.branch} lacks", plan.push.replaced)
     if count := plan.uncommitted.changed + plan.uncommitted.untracked:
         details.append(("Left out", f"{_pluralize(count, 'file')} not committed"))
     return [(label, text) for label, text in (*details, *_describe_clean_up(plan, clean=clean)) if text]
@@ -80,17 +82,19 @@ def _describe_push(plan: PullRequestPlan, push: PushPlan) -> list[tuple[str, str
         details.append(("Opens in", f"{plan.project.full_name}, with {_pluralize(len(plan.commits), 'commit')}"))
     inherited = sum(commit.id in plan.inherited for commit in push.new_commits)
     note = f", including {inherited} unpushed from {plan.checkout.base}" if inherited else ""
-    details += _list_commits("Publishes", "{}", push.new_commits, note)
+    details += _format_commit_list("Publishes", "{}", push.new_commits, note)
     if push.catch_up:
         details.append(
             ("Copies", f"{_pluralize(len(push.catch_up), 'commit')} that {plan.project.full_name} already has")
         )
     if push.replaced:
-        details += _list_commits("Replaces", "{}", push.replaced, f" on {push.remote}, with --force-with-lease")
+        details += _format_commit_list("Replaces", "{}", push.replaced, f" on {push.remote}, with --force-with-lease")
     return details
 
 
-def _list_commits(label: str, heading: str, commits: Sequence[CommitSummary], note: str = "") -> list[tuple[str, str]]:
+def _format_commit_list(
+    label: str, heading: str, commits: Sequence[CommitSummary], note: str = ""
+) -> list[tuple[str, str]]:
     summary = heading.replace("{}", _pluralize(len(commits), "commit"), 1) + note
     return [(label, summary), *(("", f"{commit.id[:10]} {commit.subject}") for commit in commits)]
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.text import sanitize, sanitize_lines
+from sot_tui.base.text import sanitize_line, sanitize_lines
 from sot_tui.work import diff
 from sot_tui.work.review.values import ReviewComment
 
@@ -19,7 +19,7 @@ def _quote_line(row: diff.DiffLine) -> str:
     return diff.reveal_hidden_characters(row.text[:_MAX_QUOTED_CHARS])
 
 
-def new_comment(path: str, rows: Sequence[diff.DiffLine]) -> ReviewComment:
+def create_empty_comment(path: str, rows: Sequence[diff.DiffLine]) -> ReviewComment:
     """Return an empty comment on the given diff lines."""
     new = [row.new for row in rows if row.new]
     numbers, quoted = new or [row.old for row in rows], [row.sign + _quote_line(row) for row in rows]
@@ -40,7 +40,9 @@ def format_comments(comments: Sequence[ReviewComment]) -> str:
     """Format review comments as one message. Every code line is quoted, so none can pass for the user's own words."""
     parts = [f"{len(comments)} comment{'s' * (len(comments) > 1)} on your changes."]
     for comment in sorted(comments, key=lambda comment: (comment.path, comment.first)):
-        location = f"{sanitize(comment.path)}:{comment.first}" + f"-{comment.last}" * (comment.last != comment.first)
+        location = f"{sanitize_line(comment.path)}:{comment.first}" + f"-{comment.last}" * (
+            comment.last != comment.first
+        )
         quoted = (f"> {line}" for line in sanitize_lines(comment.quote).split("\n"))
         parts.append("\n".join((location + " (in the old file)" * comment.removed, *quoted, comment.text.strip())))
     return "\n\n".join(parts)

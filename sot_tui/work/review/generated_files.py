@@ -33,7 +33,7 @@ def classify_generated_files(reader: GitReader, paths: Sequence[str]) -> dict[st
     """
     if not paths:
         return {}
-    output = reader.output_bytes("check-attr", "-z", "--stdin", *_ATTRIBUTES, stdin=join_with_nul(paths))
+    output = reader.read_output_bytes("check-attr", "-z", "--stdin", *_ATTRIBUTES, stdin=join_with_nul(paths))
     fields = os.fsdecode(output).split("\0")
     declared = {
         path: value not in {"unset", "false"}

@@ -58,7 +58,7 @@ class ReviewDiffReader:
         """Return the lines of a git blob. Raises UnreadableError if git fails, and RefusedError for a bad id."""
         if not (blob.isascii() and blob.isalnum()):
             raise RefusedError("that is not the id of a file in git")
-        content = self._open_git(work_tree).output_bytes("cat-file", "blob", blob)
+        content = self._open_git(work_tree).read_output_bytes("cat-file", "blob", blob)
         return diff.decode_text(content).removesuffix("\n").split("\n")
 
     def remove_expired_objects(self) -> None:
@@ -91,5 +91,5 @@ class ReviewDiffReader:
     def _open_git(self, work_tree: Checkout) -> GitReader:
         reader = GitReader(work_tree.top, changes.TIMEOUT_S)
         stored = filter(os.path.isdir, [self._objects])
-        changes.use_object_store(reader, work_tree, self._choose_object_folder(), *stored)
+        changes.redirect_git_object_writes(reader, work_tree, self._choose_object_folder(), *stored)
         return reader

@@ -33,7 +33,7 @@ class StoredComments(NamedTuple):
     damaged_paths: tuple[str, ...] = ()
 
 
-class _WorktreeStamp(NamedTuple):
+class _WorktreeIdentity(NamedTuple):
     """Distinguishes successive worktrees at the same path, by a file that git writes only when it creates one."""
 
     folder: str = ""
@@ -62,7 +62,7 @@ def list_reviews_of_removed_worktrees(environ: Mapping[str, str]) -> list[Review
     """Return the stored reviews whose worktree no longer exists. Runs no git. May raise OSError."""
     root = reviews_folder(environ)
     names = os.listdir(root) if os.path.isdir(root) else []
-    stamps = (_read_record(f"{root}/{name}/{_WORKTREE}", _WorktreeStamp()) for name in names)
+    stamps = (_read_json_as_named_tuple(f"{root}/{name}/{_WORKTREE}", _WorktreeIdentity()) for name in names)
     reviews = (ReviewStore(environ, stamp.folder) for stamp in stamps if stamp)
     return [review for review in reviews if review.is_worktree_removed()]
 
@@ -76,12 +76,15 @@ class ReviewStore:
 
     def is_worktree_removed(self) -> bool:
         """Return whether the reviewed worktree is gone, even if another has been created at its path."""
-        stamp: _WorktreeStamp | None = _read_record(f"{self._review_folder}/{_WORKTREE}", _WorktreeStamp())
+        stamp: _WorktreeIdentity | None = _read_json_as_named_tuple(
+            f"{self._review_folder}/{_WORKTREE}", _WorktreeIdentity()
+        )
         return stamp is not None and stamp.is_outdated()
 
     def load_comments(self) -> StoredComments:
         by_name = {
-            name: _read_record(f"{self._review_folder}/{name}", ReviewComment()) for name in self._list_comment_files()
+            name: _read_json_as_named_tuple(f"{self._review_folder}/{name}", ReviewComment())
+            for name in self._list_comment_files()
         }
         return StoredComments(
             tuple(comment._replace(id=name.removesuffix(".json")) for name, comment in by_name.items() if comment),
@@ -101,32 +104,32 @@ class ReviewStore:
         if not (comment.id.isascii() and comment.id.isdecimal()):
             raise RefusedError("a comment's id must be a number")
         if comment.text.strip():
-            self._write(f"{comment.id}.json", comment._asdict())
+            self._write_review_file(f"{comment.id}.json", comment._asdict())
         else:
-            self._remove(f"{comment.id}.json")
+            self._remove_review_file(f"{comment.id}.json")
 
     def load_seen_version(self) -> ReviewedVersion:
-        return _read_record(f"{self._review_folder}/{_SEEN}", ReviewedVersion()) or ReviewedVersion()
+        return _read_json_as_named_tuple(f"{self._review_folder}/{_SEEN}", ReviewedVersion()) or ReviewedVersion()
 
     def save_seen_version(self, version: ReviewedVersion) -> None:
         """Record what the user has looked at, so that the next review can show only what is new."""
-        self._write(_SEEN, version._asdict())
+        self._write_review_file(_SEEN, version._asdict())
 
     def load_viewed_marks(self) -> tuple[str, ...]:
         """Return the fingerprints of the file changes that the user has marked as viewed, oldest first."""
-        marks = JsonFile(self._disk, f"{self._review_folder}/{_VIEWED}").fields_or_empty().get("fingerprints")
+        marks = JsonFile(self._disk, f"{self._review_folder}/{_VIEWED}").read_fields_or_empty().get("fingerprints")
         return tuple(mark for mark in marks if isinstance(mark, str)) if isinstance(marks, list) else ()
 
     def set_viewed_mark(self, fingerprint: str, *, viewed: bool) -> None:
         marks = [mark for mark in self.load_viewed_marks() if mark != fingerprint] + [fingerprint] * viewed
-        self._write(_VIEWED, {"fingerprints": marks[-MAX_VIEWED_MARKS:]})
+        self._write_review_file(_VIEWED, {"fingerprints": marks[-MAX_VIEWED_MARKS:]})
 
     def delete(self) -> None:
         """Delete the review. Unreadable comment files are left alone."""
         for comment in self.load_comments().comments:
-            self._remove(f"{comment.id}.json")
+            self._remove_review_file(f"{comment.id}.json")
         for name in (_SEEN, _VIEWED, _WORKTREE):  # the stamp last, so that an interrupted deletion is taken up again
-            self._remove(name)
+            self._remove_review_file(name)
         with suppress(OSError):
             os.rmdir(self._review_folder)
 
@@ -134,32 +137,36 @@ class ReviewStore:
         names = os.listdir(self._review_folder) if os.path.isdir(self._review_folder) else []
         return sorted(name for name in names if name.removesuffix(".json").isdecimal())
 
-    def _write(self, name: str, fields: Mapping[str, object]) -> None:
-        if not os.path.exists(path := f"{self._review_folder}/{_WORKTREE}") and (stamp := self._stamp_worktree()):
+    def _write_review_file(self, name: str, fields: Mapping[str, object]) -> None:
+        if not os.path.exists(path := f"{self._review_folder}/{_WORKTREE}") and (
+            stamp := self._identify_current_worktree()
+        ):
             JsonFile(self._disk, path).write(stamp._asdict())
         JsonFile(self._disk, f"{self._review_folder}/{name}").write(fields)
 
-    def _remove(self, name: str) -> None:
+    def _remove_review_file(self, name: str) -> None:
         with suppress(FileNotFoundError):
             self._disk.unlink(f"{self._review_folder}/{name}")
 
-    def _stamp_worktree(self) -> _WorktreeStamp | None:
+    def _identify_current_worktree(self) -> _WorktreeIdentity | None:
         """Identify the worktree that is in the folder now. None if that is not possible."""
         if not os.path.lexists(self.folder):
-            return _WorktreeStamp(self.folder)
-        git_folder = git.git_folder(self.folder)
+            return _WorktreeIdentity(self.folder)
+        git_folder = git.find_git_folder(self.folder)
         for name in ("commondir", "description") if git_folder else ():  # of a linked worktree, and of a main one
             with suppress(OSError):
-                return _WorktreeStamp(self.folder, marker := f"{git_folder}/{name}", str(os.stat(marker).st_mtime_ns))
+                return _WorktreeIdentity(
+                    self.folder, marker := f"{git_folder}/{name}", str(os.stat(marker).st_mtime_ns)
+                )
         return None
 
 
-def _read_record(path: str, empty: Any) -> Any:
+def _read_json_as_named_tuple(path: str, empty: Any) -> Any:
     """Read a JSON file into a named tuple of the same type as `empty`.
 
     Returns None if the file is missing, unreadable or malformed.
     """
-    fields = JsonFile(Disk(), path).fields_or_empty()
+    fields = JsonFile(Disk(), path).read_fields_or_empty()
     if all(type(fields.get(key)) is type(value) for key, value in empty._asdict().items()):
         return type(empty)(*(fields[key] for key in empty._fields))
     return None

@@ -29,7 +29,7 @@ def build_diff(reader: GitReader, snapshot: GitSnapshot, diff_range: DiffRange, 
     """Compare a snapshot with an earlier version. Raises UnreadableError if git fails."""
     if snapshot.files is None:
         raise UnreadableError(snapshot.notes[-1])
-    result = _compare(reader, snapshot, diff_range, seen)
+    result = _build_diff_for_range(reader, snapshot, diff_range, seen)
     generated = classify_generated_files(reader, [entry.file.path for entry in result.files])
     since_base = {file.path: file for file in snapshot.files}
     files = (
@@ -52,31 +52,33 @@ def _fingerprint_change(file: ChangedFile) -> str:
     return short_hash(repr((file.path, file.old_path, file.note, file.blobs))) if is_read else ""
 
 
-def _compare(reader: GitReader, snapshot: GitSnapshot, diff_range: DiffRange, seen: ReviewedVersion) -> ReviewDiff:
+def _build_diff_for_range(
+    reader: GitReader, snapshot: GitSnapshot, diff_range: DiffRange, seen: ReviewedVersion
+) -> ReviewDiff:
     note, head = "", snapshot.work_tree.head
     if diff_range is DiffRange.UNCOMMITTED and head:
-        return ReviewDiff(_diff_against(reader, head, snapshot))
+        return ReviewDiff(_diff_snapshot_against_tree(reader, head, snapshot))
     was_seen = seen.branch == snapshot.work_tree.branch and seen.tree.isalnum() and seen.fork.isalnum()
     if diff_range is DiffRange.SINCE_SEEN and was_seen:
         try:
             if seen.fork != snapshot.fork and snapshot.work_tree.base:
-                return _compare_across_base_change(reader, snapshot, seen)
-            return ReviewDiff(_diff_against(reader, seen.tree, snapshot), is_since_seen=True)
+                return _build_diff_across_base_change(reader, snapshot, seen)
+            return ReviewDiff(_diff_snapshot_against_tree(reader, seen.tree, snapshot), is_since_seen=True)
         except UnreadableError as error:
             note = "What you saw last is no longer stored, so this is everything"
             if error.message == tree_merge.NEEDS_NEWER_GIT:
                 note = f"This is everything: to leave out what you saw before {snapshot.base} moved, {error.message}"
-    return ReviewDiff(_add_patches(reader, snapshot.fork, snapshot.tree, snapshot.files or ()), note)
+    return ReviewDiff(_attach_patches_to_files(reader, snapshot.fork, snapshot.tree, snapshot.files or ()), note)
 
 
-def _compare_across_base_change(reader: GitReader, snapshot: GitSnapshot, seen: ReviewedVersion) -> ReviewDiff:
+def _build_diff_across_base_change(reader: GitReader, snapshot: GitSnapshot, seen: ReviewedVersion) -> ReviewDiff:
     expected = tree_merge.merge_trees(reader, seen.fork, snapshot.fork, seen.tree)
-    by_path = {entry.file.path: entry for entry in _diff_against(reader, expected.tree, snapshot)}
+    by_path = {entry.file.path: entry for entry in _diff_snapshot_against_tree(reader, expected.tree, snapshot)}
     # Some conflicts leave one side's file as it is, such as a binary or a deleted one. If the agent kept that side,
     # the difference from the other side is what was dropped.
     for other_side in (snapshot.fork, seen.tree):
         if missing := set(expected.conflicts) - by_path.keys():
-            entries = _diff_against(reader, other_side, snapshot)
+            entries = _diff_snapshot_against_tree(reader, other_side, snapshot)
             by_path |= {entry.file.path: entry for entry in entries if entry.file.path in missing}
     base_label, seen_label = expected.marker_labels
     for path in by_path.keys() & expected.conflicts:
@@ -91,10 +93,14 @@ def _compare_across_base_change(reader: GitReader, snapshot: GitSnapshot, seen: 
     return ReviewDiff(tuple(by_path[path] for path in sorted(by_path, key=os.path.split)), note, is_since_seen=True)
 
 
-def _diff_against(reader: GitReader, old: str, snapshot: GitSnapshot) -> tuple[FileDiff, ...]:
-    return _add_patches(reader, old, snapshot.tree, changes.diff_trees(reader, old, snapshot.tree, snapshot.omitted))
+def _diff_snapshot_against_tree(reader: GitReader, old: str, snapshot: GitSnapshot) -> tuple[FileDiff, ...]:
+    return _attach_patches_to_files(
+        reader, old, snapshot.tree, changes.diff_trees(reader, old, snapshot.tree, snapshot.omitted)
+    )
 
 
-def _add_patches(reader: GitReader, old: str, new: str, files: tuple[ChangedFile, ...]) -> tuple[FileDiff, ...]:
+def _attach_patches_to_files(
+    reader: GitReader, old: str, new: str, files: tuple[ChangedFile, ...]
+) -> tuple[FileDiff, ...]:
     patches = diff.read_patches(reader, old, new, files)
     return tuple(FileDiff(file, patches[file.path]) for file in files)

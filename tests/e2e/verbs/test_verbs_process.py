@@ -344,7 +344,7 @@ def test_verb_when_the_working_folder_is_gone_then_one_sentence(box: Box) -> Non
 def test_verb_when_interrupted_then_it_ends_quietly_and_lets_the_lock_go(joined: Box) -> None:
     """A status waits for a lock that a live process holds; Ctrl-C ends it with the shells' code."""
     home = CommHome(str(joined.comm))
-    held = registry_lock.acquire(home, registry_lock.RegistryTimeout.RULED)
+    held = registry_lock.acquire_registry_lock(home, registry_lock.RegistryLockTimeout.RULED)
     assert isinstance(held, registry_lock.HeldRegistryLock)
     joined.env["SOT_LOCK_WAIT_SECS"] = "120"
     try:
@@ -358,7 +358,7 @@ def test_verb_when_interrupted_then_it_ends_quietly_and_lets_the_lock_go(joined:
         _, err = process.communicate(timeout=60)
         assert (process.returncode, err) == (130, b"")
     finally:
-        registry_lock.release(home, held)
+        registry_lock.release_registry_lock(home, held)
     assert not joined.comm.joinpath(".registry.lock").exists()
 
 

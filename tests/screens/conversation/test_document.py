@@ -12,7 +12,7 @@ from rich.style import Style
 
 from sot_tui.agents.transcripts.reading import logs
 from sot_tui.agents.transcripts.reading.entries import ANSWER, TranscriptEntry
-from sot_tui.base.text import sanitize
+from sot_tui.base.text import sanitize_line
 from sot_tui.screens.conversation.document import ConversationDocument
 from sot_tui.screens.conversation.rendering import EntryRenderer
 from sot_tui.screens.conversation.values import RenderOptions, Transcript
@@ -94,9 +94,9 @@ def test_calls_when_folded_then_one_line_sums_them_up_and_a_click_unfolds_them(p
     data = reads + call("Edit", file_path="/p/rank.py") + call("Bash", "1 failed", failed=True, command="pytest -q")
     document = opened(path, data, width=80)
     assert shown(document) == ["▸ Read 4 files · Edited rank.py · Tried pytest -q · 1 failed"]
-    document.toggle_at(0)
+    document.toggle_tool_calls_at_line(0)
     assert shown(document)[-3:] == ["Edited /p/rank.py", "Tried pytest -q", "1 failed"]
-    document.toggle_at(0)
+    document.toggle_tool_calls_at_line(0)
     assert len(shown(document)) == 1
 
 
@@ -115,7 +115,7 @@ def test_search_when_matches_are_pages_apart_then_each_is_found_in_both_directio
     document.search("big zebra")
     found = [match(document)]
     for direction in (-1, -1, -1, 1, 1, 1):
-        document.next_match(direction)
+        document.go_to_next_match(direction)
         found.append(match(document))
     foal, fed, no_more = "and a big zebra foal", "Ran feed big zebra", "No more matches"
     assert found == [fed, foal, "a Big zebra", no_more, foal, fed, no_more]
@@ -141,9 +141,9 @@ def test_text_when_hostile_then_it_is_shown_and_cannot_act(path):
         + "\ud800"
     )
     document = opened(path, prompt(text) + call("\x1b", text, command=text) + answer(text), width=200, height=80)
-    document.unfold_all(unfolded=True)
+    document.set_all_tool_calls_unfolded(unfolded=True)
     lines = settled(document).lines
-    assert all(line.text == sanitize(line.text) for line in lines)
+    assert all(line.text == sanitize_line(line.text) for line in lines)
     assert not any(part.control or (part.style and part.style.link) for line in lines for part in line)
     for words in ("[b]bold[/b]", "Vec<T>", "pic (https://x)", "<script>x</script>"):
         assert any(words in line.text for line in lines[:6])
@@ -167,7 +167,7 @@ PIECES = [
 @given(st.lists(st.sampled_from(PIECES), max_size=40).map("".join), st.integers(6, 40))
 def test_markdown_when_arbitrary_then_it_is_rendered_within_the_width(text, width):
     lines = EntryRenderer(RenderOptions(width, 10, STYLES), "AI").render_message(TranscriptEntry(ANSWER, text))
-    assert all(line.cell_length <= width and line.text == sanitize(line.text) for line in lines)
+    assert all(line.cell_length <= width and line.text == sanitize_line(line.text) for line in lines)
 
 
 def test_table_when_narrow_then_no_text_is_lost(path):

@@ -21,22 +21,22 @@ PROMPT = "free: echo one two ;; say: All **done** here."
 
 def story(log):
     window = LoadedConversationRange(log)
-    window.unfold_all(unfolded=True)
+    window.set_all_tool_calls_unfolded(unfolded=True)
     while window.has_earlier:
         window.load_earlier()
     return [(block.entry.verb or block.entry.kind, block.entry.text) for block in window.blocks], window
 
 
 def both_ways(log):
-    page = log.page_before(None)
+    page = log.read_page_before(None)
     backward = page.entries
     while page.has_more:
-        page = log.page_before(page.start)
+        page = log.read_page_before(page.start)
         backward = page.entries + backward
-    page = log.page_after(0)
+    page = log.read_page_after(0)
     forward = page.entries
     while page.has_more:
-        page = log.page_after(page.end)
+        page = log.read_page_after(page.end)
         forward += page.entries
     assert forward == backward
     return [entry.text for entry in forward]
@@ -110,19 +110,19 @@ def test_line_when_half_written_then_it_is_read_once_it_is_whole(tmp_path):
     path, last = tmp_path / "log", answer("late")
     path.write_bytes(prompt("early") + last[:30])
     log = logs.open_transcript("claude", str(path), "")
-    end = log.page_before(None).end
+    end = log.read_page_before(None).end
     append(path, last[30:])
-    assert [entry.text for entry in log.page_after(end).entries] == ["late"]
+    assert [entry.text for entry in log.read_page_after(end).entries] == ["late"]
     path.write_bytes(b"")
     with pytest.raises(LogReplacedError):
-        log.page_after(end)
+        log.read_page_after(end)
 
 
 @pytest.mark.parametrize("agent", ["claude", "opencode"])
 def test_log_when_it_is_a_fifo_then_it_is_refused_without_blocking(tmp_path, agent):
     os.mkfifo(tmp_path / "log")
     with pytest.raises(OSError, match="not a regular file"):
-        logs.open_transcript(agent, str(tmp_path / "log"), "").page_before(None)
+        logs.open_transcript(agent, str(tmp_path / "log"), "").read_page_before(None)
 
 
 def _mutated(draw, value):

@@ -105,10 +105,10 @@ async def test_search_when_the_match_is_far_away_then_the_other_machine_skips_to
         await link.do()
         assert await link.do(lambda document: document.search("NEEDLE")) <= 2
         assert "a needle" in link.text
-        assert await link.do(lambda document: document.next_match(1)) <= 1
+        assert await link.do(lambda document: document.go_to_next_match(1)) <= 1
         assert link.remote.render_frame().search_state == "No more matches"
         await link.do(lambda document: document.search("reply 29"))
-        assert {await link.do(lambda document: document.next_match(-1)) for _ in range(9)} == {0}
+        assert {await link.do(lambda document: document.go_to_next_match(-1)) for _ in range(9)} == {0}
         assert "reply 290." in link.text
 
 
@@ -122,18 +122,18 @@ async def test_log_when_it_grows_is_replaced_or_vanishes_then_the_view_follows(l
     async with linked(log) as link:
         await link.do()
         asked = len(link.requests)
-        link.reader.expire_if_engine_changed()
+        link.reader.mark_cache_stale_if_engine_changed()
         await link.do()
         assert not [request for request in link.requests[asked:] if request.forward], "an idle log is not polled"
         for added, last in ((answer("one more"), "one more"), (turns(120), "reply 119.")):
             append(log, added)
-            link.reader.expire()
+            link.reader.mark_cache_stale()
             assert await link.do() <= 2
             assert last in link.text
         log.with_name("new").write_bytes(turns(2000) + answer("another file"))
         for change, shown in ((lambda: log.with_name("new").rename(log), "another file"), (log.unlink, "is missing")):
             change()
-            link.reader.expire()
+            link.reader.mark_cache_stale()
             await link.do()
             assert shown in link.text
 
@@ -149,7 +149,7 @@ async def test_opencode_answer_when_it_is_still_being_written_then_it_is_updated
     async with linked(tmp_path / "db", "opencode") as link:
         await link.do()
         store(2, "assistant", content=[{"type": "text", "text": "half and whole"}], time={"completed": 1})
-        link.reader.expire()
+        link.reader.mark_cache_stale()
         await link.do()
         assert "half and whole" in link.text
 

@@ -57,7 +57,7 @@ class Dashboard(Opened):
 
     async def wheel(self, event, times=1):
         for _ in range(times):
-            self.nav.pane.body.post_message(event(None, 1, 1, 0, 0, 0, False, False, False))
+            self.nav.pane.visible_view.post_message(event(None, 1, 1, 0, 0, 0, False, False, False))
             await self.pilot.pause()
 
 

@@ -145,7 +145,7 @@ async def test_palette_when_a_summary_is_hostile_then_shows_it_inert(comm_home: 
         book.agents["bob" + hostile] = dict(book.entry("anna") or {})
         return True
 
-    registry.update(home, change, registry.RegistryTimeout.RULED)
+    registry.update_registry(home, change, registry.RegistryLockTimeout.RULED)
     async with dashboard(comm_home) as opened:
         await opened.until(lambda: len(opened.lines.keys) == 3, "the join")
         for query in ("@anna", "@bob", "app.quit", ""):
@@ -266,11 +266,11 @@ async def test_key_line_when_there_is_little_room_then_leaves_out_what_is_wanted
         can = [
             action
             for action in actions.actions_for_context(KeyContext.AGENTS)
-            if action.label and opened.nav.should_show_key(action.name)
+            if action.label and opened.nav.should_show_key_hint(action.name)
         ]
         first = opened.nav.list_most_useful_actions()
         can.sort(key=lambda action: first.index(action.name) if action.name in first else len(first))
-        named = [f"{actions.format_key(action.keys[0])} {opened.nav.label_for_action(action)}" for action in can]
+        named = [f"{actions.format_key(action.keys[0])} {opened.nav.get_key_hint_label(action)}" for action in can]
         general = [
             f"{actions.format_key(a.keys[0])} {a.label}"
             for a in actions.actions_for_context(KeyContext.EVERYWHERE)

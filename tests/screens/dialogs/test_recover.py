@@ -83,7 +83,7 @@ async def test_lock_that_nobody_can_prove_when_looked_at_then_the_failed_lines_o
             lock.write_text(record)
         dialog = await open_dialog(opened)
         # Long paths are broken anywhere when they are shown, so blanks do not count.
-        wanted = words.format(lock=home.lock).replace(" ", "")
+        wanted = words.format(lock=home.lock_path).replace(" ", "")
         await opened.until(lambda: wanted in flat(opened).replace(" ", ""))
         await opened.pilot.press("ctrl+r")
         dialog.action_clear_lock()
@@ -97,7 +97,7 @@ async def test_dialog_when_another_writer_is_first_then_says_so(comm_home: Path)
         kill(hold_lock(home))
         dialog = await open_dialog(opened)
         await opened.until(lambda: dialog.query_one("#recover-go", Button).display)
-        await asyncio.to_thread(registry.update_last_seen, home, "anna", registry.RegistryTimeout.RULED)
+        await asyncio.to_thread(registry.update_last_seen, home, "anna", registry.RegistryLockTimeout.RULED)
         await opened.until(lambda: "another writer cleared it: " in flat(opened))
         assert not dialog.query_one("#recover-go", Button).display
         await opened.pilot.press("enter")
@@ -118,7 +118,7 @@ async def test_dialog_when_another_process_holds_the_lock_meanwhile_then_says_so
             assert (comm_home / ".registry.lock").exists()
         finally:
             kill(holder)
-        await asyncio.to_thread(registry.update_last_seen, home, "anna", registry.RegistryTimeout.RULED)
+        await asyncio.to_thread(registry.update_last_seen, home, "anna", registry.RegistryLockTimeout.RULED)
         await opened.until(lambda: "another writer cleared it: " in flat(opened))
 
 
@@ -132,7 +132,7 @@ async def test_recover_when_another_writer_is_first_at_the_key_press_then_says_s
         other = await asyncio.create_subprocess_exec(
             sys.executable, "-c",
             "import sys; from sot_tui.comm import registry; from sot_tui.comm.home import CommHome;"
-            "registry.update_last_seen(CommHome(sys.argv[1]), 'anna', registry.RegistryTimeout.HEARTBEAT)",
+            "registry.update_last_seen(CommHome(sys.argv[1]), 'anna', registry.RegistryLockTimeout.HEARTBEAT)",
             home.path,
         )  # fmt: skip
         await opened.until(lambda: list(comm_home.glob(".registry.lock.reclaim.*")), "its marker")
@@ -161,9 +161,9 @@ async def test_lock_when_free_then_there_is_nothing_to_recover(comm_home: Path) 
 
 def test_write_of_a_moment_when_looked_at_twice_then_is_no_wedge(comm_home: Path) -> None:
     home = put(comm_home, anna=IDLE)
-    held = registry_lock.acquire(home, registry_lock.RegistryTimeout.RULED)
+    held = registry_lock.acquire_registry_lock(home, registry_lock.RegistryLockTimeout.RULED)
     assert isinstance(held, registry_lock.HeldRegistryLock)
     try:
         assert lock_inspection.inspect_lock(home).age_s < 2
     finally:
-        registry_lock.release(home, held)
+        registry_lock.release_registry_lock(home, held)

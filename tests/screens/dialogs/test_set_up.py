@@ -8,7 +8,7 @@ import pytest
 from sot_tui.base import paths
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import frames, inbox
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.notify import running_senders, settings
 from sot_tui.screens.dialogs import set_up
 from sot_tui.setup import other_terminals
@@ -34,7 +34,7 @@ def claude():
 
 
 async def answer(opened, key, *keys):
-    opened.app.window_state.home = current_home()
+    opened.app.window_state.home = get_current_comm_home()
     await opened.pilot.press(key)
     await opened.until(lambda: opened.says("#confirm-lines"))
     assert "…" not in opened.says("#confirm-lines").partition("Saves")[0]
@@ -47,11 +47,11 @@ async def answer(opened, key, *keys):
 async def test_offer_when_nothing_is_set_up_then_is_made_once_and_moves_nothing(who, piece):
     async with cockpit(who, (50, 20)) as opened:
         desk, was = opened.app.window_state, opened.nav.query_one("#cockpit").region
-        await set_up.offer_missing_setup(desk, current_home())
+        await set_up.offer_missing_setup(desk, get_current_comm_home())
         await opened.until(lambda: "Press H for other terminals, P for phone pushes" in opened.says(piece))
         assert (opened.screen_text().count("Press H"), opened.nav.query_one("#cockpit").region) == (1, was)
         desk.setup_hints = {}
-        await set_up.offer_missing_setup(desk, current_home())
+        await set_up.offer_missing_setup(desk, get_current_comm_home())
         assert not desk.setup_hints
 
 
@@ -67,14 +67,14 @@ async def test_hooks_when_agreed_to_then_are_those_of_the_command_and_broken_set
         assert "is left alone" in opened.says("#message")
     assert hooks.main(["status", "--agent", "claude"]) == 0
     assert [one.read_text() for one in broken.parent.iterdir()] == ["{"]
-    assert other_terminals.plan_setup(current_home(), os.environ).is_empty
+    assert other_terminals.plan_setup(get_current_comm_home(), os.environ).is_empty
 
 
 async def test_preview_when_four_agents_are_here_then_it_is_whole_at_the_smallest_size():
     for name in (".claude", ".codex", ".gemini", ".copilot"):
         (Path.home() / name).mkdir()
     async with cockpit({}, (50, 20)) as opened:
-        opened.app.window_state.home = current_home()
+        opened.app.window_state.home = get_current_comm_home()
         await opened.pilot.press("H")
         await opened.until(lambda: "Undo" in opened.screen_text())
         shown = " ".join(opened.screen_text().replace("│", " ").split())
@@ -94,7 +94,7 @@ async def test_offer_when_the_plugin_is_of_another_version_then_it_comes_at_ever
         desk = opened.app.window_state
         for _ in range(2):
             desk.setup_hints = {}
-            await set_up.offer_missing_setup(desk, current_home())
+            await set_up.offer_missing_setup(desk, get_current_comm_home())
             assert desk.setup_hint_text == "Press H to update the Claude Code plugin"
         await answer(opened, "H", "right", "enter")
         assert not desk.setup_hints
@@ -111,7 +111,9 @@ async def test_pushes_when_agreed_to_then_the_running_engine_and_the_hooks_use_t
         await answer(opened, "P", "right", "enter")
         assert (kept.stat().st_mode & 0o777, topic.bodies) == (0o600, ["A push for a test."])
         assert hooks.main(["status", "--notify"]) == 0
-        await opened.until(lambda: os.path.exists(settings.socket_path(os.environ)), "the engine serves the hooks")
+        await opened.until(
+            lambda: os.path.exists(settings.get_notify_socket_path(os.environ)), "the engine serves the hooks"
+        )
         await answer(opened, "P", "shift+tab", "end", "z", "enter", "enter")
         await opened.until(
             lambda: running_senders.list_running_push_senders(opened.home, os.environ)[0].sends.value == "as here"
@@ -130,6 +132,6 @@ async def test_pushes_when_agreed_to_then_the_running_engine_and_the_hooks_use_t
 
 @pytest.mark.parametrize("name", ["STEWARD_NTFY_DISABLED", "STEWARD_NTFY_URL_FILE", "SOT_WORKSPACE_ID"])
 def test_saved_topic_when_the_environment_decides_then_does_not_count(name, topic):
-    settings.save_topic(current_home(), os.environ, topic.url)
-    assert settings.read_push_target(current_home(), os.environ).url == topic.url
-    assert settings.read_push_target(current_home(), {**os.environ, name: "true"}) is None
+    settings.save_topic(get_current_comm_home(), os.environ, topic.url)
+    assert settings.read_push_target(get_current_comm_home(), os.environ).url == topic.url
+    assert settings.read_push_target(get_current_comm_home(), {**os.environ, name: "true"}) is None

@@ -20,7 +20,7 @@ def _every_key_follows_at_once(monkeypatch):
     monkeypatch.setattr(question, "READ_SECS", 3600.0)
     monkeypatch.setattr(yes_no, "PAUSE_SECS", 3600.0)
     yield
-    actions.use_keymap(Keymap())
+    actions.set_active_keymap(Keymap())
 
 
 def ended(one):
@@ -71,8 +71,8 @@ async def test_buttons_when_the_keys_are_rebound_then_they_name_the_new_ones():
     async with cockpit({"api": "o"}, (80, 24)) as one:
         await press(one, "x")
         await one.until(lambda: "End (y)" in one.screen_text())
-        actions.use_keymap(Keymap({(KeyContext.CONFIRM, "confirm"): ("j",)}))
-        one.app.screen.keys_changed()
+        actions.set_active_keymap(Keymap({(KeyContext.CONFIRM, "confirm"): ("j",)}))
+        one.app.screen.redraw_after_keymap_change()
         await one.until(lambda: "End (j)" in one.screen_text())
         await press(one, "j")
         await one.until(lambda: ended(one) == ["api"])

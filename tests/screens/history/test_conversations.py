@@ -13,7 +13,7 @@ from sot_tui.agents import conversations
 from sot_tui.agents.conversations import PastConversation
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base import paths
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.client import CreateRow, EndRow, GetResumeCommand
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import EngineRole
@@ -95,7 +95,9 @@ async def test_conversation_when_another_agent_has_ended_in_its_folder_then_it_r
         wish = CreateRow("", str(machine.project), arguments=("--model", "opus", "--session-id", "one"))
         first = (await opened.engine.run_command(wish)).row
         await opened.until(starts)
-        conversations.record_reported_conversation(current_home(), paths.row_folder(os.environ, first), "claude", "one")
+        conversations.store_reported_conversation_id(
+            get_current_comm_home(), paths.row_folder(os.environ, first), "claude", "one"
+        )
         await opened.engine.run_command(EndRow(first, remove=False))
         second = (await opened.engine.run_command(CreateRow("", str(machine.project), "none", command=("true",)))).row
         await opened.until(lambda: rules.describe_how_program_ended(opened.fleet.rows.get(second)))

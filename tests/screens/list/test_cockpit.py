@@ -33,7 +33,7 @@ async def test_picture(size, keys, svg, txt):
     async with cockpit(CROWD if size[0] == 200 else DAY, size) as one:
         await press(one, *keys.split())
         view = one.nav.pane.view
-        await one.until(lambda: not view.typing or view.screen_shown.lines == view.size.height)
+        await one.until(lambda: not view.is_typing or view.current_snapshot.lines == view.size.height)
         check(one.pilot, svg, txt)
 
 
@@ -49,11 +49,11 @@ async def test_forty_agents_when_eleven_need_me_then_each_takes_two_keys_at_most
         desk, counts = one.app.window_state, []
         for left in range(11, 0, -1):
             assert desk.overview.needs == left
-            keys = [] if one.nav.selected.why else ["space"]
+            keys = [] if one.nav.selected_entry.why else ["space"]
             await press(one, *keys)
-            assert f" {one.nav.selected.name} " in one.line_of(one.lines.selected)
+            assert f" {one.nav.selected_entry.name} " in one.line_of(one.lines.selected)
             while desk.overview.needs == left and len(keys) < 3:
-                keys.append({"BLOCKED": "1", "CRASHED": "z", "DONE": "d"}[one.nav.selected.why.name])
+                keys.append({"BLOCKED": "1", "CRASHED": "z", "DONE": "d"}[one.nav.selected_entry.why.name])
                 await press(one, keys[-1])
             counts.append(len(keys))
         assert counts == [2 if size[0] < 60 else 1] * 6 + [1, 2, 2, 2, 2]
@@ -155,7 +155,7 @@ async def test_number_when_it_is_pressed_twice_then_the_next_agents_question_is_
         await press(one, "j")
         await press(one, "k")
         await press(one, "1")
-        assert one.nav.selected.name == "billing/ledger"
+        assert one.nav.selected_entry.name == "billing/ledger"
         await press(one, "1")
         assert [asked.row for asked in one.engine.asked_for(AnswerDialog)] == ["infra"]
         assert "only just appeared" in one.says("#message")
@@ -187,7 +187,7 @@ async def test_turn_when_it_ends_then_it_is_seen_only_in_a_terminal_that_was_ent
 
 async def test_lines_when_the_pointer_is_over_them_then_none_moves_until_it_has_left():
     async with cockpit({"a": "* Busy", "b": "* Busy", "c": "o"}) as one:
-        await one.pilot.hover(one.lines, (5, one.lines.row_of("b-box")))
+        await one.pilot.hover(one.lines, (5, one.lines.visible_row_for_key("b-box")))
         one.engine.put("c", "? make")
         await press(one)
         assert list(one.lines.keys[:3]) == ["a-box", "b-box", "c-box"]

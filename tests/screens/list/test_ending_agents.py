@@ -75,7 +75,7 @@ async def test_agent_that_cannot_be_ended_is_named_and_stays_marked():
         await mark_and_press_x(one, "api", "shop")
         await press(one, "y")
         await one.until(lambda: one.says("#message") == "Ended shop. api: it does not stop")
-        assert [line.name for line in one.nav.selection.marked] == ["api"]
+        assert [line.name for line in one.nav.selection.marked_entries] == ["api"]
 
 
 async def test_ended_agent_that_runs_again_meanwhile_is_not_removed():

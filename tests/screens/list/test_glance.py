@@ -28,7 +28,7 @@ SIZE = (200, 40)
 
 def line_of(pilot: Pilot[None], handle: str) -> str:
     lines = pilot.app.screen.query_one("#fleet", LineList)
-    return lines.render_line(lines.row_of(handle)).text
+    return lines.render_line(lines.visible_row_for_key(handle)).text
 
 
 def says(pilot: Pilot[None], selector: str) -> str:

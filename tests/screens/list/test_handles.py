@@ -152,7 +152,7 @@ async def test_copy_when_the_name_is_no_handle_then_says_why(comm_home: Path) ->
         book.agents["x; rm -rf ~"] = {"host": "box", "last_seen": "2030-01-01T00:00:00Z", "state": "idle"}
         return True
 
-    registry.update(home, change, registry.RegistryTimeout.RULED)
+    registry.update_registry(home, change, registry.RegistryLockTimeout.RULED)
     async with dashboard(comm_home) as opened:
         await opened.until(lambda: len(handles(opened)) == 2, "the join")
         opened.nav.select("x; rm -rf ~")

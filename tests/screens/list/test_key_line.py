@@ -26,7 +26,7 @@ async def test_key_line_fits_every_width_with_whole_hints_and_the_help(monkeypat
         line = one.nav.query_one(KeyLine)
         await one.until(lambda: "tick" in one.says("#keys"))
         one.app.window_state.ticks.toggle(one.nav.pane.shown_question.question, "1")
-        one.nav.update_key_line()
+        one.nav.update_key_hint_line()
         whole_hints = set(one.says("#keys").split("  "))
         assert "enter submit" in whole_hints
         for columns in range(50, 201):

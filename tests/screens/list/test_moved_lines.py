@@ -44,7 +44,7 @@ async def test_click_when_another_line_came_under_the_pointer_then_nothing_is_cl
         await pilot.pause()
         lines = app.screen.query_one("#fleet", LineList)
         monkeypatch.setattr(the_lines, "CLICK_GRACE_SECS", 3600.0)  # however slow this machine is
-        aimed = lines.region.y + lines.row_of("A-box" if how == "the order" else "B-box")
+        aimed = lines.region.y + lines.visible_row_for_key("A-box" if how == "the order" else "B-box")
         if how == "a banner":
             await lay_out(pilot, client, lock=WEDGED)
         else:
@@ -69,7 +69,7 @@ async def test_click_when_lines_moved_but_not_this_one_then_it_counts() -> None:
         lines = app.screen.query_one("#fleet", LineList)
         young = {"Z-box": entry(at=5, state="idle")}
         await lay_out(pilot, client, agents=agents(ENTRIES | DONE | young))
-        await pilot.click(offset=(10, lines.region.y + lines.row_of("B-box")))
+        await pilot.click(offset=(10, lines.region.y + lines.visible_row_for_key("B-box")))
         assert client.asked_for(MarkTurnSeen) == [MarkTurnSeen("B-box")]
 
 

@@ -15,7 +15,7 @@ async def visit(opened, keys):
     names = []
     for key in keys.split():
         await press(opened, key)
-        names.append(opened.nav.selected.name)
+        names.append(opened.nav.selected_entry.name)
     return " ".join(names)
 
 
@@ -23,7 +23,9 @@ async def answer_second_question(opened):
     await press(opened, "j")
     await opened.until(lambda: opened.nav.pane.shown_question.fully_visible)
     await press(opened, "1")
-    await opened.until(lambda: opened.nav.selected.name != "ask2" and opened.nav.pane.shown_question.fully_visible)
+    await opened.until(
+        lambda: opened.nav.selected_entry.name != "ask2" and opened.nav.pane.shown_question.fully_visible
+    )
 
 
 async def test_answer_when_a_question_is_open_above_then_it_is_selected_but_a_hasty_digit_does_not_answer_it(
@@ -32,7 +34,7 @@ async def test_answer_when_a_question_is_open_above_then_it_is_selected_but_a_ha
     monkeypatch.setattr("sot_tui.screens.requests.guards.is_too_soon_to_answer", lambda *_: True)
     async with cockpit(NEEDS) as opened:
         await answer_second_question(opened)
-        assert opened.nav.selected.name == "ask1"
+        assert opened.nav.selected_entry.name == "ask1"
         await press(opened, "1")
         assert "only just appeared" in opened.screen_text()
         assert [command.row for command in opened.engine.asked_for(AnswerDialog)] == ["ask2"]

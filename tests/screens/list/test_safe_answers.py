@@ -79,7 +79,8 @@ def sent(one):
 
 def rendered(width=70, **changes):
     return [
-        row.content.plain for row in rows.render_text(questions.question_from_request(ASKED._replace(**changes)), width)
+        row.content.plain
+        for row in rows.render_question_text(questions.question_from_request(ASKED._replace(**changes)), width)
     ]
 
 
@@ -306,7 +307,7 @@ async def test_a_long_plan_scrolls_under_its_answers_and_is_approved_only_at_the
             assert not one.nav.pane.shown_question.fully_visible
             assert "2  Yes, manually" in one.says("#ask")
             seen += one.says("#ask")
-            view.step(1000)
+            view.move_by_lines(1000)
             await press(one)
             seen += one.says("#ask")
         assert [number for number in range(1, 31) if f"step{number}." not in seen] == []
@@ -415,7 +416,7 @@ async def test_words_that_were_not_sent_are_kept_as_a_draft(failure):
 
 async def test_the_outcome_uses_the_name_in_the_list():
     async with cockpit(door()) as one:
-        line = one.nav.selected
+        line = one.nav.selected_entry
         one.engine.answers[AnswerNeed] = CommandOutcome(
             True, f"sent “Yes” to {rules.format_agent_name(line.agent)} (Bash)"
         )

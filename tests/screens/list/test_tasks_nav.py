@@ -54,7 +54,7 @@ def ageless(said: str) -> str:
 
 
 def is_listed(home: CommHome, handle: str) -> bool:
-    book = registry.read(home)
+    book = registry.read_registry(home)
     assert not isinstance(book, registry.RegistryReadFailed)
     return book.entry(handle) is not None
 
@@ -97,7 +97,7 @@ async def test_selection_when_moved_by_keys_then_is_in_sight_and_nothing_is_view
             await opened.pilot.press(key)
             at = range(len(lines.keys))[wanted if isinstance(wanted, int) else lines.size.height - 1]
             assert lines.selected == lines.keys[at], key
-            assert 0 <= lines.row_of(lines.selected) < lines.size.height
+            assert 0 <= lines.visible_row_for_key(lines.selected) < lines.size.height
         assert all(entry(home, f"h{number:02}").get("done") for number in range(40))
 
 

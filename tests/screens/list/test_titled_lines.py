@@ -70,10 +70,10 @@ async def test_own_name_when_it_does_not_fit_beside_the_project_then_it_has_its_
 
 async def test_lines_when_an_activity_grows_then_no_line_moves():
     async with cockpit(show_sessions(Scene({}), *DAY), (200, 60)) as opened:
-        before = [opened.lines.row_of(key) for key in opened.lines.keys]
+        before = [opened.lines.visible_row_for_key(key) for key in opened.lines.keys]
         show_sessions(opened.engine, DAY[0], DAY[1]._replace(activity="Running " + "long " * 50), *DAY[2:])
         await opened.until(lambda: "Running long" in text_of(opened))
-        assert [opened.lines.row_of(key) for key in opened.lines.keys] == before
+        assert [opened.lines.visible_row_for_key(key) for key in opened.lines.keys] == before
 
 
 def test_rows_when_the_list_is_crowded_then_empty_rows_go_before_an_activity():
@@ -112,10 +112,10 @@ async def test_cursor_when_its_first_move_is_reported_late_then_it_still_goes_to
     async with cockpit(scene, (120, 40)) as opened:
         selection = opened.app.screen.selection
         selection.identity = ""  # as it is until the pane has been laid out
-        selection.cursor_moved()
+        selection.handle_list_cursor_move()
         show_sessions(scene, *DAY)
         await opened.until(lambda: "Rate limiter" in text_of(opened), "the agents")
-        assert selection.key == selection.lines.keys[0] != scene.fleet.operator
+        assert selection.entry_key == selection.lines.keys[0] != scene.fleet.operator
 
 
 async def test_cursor_when_the_user_joins_late_then_it_still_goes_to_the_first_agent(monkeypatch):

@@ -446,7 +446,10 @@ async def test_draft_when_written_on_then_is_kept_soon_without_being_closed(comm
 async def test_drafts_when_the_dashboard_ends_then_each_that_is_not_kept_yet_is() -> None:
     client = FakeClient(fleet())
     box = DraftStore(client, lambda _: None)
-    written, begun = box.open(Draft("to:a", "a", "text")), box.open(Draft("to:b", "b", "> quote", prefill="> quote"))
+    written, begun = (
+        box.get_or_add_draft(Draft("to:a", "a", "text")),
+        box.get_or_add_draft(Draft("to:b", "b", "> quote", prefill="> quote")),
+    )
     await box.save_all()
     await box.save_all()
     assert client.asked == [SaveDraft(written.to_record())]
@@ -459,8 +462,8 @@ async def test_drafts_when_the_dashboard_ends_then_each_that_is_not_kept_yet_is(
 async def test_drafts_when_two_windows_write_to_one_handle_then_what_one_sends_is_all_that_goes() -> None:
     client = FakeClient(fleet())
     one, two = (DraftStore(client, lambda _: None) for _ in range(2))
-    await one.save(one.open(Draft("to:a", "a", "a long text")))
-    short = two.open(Draft("to:a", "a", "short"))
+    await one.save(one.get_or_add_draft(Draft("to:a", "a", "a long text")))
+    short = two.get_or_add_draft(Draft("to:a", "a", "short"))
     await two.save(short)
     await one.load(reload=True)
     assert {draft.text for draft in one.list_unsent()} == {"short", "a long text"}
@@ -474,7 +477,7 @@ async def test_drafts_when_an_older_version_kept_one_then_it_stands_beside_what_
     client = FakeClient(fleet())
     client.answers[LoadDrafts] = SavedDraftList((SavedDraft("to:a", "a", "kept long ago"),))
     box = DraftStore(client, lambda _: None)
-    new = box.open(Draft("to:a", "a", "new"))
+    new = box.get_or_add_draft(Draft("to:a", "a", "new"))
     await box.load()
     assert box.get("to:a") is new
     assert {draft.text for draft in box.list_unsent()} == {"new", "kept long ago"}
@@ -483,7 +486,7 @@ async def test_drafts_when_an_older_version_kept_one_then_it_stands_beside_what_
 async def test_draft_when_two_windows_write_on_then_both_texts_are_kept_and_one_is_sent() -> None:
     client = FakeClient(fleet())
     one, two = (DraftStore(client, lambda _: None) for _ in range(2))
-    draft = one.open(Draft("to:a", "a", "one"))
+    draft = one.get_or_add_draft(Draft("to:a", "a", "one"))
     await one.save(draft)
     await two.load()
     (taken,) = two.list_unsent()
@@ -501,7 +504,7 @@ async def test_draft_when_another_window_has_sent_it_then_is_not_sent_twice_unle
     client = FakeClient(fleet())
     said: list[CommandOutcome] = []
     one, two = (DraftStore(client, said.append) for _ in range(2))
-    draft = one.open(Draft("to:a", "a", "text"))
+    draft = one.get_or_add_draft(Draft("to:a", "a", "text"))
     await one.save(draft)
     await two.load()
     (same,) = two.list_unsent()
@@ -520,7 +523,7 @@ async def test_draft_when_it_cannot_be_kept_then_says_so_and_tries_again() -> No
     )
     said: list[CommandOutcome] = []
     box = DraftStore(client, said.append)
-    draft = box.open(Draft("to:a", "a", "text"))
+    draft = box.get_or_add_draft(Draft("to:a", "a", "text"))
     await box.save(draft)
     await box.save(draft)
     assert len(client.asked) == 2

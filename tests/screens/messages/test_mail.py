@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 def fill(home: CommHome, handle: str, count: int) -> None:
     """Put many lines into an inbox at once."""
-    with open(home.inbox(handle), "ab") as file:
+    with open(home.inbox_path(handle), "ab") as file:
         file.write(
             b"".join(frames.encode_frame("anna", handle, "r", f"number {at}.", TS) for at in range(1, count + 1))
         )

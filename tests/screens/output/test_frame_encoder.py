@@ -16,7 +16,7 @@ from textual.geometry import Region
 from textual.strip import Strip
 
 from sot_tui.screens.glyphs import AsciiFilter
-from sot_tui.screens.output.frame_encoder import FrameEncoder, terminal_erases_in_colour
+from sot_tui.screens.output.frame_encoder import FrameEncoder, has_background_colour_erase
 from sot_tui.screens.terminal.cells import UnderlineStyleFilter
 from sot_tui.wake.terminal import TerminalEmulator
 from tests.oracles import AFRESH, Tmux
@@ -232,4 +232,4 @@ def test_frame_when_one_cell_or_none_changed_then_nothing_else_is_sent():
     ],
 )
 def test_erasing_when_the_terminal_may_be_gnu_screen_then_spaces_are_sent_instead(environ, erases):
-    assert terminal_erases_in_colour(environ) is erases
+    assert has_background_colour_erase(environ) is erases

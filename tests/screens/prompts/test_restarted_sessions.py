@@ -7,7 +7,7 @@ import pytest
 
 from sot_tui.agents.report import BLOCKED, FILE, IDLE, StatusReport
 from sot_tui.agents.sessions.session import BY_SIGNAL_FILE, RESTART, SET_UP, Session
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.client import SendPrompt
 from sot_tui.fleet import state as rules
 from sot_tui.setup import missing_steps
@@ -89,7 +89,7 @@ async def test_answer_when_a_step_is_missing_then_only_that_is_named(step, advic
 
 def test_missing_step_when_setup_and_the_restart_are_done_then_each_is_no_longer_named():
     def step(session):
-        return missing_steps.add_missing_step(current_home(), os.environ, session).missing_step
+        return missing_steps.add_missing_step(get_current_comm_home(), os.environ, session).missing_step
 
     (Path.home() / ".claude").mkdir()
     unknown_account = ASKING._replace(account=str(Path.home() / "other"))

@@ -58,7 +58,7 @@ async def test_keys_when_their_terminal_is_left_before_it_has_taken_them_then_it
         async def close():
             viewer.typed.append(" closed")
 
-        viewer.keys, viewer.close = keys, close
+        viewer.send_keys, viewer.close = keys, close
         await burst(one, "g")
         await burst(one, f"o!{key}")
         takes.set()
@@ -131,7 +131,7 @@ async def test_leave_key_when_the_second_comes_late_or_is_the_other_then_nothing
         monkeypatch.setattr(reserved_keys, "DOUBLE_PRESS_SECS", 0)
         await burst(one, f"\r{F12}")
         await burst(one, F12)
-        assert (typed(one, "a"), one.nav.keys_go_to_agent) == ("", False)
+        assert (typed(one, "a"), one.nav.is_typing_into_agent_terminal) == ("", False)
 
 
 async def test_leave_key_when_its_agent_is_gone_before_the_second_then_no_other_gets_it(monkeypatch):
@@ -141,7 +141,7 @@ async def test_leave_key_when_its_agent_is_gone_before_the_second_then_no_other_
         one.engine.show(Scene({"b": "o"}).fleet)
         await one.until(lambda: one.lines.selected == "b-box")
         await burst(one, F12)
-        assert (typed(one, "b"), one.nav.keys_go_to_agent) == ("", False)
+        assert (typed(one, "b"), one.nav.is_typing_into_agent_terminal) == ("", False)
 
 
 async def test_keys_when_the_terminal_ends_under_them_then_they_are_no_commands(monkeypatch):
@@ -150,7 +150,7 @@ async def test_keys_when_the_terminal_ends_under_them_then_they_are_no_commands(
         await burst(one, "\rab")
         one.engine.put("a", "x")
         await burst(one, "xq")
-        assert (one.app.is_running, one.app.screen, one.nav.keys_go_to_agent) == (True, one.nav, False)
+        assert (one.app.is_running, one.app.screen, one.nav.is_typing_into_agent_terminal) == (True, one.nav, False)
         await burst(one, f"{F12}j")
         assert one.lines.selected == "b-box"
 

@@ -36,5 +36,5 @@ async def test_keys_when_typed_behind_a_start_then_the_agent_gets_them(comm_home
         await burst(one, keys)
         await one.until(lambda: shown in one.screen_text())
         await burst(one, "\r\rjk")
-        assert one.nav.keys_go_to_agent
+        assert one.nav.is_typing_into_agent_terminal
         await one.until(lambda: typed(one, "a") == "jk")

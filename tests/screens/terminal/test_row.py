@@ -21,7 +21,7 @@ async def entered(viewer, key, size=(80, 24), theme="sot-dark", does="o", **chan
     async with cockpit(scene, size, theme) as one:
         await press(one, key)
         view = one.nav.pane.view
-        await one.until(lambda: not view.typing or view.screen_shown.lines == view.size.height)
+        await one.until(lambda: not view.is_typing or view.current_snapshot.lines == view.size.height)
         yield one, view
 
 
@@ -56,7 +56,11 @@ async def test_row_when_the_dashboard_may_only_look_then_nothing_is_typed_and_no
     async with entered(viewer, "enter", stance=EngineRole.READ_ONLY, stance_why="it was opened to look") as (one, view):
         await one.pilot.click(view)
         await press(one, "Z", "i", "x", "enter")
-        assert (one.nav.keys_go_to_agent, viewer.typed, viewer.terminal.snapshot(0.0).columns) == (False, [], 120)
+        assert (one.nav.is_typing_into_agent_terminal, viewer.typed, viewer.terminal.snapshot(0.0).columns) == (
+            False,
+            [],
+            120,
+        )
         assert "it was opened to look" in one.says("#message")
         await press(one, "escape")
         assert one.lines.has_focus
@@ -90,7 +94,7 @@ async def test_wheel_when_the_alternate_screen_is_shown_then_it_is_the_agents_an
         assert await turned(events.MouseScrollUp) == (3, [])
         assert await turned(events.MouseScrollDown) == (0, [])
         draw(viewer, b"\x1b[?1049h")
-        await one.until(lambda: view.screen_shown.alternate)
+        await one.until(lambda: view.current_snapshot.alternate)
         assert await turned(events.MouseScrollUp) == (0, [MouseInput("press", 4, 3, "up")])
 
 
@@ -131,7 +135,7 @@ async def test_copy_when_nothing_is_marked_then_wrapped_lines_are_whole_also_whe
         assert one.app.clipboard.startswith(f"first\n{LONG}\nmore\nmore\n")
         viewer.terminal.resize(100, 24)
         viewer.change()
-        await one.until(lambda: view.screen_shown.columns == 100)
+        await one.until(lambda: view.current_snapshot.columns == 100)
         await press(one, "home")
         await press(one, "y")
         assert one.app.clipboard.startswith(f"first\n{LONG}\nmore\nmore\n")
@@ -152,12 +156,12 @@ async def test_key_line_when_the_terminal_is_searched_then_it_names_the_searchs_
     async with entered(FakeViewer(b"".join(b"line %d\r\n" % at for at in range(200))), "v") as (one, view):
         for keys, hit in ((("slash", *"line 12"), 11), (("enter", "up"), 9), (("down",), 10)):
             await press(one, *keys)
-            assert view.match_position == (hit, 11)
+            assert view.match_number_and_total == (hit, 11)
         assert one.says("#keys") == "↑ up  ↓ down  esc close"
         for word, found in (("up", (9, 11)), ("down", (10, 11)), ("close", (0, 0))):
             await one.click_key(word)
             await press(one)
-            assert view.match_position == found
+            assert view.match_number_and_total == found
         assert one.says("#keys").startswith("enter type  / search")
 
 

@@ -139,7 +139,7 @@ def test_key_when_its_name_is_too_long_to_quote_then_it_is_cut(chars: int, cut: 
 
 @pytest.mark.parametrize(("odd", "told"), [(TOLD, []), (TOLD + 1, ["f: 1 more of its keys are not known"])])
 def test_unknown_keys_when_there_are_many_then_the_last_ones_are_told_together(odd: int, told: list[str]) -> None:
-    assert config.unknown_key_warnings("f", [f"k{number}" for number in range(odd)], ())[TOLD:] == told
+    assert config.format_unknown_key_warnings("f", [f"k{number}" for number in range(odd)], ())[TOLD:] == told
 
 
 def test_keys_when_listed_then_every_default_is_of_its_kind_and_every_help_one_sentence() -> None:

@@ -105,7 +105,7 @@ def engine(home: CommHome) -> None:
 
 
 def slot(home: CommHome) -> None:
-    path = f"{home.self_folder}/x.txt"
+    path = f"{home.identity_folder}/x.txt"
     identity.write_self_file(home, path, "h", identity.make_project("/p"))
     assert identity.read_self_file_handle(home, path) == "h"
 
@@ -129,9 +129,9 @@ def looked_into(home: CommHome) -> None:
 
 
 def stamped(home: CommHome) -> None:
-    home.disk.write_new_file(home.registry, b'{"agents": {"h": {}}}')
+    home.disk.write_new_file(home.registry_path, b'{"agents": {"h": {}}}')
     assert isinstance(registry.update_last_seen(home, "h"), registry.RegistryWritten)
-    home.disk.unlink(home.registry)
+    home.disk.unlink(home.registry_path)
 
 
 def small_files(home: CommHome) -> None:

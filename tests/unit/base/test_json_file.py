@@ -15,7 +15,7 @@ def test_file_when_written_into_a_new_folder_then_it_reads_back_and_leaves_nothi
     file = JsonFile(Disk(), f"{tmp_path}/a/b/names.json")
     assert file.load(names, "absent") == "absent"
     file.write({"names": ["x"]})
-    assert file.fields_or_empty() == {"names": ["x"]}
+    assert file.read_fields_or_empty() == {"names": ["x"]}
     assert [path.name for path in (tmp_path / "a/b").iterdir()] == ["names.json"]
 
 
@@ -25,7 +25,7 @@ def test_file_when_damaged_then_it_does_not_count_as_absent(tmp_path, text):
     file = JsonFile(Disk(), f"{tmp_path}/names.json")
     with pytest.raises(UnreadableError, match=r"names\.json could not be read: it is damaged"):
         file.load(names, "absent")
-    assert file.read_or(names, "fallback") == "fallback"
+    assert file.read_or_default(names, "fallback") == "fallback"
 
 
 def test_file_when_of_a_newer_format_then_it_is_not_replaced(tmp_path):
@@ -37,5 +37,5 @@ def test_file_when_of_a_newer_format_then_it_is_not_replaced(tmp_path):
 
 def test_file_when_locked_then_a_second_writer_is_kept_out(tmp_path):
     file = JsonFile(Disk(), f"{tmp_path}/names.json")
-    with file.locked(), pytest.raises(BlockingIOError), file.locked(wait=False):
+    with file.hold_lock(), pytest.raises(BlockingIOError), file.hold_lock(wait=False):
         pass

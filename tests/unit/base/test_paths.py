@@ -37,21 +37,21 @@ HOME = {"HOME": "/h"}
 def test_folders_when_variables_are_set_then_these(environ: dict[str, str], config: str, state: str) -> None:
     assert paths.config_folder(environ) == config
     assert paths.settings_file(environ) == f"{config}/tui.toml"
-    assert paths.state_root(environ) == state
+    assert paths.daemon_state_folder(environ) == state
     assert paths.tui_state_folder(environ) == f"{state}/tui"
 
 
 def test_topology_when_a_variable_names_it_then_that_file() -> None:
-    assert paths.topology_file(HOME) == "/h/.config/sot/hosts.toml"
-    assert paths.topology_file(HOME | {"SOT_HOSTS": "/x/hosts"}) == "/x/hosts"
+    assert paths.hosts_file_path(HOME) == "/h/.config/sot/hosts.toml"
+    assert paths.hosts_file_path(HOME | {"SOT_HOSTS": "/x/hosts"}) == "/x/hosts"
 
 
 def test_lane_socket_when_its_path_is_as_long_as_a_socket_s_may_be_then_it_is_used_and_a_longer_one_not() -> None:
     longest = "/" + "r" * (paths.MAX_SOCKET_PATH_BYTES - len("//lane.sock"))
     assert paths.capsule_socket_path(longest) == f"{longest}/lane.sock"
-    assert paths.capsule_socket_path(f"{longest}r").startswith(f"{paths.short_socket_folder()}/")
+    assert paths.capsule_socket_path(f"{longest}r").startswith(f"{paths.fallback_socket_folder()}/")
     accented = "/" + "é" * 60  # bytes count, not signs
-    assert paths.capsule_socket_path(accented).startswith(f"{paths.short_socket_folder()}/")
+    assert paths.capsule_socket_path(accented).startswith(f"{paths.fallback_socket_folder()}/")
 
 
 def test_state_root_when_its_disk_is_not_there_then_the_step_that_failed_is_raised(
@@ -60,6 +60,6 @@ def test_state_root_when_its_disk_is_not_there_then_the_step_that_failed_is_rais
     """A `~/.local/state` that led to a disk not mounted was tried again for ever, and no dashboard began."""
     (tmp_path / "state").symlink_to("/not/mounted")
     with pytest.raises(FileNotFoundError):
-        paths.make_state_root(Disk(), {"XDG_STATE_HOME": f"{tmp_path}/state"})
-    paths.make_state_root(Disk(), {"XDG_STATE_HOME": f"{tmp_path}/a/b"})
+        paths.make_daemon_state_folder(Disk(), {"XDG_STATE_HOME": f"{tmp_path}/state"})
+    paths.make_daemon_state_folder(Disk(), {"XDG_STATE_HOME": f"{tmp_path}/a/b"})
     assert (tmp_path / "a/b/sot").is_dir()

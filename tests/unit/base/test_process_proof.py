@@ -21,10 +21,10 @@ from sot_tui.base.process_proof import (
     check_process_liveness,
     current_process_record,
     is_current_process,
-    parse_record,
+    parse_process_record,
 )
 from sot_tui.comm.home import CommHome
-from sot_tui.comm.mounts import home_reads_are_never_stale
+from sot_tui.comm.mounts import comm_home_guarantees_fresh_reads
 from tests.seams import Machine
 
 ME = ProcessRecord("box", "m1", "b1", "4026531836", "10", "100")
@@ -92,7 +92,7 @@ def test_judge_when_a_holder_is_of_a_kind_then_says_what_the_contract_says(
 
     verdict = check_process_liveness(holder, me, never_asked if start_now is ... else table)
     assert verdict.liveness is proof
-    assert verdict.dead is (proof in {ProcessLiveness.GONE, ProcessLiveness.REUSED, ProcessLiveness.REBOOTED})
+    assert verdict.is_dead is (proof in {ProcessLiveness.GONE, ProcessLiveness.REUSED, ProcessLiveness.REBOOTED})
     assert asked == ([] if start_now is ... else [42])
 
 
@@ -118,20 +118,20 @@ def test_judge_when_any_field_is_unread_then_a_death_never_gets_easier_to_prove(
     """Fail closed: taking a field away from either record never turns a live verdict into a death."""
     for holder in (D, D._replace(boot="b0"), D._replace(machine="m2"), D._replace(namespace="1")):
         for start_now in (None, "77", "78"):
-            alive = not check_process_liveness(holder, ME, lambda _, now=start_now: now).dead  # type: ignore[misc]
+            alive = not check_process_liveness(holder, ME, lambda _, now=start_now: now).is_dead  # type: ignore[misc]
             for field in ("name", "machine", "boot", "namespace"):
                 for one, other in ((holder._replace(**{field: "-"}), ME), (holder, ME._replace(**{field: "-"}))):
                     judged = check_process_liveness(one, other, lambda _, now=start_now: now)  # type: ignore[misc]
                     # A record without its machine may still be of this very boot and namespace, which says as much.
                     same_boot = field == "machine" and holder.machine == "m2"
-                    assert not (alive and judged.dead) or same_boot
+                    assert not (alive and judged.is_dead) or same_boot
 
 
 def test_record_when_written_and_read_then_is_the_same() -> None:
-    assert D.line == "box:m1:b1:4026531836:42:77\n"
+    assert D.lock_file_line == "box:m1:b1:4026531836:42:77\n"
     assert D.id == "box.m1.b1.4026531836.42.77"
-    assert parse_record(D.line.encode()) == D
-    assert parse_record(NOBODY.line.encode()) == NOBODY
+    assert parse_process_record(D.lock_file_line.encode()) == D
+    assert parse_process_record(NOBODY.lock_file_line.encode()) == NOBODY
 
 
 @pytest.mark.parametrize(
@@ -161,7 +161,7 @@ def test_record_when_written_and_read_then_is_the_same() -> None:
     ],
 )
 def test_record_when_it_is_not_one_whole_line_of_six_fields_then_is_none(data: bytes) -> None:
-    assert parse_record(data) is None
+    assert parse_process_record(data) is None
 
 
 def test_own_when_all_fields_are_equal_and_read_then_only_it_is_this_processs() -> None:
@@ -187,7 +187,7 @@ def test_own_record_when_reads_are_not_fresh_then_the_last_four_proof_fields_are
 def test_own_record_when_a_field_would_break_the_line_then_it_counts_as_unread(name: str) -> None:
     record = current_process_record(Machine(name).start(), fresh_reads=True)
     assert record.name == "-"
-    assert parse_record(record.line.encode()) == record
+    assert parse_process_record(record.lock_file_line.encode()) == record
 
 
 # -- the machine itself -----------------------------------------------------------------------------------------------
@@ -207,8 +207,8 @@ def test_system_when_asked_for_itself_then_agrees_with_the_kernel(tmp_path: Path
     assert procs.start_time(os.getpid()) == start_by_ps(os.getpid())
     assert procs.boot_id() == Path("/proc/sys/kernel/random/boot_id").read_text(encoding="ascii").strip()
     assert f"pid:[{procs.pid_namespace()}]" == os.readlink("/proc/self/ns/pid")
-    record = current_process_record(procs, fresh_reads=home_reads_are_never_stale(CommHome(str(tmp_path))))
-    assert parse_record(record.line.encode()) == record
+    record = current_process_record(procs, fresh_reads=comm_home_guarantees_fresh_reads(CommHome(str(tmp_path))))
+    assert parse_process_record(record.lock_file_line.encode()) == record
 
 
 @linux_only
@@ -282,7 +282,9 @@ def test_start_when_there_is_no_such_process_then_it_is_gone_unless_proc_is_not_
 
 def test_system_when_it_hands_out_serials_then_none_comes_twice() -> None:
     procs = SystemProcessInfo()
-    assert len({procs.next_serial() for _ in range(100)} | {SystemProcessInfo().next_serial()}) == 101
+    assert (
+        len({procs.next_temp_file_number() for _ in range(100)} | {SystemProcessInfo().next_temp_file_number()}) == 101
+    )
 
 
 def _child_record(connection: multiprocessing.connection.Connection) -> None:

@@ -64,19 +64,19 @@ def start(tmp_path):
 def test_running_process_is_described_exactly(start, monkeypatch):
     process = start()
     pid, lock = process.pid, str(process.folder / "held.lock")
-    assert pid in processes.all_pids()
+    assert pid in processes.list_all_pids()
     assert processes.read_status(pid).parent == os.getpid()
     assert list(processes.iter_ancestors(process.child))[:3] == [pid, os.getpid(), os.getppid()]
     assert processes.read_arguments(pid)[-5:] == ODD_ARGUMENTS
     assert processes.read_env_vars(pid, ["ODD", "MISSING"]) == {"ODD": "a=b c\nd"}
     assert processes.read_cwd(pid) == str(process.folder)
-    assert processes.controlling_terminal(pid) == processes.read_stdin_terminal(pid) == process.terminal
+    assert processes.read_controlling_terminal(pid) == processes.read_stdin_terminal(pid) == process.terminal
     assert processes.list_children(pid) == [process.child]
     assert processes.list_listening_ports(pid) == [process.port]
     assert (processes.has_file_open(pid, lock), processes.has_file_open(process.child, lock)) == (True, False)
     assert processes.find_lock_holders({lock: os.stat(lock), __file__: os.stat(__file__)}, [pid]) == {lock: pid}
     assert not processes.belongs_to_other_account(pid)
-    monkeypatch.setattr(processes, "all_pids", lambda: [os.getpid(), pid, process.child])  # others may be hidden
+    monkeypatch.setattr(processes, "list_all_pids", lambda: [os.getpid(), pid, process.child])  # others may be hidden
     assert sorted(processes.find_processes_in_folder(str(process.folder.parent))) == sorted([pid, process.child])
     assert processes.find_processes_in_folder(str(process.folder)[:-1]) == []
     assert not processes.is_stopped(pid)
@@ -98,9 +98,9 @@ def test_backends_agree_on_what_the_test_cannot_predict(start):
 
 @pytest.mark.usefixtures("backend")
 def test_terminal_opened_after_the_first_question_is_found(start):
-    processes.controlling_terminal(os.getpid())
+    processes.read_controlling_terminal(os.getpid())
     for process in (start() for _ in range(3)):
-        assert processes.controlling_terminal(process.pid) == process.terminal
+        assert processes.read_controlling_terminal(process.pid) == process.terminal
 
 
 @pytest.mark.usefixtures("backend")
@@ -115,21 +115,31 @@ def test_exited_process_gives_empty_answers_even_as_a_zombie():
 @linux_only
 def test_missing_proc_makes_a_running_process_unknown(monkeypatch, tmp_path):
     monkeypatch.setattr(procfs, "ROOT", str(tmp_path))
-    questions = (processes.read_status, processes.read_arguments, processes.read_environment, processes.find_row_id)
+    questions = (
+        processes.read_status,
+        processes.read_arguments,
+        processes.read_environment,
+        processes.find_row_id_of_process,
+    )
     assert {question(os.getpid()) for question in questions} == {UNKNOWN}
-    assert processes.all_pids() is processes.find_processes_in_folder(str(tmp_path)) is UNKNOWN
+    assert processes.list_all_pids() is processes.find_processes_in_folder(str(tmp_path)) is UNKNOWN
 
 
 def test_missing_psutil_makes_every_answer_unknown(monkeypatch):
     monkeypatch.setattr(processes, "has_procfs", lambda: False)
     monkeypatch.setitem(sys.modules, psutil_backend.__name__, None)
-    assert processes.read_status(os.getpid()) is processes.find_row_id(os.getpid()) is processes.all_pids() is UNKNOWN
+    assert (
+        processes.read_status(os.getpid())
+        is processes.find_row_id_of_process(os.getpid())
+        is processes.list_all_pids()
+        is UNKNOWN
+    )
 
 
 def test_environment_that_macos_withholds_is_unknown_and_not_empty(monkeypatch):
     monkeypatch.setattr(processes, "has_procfs", lambda: False)
     monkeypatch.setattr(psutil.Process, "environ", lambda _: {})
-    assert processes.read_env_vars(os.getpid(), ["HOME"]) is processes.find_row_id(os.getpid()) is UNKNOWN
+    assert processes.read_env_vars(os.getpid(), ["HOME"]) is processes.find_row_id_of_process(os.getpid()) is UNKNOWN
 
 
 def test_hidden_working_folder_of_our_own_process_makes_a_folders_users_unknown(start, monkeypatch):
@@ -141,7 +151,7 @@ def test_hidden_working_folder_of_our_own_process_makes_a_folders_users_unknown(
         return read_cwd(self)
 
     monkeypatch.setattr(processes, "has_procfs", lambda: False)
-    monkeypatch.setattr(processes, "all_pids", lambda: [process.pid])
+    monkeypatch.setattr(processes, "list_all_pids", lambda: [process.pid])
     monkeypatch.setattr(psutil.Process, "cwd", hide_cwd)
     if os.getpid() != 1:  # a child of pid 1 with a session of its own counts as a system service
         assert processes.find_processes_in_folder("/anywhere") is UNKNOWN
@@ -152,11 +162,11 @@ def test_hidden_working_folder_of_our_own_process_makes_a_folders_users_unknown(
 def test_posix_lock_names_its_holder_also_after_the_holder_has_asked(tmp_path):
     path = str(tmp_path / "owner.lock")
     ask = [sys.executable, "-c", f"from {posix_lock.__name__} import find_holder; print(find_holder({path!r}))"]
-    assert posix_lock.find_holder(path) is None
-    descriptor = posix_lock.acquire_new(path)
-    assert posix_lock.find_holder(path) == os.getpid()
+    assert posix_lock.find_lock_holder_pid(path) is None
+    descriptor = posix_lock.recreate_and_lock_file(path)
+    assert posix_lock.find_lock_holder_pid(path) == os.getpid()
     assert subprocess.check_output(ask, text=True) == f"{os.getpid()}\n"
-    posix_lock.release(descriptor)
+    posix_lock.release_lock(descriptor)
     with open(path) as file:
         fcntl.flock(file, fcntl.LOCK_EX)
         assert subprocess.check_output(ask, text=True) == "None\n"

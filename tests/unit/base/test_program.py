@@ -35,18 +35,20 @@ def test_own_command_when_the_search_path_finds_this_one_then_its_name_else_its_
     link.mkdir()
     (link / NAME).symlink_to(own)
     other = command(tmp_path / "other")
-    assert program.executable_command({"PATH": f"/nowhere:{own.parent}"}) == NAME
-    assert program.executable_command({"PATH": str(link)}) == NAME
-    assert program.executable_command({"PATH": f"{other.parent}:{own.parent}"}) == str(own)
-    assert program.executable_command({"PATH": "/nowhere"}) == str(own)
+    assert program.get_own_command_name_or_path({"PATH": f"/nowhere:{own.parent}"}) == NAME
+    assert program.get_own_command_name_or_path({"PATH": str(link)}) == NAME
+    assert program.get_own_command_name_or_path({"PATH": f"{other.parent}:{own.parent}"}) == str(own)
+    assert program.get_own_command_name_or_path({"PATH": "/nowhere"}) == str(own)
 
 
 def test_as_typed_when_a_line_begins_with_the_name_then_it_can_be_typed_here(own: Path) -> None:
     found, not_found = {"PATH": str(own.parent)}, {"PATH": "/nowhere"}
-    assert program.make_command_runnable(f"{NAME} list --json", found) == f"{NAME} list --json"
-    assert program.make_command_runnable(f"{NAME} list --json", not_found) == f"{own} list --json"
-    assert program.make_command_runnable(NAME, not_found) == str(own)
-    assert program.make_command_runnable("systemctl --user stop sotd", not_found) == "systemctl --user stop sotd"
+    assert program.qualify_command_if_not_on_path(f"{NAME} list --json", found) == f"{NAME} list --json"
+    assert program.qualify_command_if_not_on_path(f"{NAME} list --json", not_found) == f"{own} list --json"
+    assert program.qualify_command_if_not_on_path(NAME, not_found) == str(own)
+    assert (
+        program.qualify_command_if_not_on_path("systemctl --user stop sotd", not_found) == "systemctl --user stop sotd"
+    )
 
 
 def test_on_path_when_a_shell_would_run_it_then_that_and_never_one_of_the_folder_one_stands_in(
@@ -66,6 +68,6 @@ def test_on_path_when_a_shell_would_run_it_then_that_and_never_one_of_the_folder
 
 def test_to_link_when_the_folder_of_links_is_listed_already_then_the_search_path_stays(own: Path) -> None:
     linked = f"mkdir -p ~/.local/bin && ln -s {own} ~/.local/bin/"
-    assert program.add_to_path_command({"HOME": "/h", "PATH": "/bin:/h/.local/bin"}) == linked
+    assert program.build_add_to_path_command({"HOME": "/h", "PATH": "/bin:/h/.local/bin"}) == linked
     longer = f'{linked} && export PATH="$HOME/.local/bin:$PATH"'
-    assert program.add_to_path_command({"HOME": "/h", "PATH": "/bin:/h/.local"}) == longer
+    assert program.build_add_to_path_command({"HOME": "/h", "PATH": "/bin:/h/.local"}) == longer

@@ -9,7 +9,7 @@ from sot_tui.base import runner
 
 def test_run_when_the_program_ends_then_its_code_and_both_outputs_come_back(tmp_path):
     script = 'cat; pwd; echo "$WORD" >&2; exit 3'
-    result = runner.run(["/bin/sh", "-c", script], 60, env={"WORD": "hi"}, cwd=str(tmp_path), stdin=b"in ")
+    result = runner.run_program(["/bin/sh", "-c", script], 60, env={"WORD": "hi"}, cwd=str(tmp_path), stdin=b"in ")
     assert result == (3, f"in {tmp_path.resolve()}\n".encode(), b"hi\n")
 
 
@@ -18,7 +18,7 @@ def test_run_when_the_time_is_over_then_the_programs_children_are_killed_too(tmp
     reader = os.open(tmp_path / "held", os.O_RDONLY | os.O_NONBLOCK)
     try:
         with pytest.raises(TimeoutError):
-            runner.run(["/bin/sh", "-c", "sleep 600 > held & wait"], 0.5, cwd=str(tmp_path))
+            runner.run_program(["/bin/sh", "-c", "sleep 600 > held & wait"], 0.5, cwd=str(tmp_path))
         os.set_blocking(reader, True)
         assert os.read(reader, 1) == b""  # end of file: no writer is left
     finally:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.base import text
-from sot_tui.base.text import INDENT, sanitize
+from sot_tui.base.text import INDENT, sanitize_line
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -44,7 +44,7 @@ FOREIGN = "a\x1b[2Jb\n\tc\n"
     ids=hex,
 )
 def test_visible_when_a_sign_can_act_or_hide_then_another_one_is_shown_in_its_place(code: int) -> None:
-    shown = sanitize(f"a{chr(code)}b")
+    shown = sanitize_line(f"a{chr(code)}b")
     assert len(shown) == 3
     assert shown[1].isprintable() or shown[1] == "\ufffd"
     assert shown[1] != chr(code)
@@ -74,7 +74,7 @@ def test_stdout_when_it_is_a_terminal_then_nothing_acts_on_it_and_stderr_goes_by
     only("stdout")
     assert text.sanitize_for_stdout(FOREIGN) == "a␛[2Jb\n c\n"
     assert text.sanitize_line_for_stdout(FOREIGN) == "a␛[2Jb␊ c␊"
-    assert text.format_stdout_entry(FOREIGN) == f"a␛[2Jb\n{INDENT} c\n"
+    assert text.format_message_for_stdout(FOREIGN) == f"a␛[2Jb\n{INDENT} c\n"
     assert text.sanitize_for_stderr(FOREIGN) == FOREIGN
 
 
@@ -83,7 +83,7 @@ def test_stderr_when_it_is_a_terminal_then_nothing_acts_on_it_and_stdout_goes_by
 ) -> None:
     only("stderr")
     assert text.sanitize_for_stderr(FOREIGN) == "a␛[2Jb\n c\n"
-    for shown in (text.sanitize_for_stdout, text.sanitize_line_for_stdout, text.format_stdout_entry):
+    for shown in (text.sanitize_for_stdout, text.sanitize_line_for_stdout, text.format_message_for_stdout):
         assert shown(FOREIGN) == FOREIGN
 
 

@@ -6,14 +6,14 @@ import pytest
 
 from sot_tui.comm.cursor import (
     ReadPosition,
+    compute_line_checksum,
+    compute_read_position,
     find_line_start,
     format_cursor,
-    line_hash,
     parse_cursor_line_count,
     posix_cksum,
-    read_position,
 )
-from sot_tui.comm.frames import is_mail_for
+from sot_tui.comm.frames import is_message_addressed_to
 
 WORKED = (
     b'{"from":"api-boxa","to":"web-boxb","repo":"api","msg":"one","ts":"2026-02-03T10:00:00Z"}',
@@ -37,7 +37,7 @@ def cut(lines: int) -> tuple[int, bool]:
     zip(WORKED, ("1146297069-88", "1780864533-88", "3347125749-89", "2750562323-80"), strict=True),
 )
 def test_line_hash_when_of_the_worked_example_then_as_listed(line: bytes, hashed: str) -> None:
-    assert line_hash(line) == hashed
+    assert compute_line_checksum(line) == hashed
 
 
 @pytest.mark.parametrize(
@@ -76,9 +76,9 @@ def test_line_hash_when_of_the_worked_example_then_as_listed(line: bytes, hashed
     ids=lambda value: repr(value)[:40],
 )
 def test_offset_when_each_form_then_as_the_shell_reads_it(cursor: bytes, where: tuple[int, bool], unread: int) -> None:
-    found = read_position(cursor, INBOX)
+    found = compute_read_position(cursor, INBOX)
     assert (found.lines, found.stepped_back, found.total) == (*where, 4)
-    assert sum(is_mail_for(line, "web-boxb") for line in WORKED[found.lines :]) == unread
+    assert sum(is_message_addressed_to(line, "web-boxb") for line in WORKED[found.lines :]) == unread
 
 
 @pytest.mark.parametrize(
@@ -98,7 +98,7 @@ def test_offset_when_each_form_then_as_the_shell_reads_it(cursor: bytes, where: 
 def test_offset_when_the_inbox_is_odd_then_only_whole_lines_count(
     cursor: bytes, inbox: bytes, where: tuple[int, bool]
 ) -> None:
-    assert read_position(cursor, inbox) == ReadPosition(where[0], inbox.count(b"\n"), where[1])
+    assert compute_read_position(cursor, inbox) == ReadPosition(where[0], inbox.count(b"\n"), where[1])
 
 
 @pytest.mark.parametrize(
@@ -117,13 +117,13 @@ def test_offset_when_the_inbox_is_odd_then_only_whole_lines_count(
     ],
 )
 def test_offset_when_a_timestamp_cursor_then_ts_is_compared_in_jqs_order(ts: bytes, *, later: bool) -> None:
-    assert read_position(b"m", b'{"ts":' + ts + b"}\n").lines == (0 if later else 1)
+    assert compute_read_position(b"m", b'{"ts":' + ts + b"}\n").lines == (0 if later else 1)
 
 
 def test_text_when_lines_were_shown_then_count_and_hash_which_offset_takes() -> None:
     cursor = format_cursor(4, WORKED[3] + b"\n")
     assert cursor == "4 2750562323-80"
-    assert read_position(cursor.encode(), INBOX) == ReadPosition(4, 4)
+    assert compute_read_position(cursor.encode(), INBOX) == ReadPosition(4, 4)
 
 
 def test_posix_cksum_when_known_then_as_the_command_prints() -> None:

@@ -9,7 +9,7 @@ import pytest
 
 from sot_tui.base.clock import Timestamp
 from sot_tui.comm import facts
-from sot_tui.comm.facts import StatusVerb, WorkState
+from sot_tui.comm.facts import StatusSubcommand, WorkState
 
 NOW = Timestamp("2026-01-02T03:04:05Z")
 ALL = {"floor": "user", "dialog": "D", "question": "Q", "waiting": "W", "done": True, "note": "N"}
@@ -18,8 +18,8 @@ COMBINATIONS = [
 ]
 
 
-def told(entry: dict[str, Any], verb: StatusVerb, text: str | None = None, origin: str = "") -> dict[str, Any]:
-    return facts.apply_status(entry, verb, text, origin, NOW)
+def told(entry: dict[str, Any], verb: StatusSubcommand, text: str | None = None, origin: str = "") -> dict[str, Any]:
+    return facts.apply_status_to_registry_entry(entry, verb, text, origin, NOW)
 
 
 @pytest.mark.parametrize(
@@ -38,7 +38,7 @@ def told(entry: dict[str, Any], verb: StatusVerb, text: str | None = None, origi
 def test_state_when_derived_then_the_first_row_of_the_contracts_table_that_fits(
     entry: dict[str, Any], state: WorkState
 ) -> None:
-    assert facts.derive_state(entry) == state
+    assert facts.derive_work_state(entry) == state
 
 
 @pytest.mark.parametrize(
@@ -54,13 +54,13 @@ def test_state_when_derived_then_the_first_row_of_the_contracts_table_that_fits(
 def test_state_when_a_fact_is_of_another_kind_then_it_is_read_without_a_fault(
     entry: dict[str, Any], state: WorkState
 ) -> None:
-    assert facts.derive_state(entry) == state
+    assert facts.derive_work_state(entry) == state
 
 
 @pytest.mark.parametrize("entry", COMBINATIONS, ids=lambda entry: "+".join(entry) or "none")
 def test_dialog_when_set_then_it_reads_blocked_over_anything_and_keeps_the_rest(entry: dict[str, Any]) -> None:
-    after = told(entry, StatusVerb.DIALOG, "Allow Bash?")
-    assert facts.derive_state(after) == WorkState("blocked", "Allow Bash?")
+    after = told(entry, StatusSubcommand.DIALOG, "Allow Bash?")
+    assert facts.derive_work_state(after) == WorkState("blocked", "Allow Bash?")
     assert {name: after[name] for name in entry if name != "dialog"} == {
         name: entry[name] for name in entry if name != "dialog"
     }
@@ -70,26 +70,26 @@ def test_dialog_when_set_then_it_reads_blocked_over_anything_and_keeps_the_rest(
 def test_dialog_when_resumed_then_the_state_is_that_of_the_other_facts(entry: dict[str, Any]) -> None:
     """WRK-08: each of `resumed`, `prompt` and `stop` removes the `dialog` fact."""
     rest = {name: value for name, value in entry.items() if name != "dialog"}
-    after = told(entry, StatusVerb.RESUMED)
+    after = told(entry, StatusSubcommand.RESUMED)
     assert {name: after[name] for name in facts.FACTS if name in after} == rest
-    assert (after["state"], after["summary"]) == facts.derive_state(rest)
-    assert "dialog" not in told(entry, StatusVerb.PROMPT)
-    assert "dialog" not in told(entry, StatusVerb.STOP)
+    assert (after["state"], after["summary"]) == facts.derive_work_state(rest)
+    assert "dialog" not in told(entry, StatusSubcommand.PROMPT)
+    assert "dialog" not in told(entry, StatusSubcommand.STOP)
 
 
 def test_stop_when_said_then_it_deletes_the_hooks_mark() -> None:
-    assert "stop_at" not in told({"stop_at": NOW, "floor": "user"}, StatusVerb.STOP)
-    assert "stop_at" in told({"stop_at": NOW, "floor": "user"}, StatusVerb.WORKING)
+    assert "stop_at" not in told({"stop_at": NOW, "floor": "user"}, StatusSubcommand.STOP)
+    assert "stop_at" in told({"stop_at": NOW, "floor": "user"}, StatusSubcommand.WORKING)
 
 
 def test_join_when_said_then_only_what_a_gone_process_showed_is_cleared() -> None:
     entry = {**ALL, "stop_at": NOW}
-    after = told(entry, StatusVerb.JOIN)
+    after = told(entry, StatusSubcommand.JOIN)
     assert [name for name in entry if name not in after] == ["dialog", "stop_at"]
 
 
-@pytest.mark.parametrize("verb", StatusVerb)
-def test_entry_when_a_verb_is_said_then_it_is_not_changed_itself_and_foreign_keys_stay(verb: StatusVerb) -> None:
+@pytest.mark.parametrize("verb", StatusSubcommand)
+def test_entry_when_a_verb_is_said_then_it_is_not_changed_itself_and_foreign_keys_stay(verb: StatusSubcommand) -> None:
     entry = {**ALL, "extra": {"k": [1]}, "host": "box"}
     before = dict(entry)
     after = told(entry, verb, "T")
@@ -98,8 +98,10 @@ def test_entry_when_a_verb_is_said_then_it_is_not_changed_itself_and_foreign_key
     assert after["status_at"] == after["last_seen"] == NOW
 
 
-@pytest.mark.parametrize(("verb", "fact"), [(StatusVerb.BLOCKED, "question"), (StatusVerb.WAITING, "waiting")])
-def test_question_when_said_without_a_text_then_the_last_word_stands_for_it(verb: StatusVerb, fact: str) -> None:
+@pytest.mark.parametrize(
+    ("verb", "fact"), [(StatusSubcommand.BLOCKED, "question"), (StatusSubcommand.WAITING, "waiting")]
+)
+def test_question_when_said_without_a_text_then_the_last_word_stands_for_it(verb: StatusSubcommand, fact: str) -> None:
     assert told({fact: "old", "note": "N"}, verb)[fact] == "old"
     assert told({"note": "N"}, verb)[fact] == "N"
     assert told({}, verb)[fact] == ""
@@ -107,7 +109,7 @@ def test_question_when_said_without_a_text_then_the_last_word_stands_for_it(verb
 
 @pytest.mark.parametrize(("origin", "floor"), [("user", facts.USER), ("wake", facts.MACHINE), ("", facts.MACHINE)])
 def test_prompt_when_somebody_starts_a_turn_then_only_a_person_answers_what_was_asked(origin: str, floor: str) -> None:
-    after = told({**ALL, "floor": "x"}, StatusVerb.PROMPT, origin=origin)
+    after = told({**ALL, "floor": "x"}, StatusSubcommand.PROMPT, origin=origin)
     assert after["floor"] == floor
     kept = [fact for fact in ("question", "done") if fact in after]
     assert kept == ([] if origin == "user" else ["question", "done"])
@@ -126,10 +128,12 @@ def test_prompt_when_somebody_starts_a_turn_then_only_a_person_answers_what_was_
 def test_stop_when_a_persons_turn_ends_with_nothing_pending_then_it_is_done(
     entry: dict[str, Any], *, done: bool
 ) -> None:
-    assert ("done" in told(entry, StatusVerb.STOP)) is done
+    assert ("done" in told(entry, StatusSubcommand.STOP)) is done
 
 
-@pytest.mark.parametrize(("verb", "fact"), [(StatusVerb.BLOCKED, "question"), (StatusVerb.WAITING, "waiting")])
-def test_question_when_said_with_a_text_then_that_stands_for_the_note(verb: StatusVerb, fact: str) -> None:
+@pytest.mark.parametrize(
+    ("verb", "fact"), [(StatusSubcommand.BLOCKED, "question"), (StatusSubcommand.WAITING, "waiting")]
+)
+def test_question_when_said_with_a_text_then_that_stands_for_the_note(verb: StatusSubcommand, fact: str) -> None:
     after = told({"note": "N", fact: "old"}, verb, "new")
     assert (after[fact], "note" in after) == ("new", False)

@@ -6,7 +6,13 @@ import json
 
 import pytest
 
-from sot_tui.comm.frames import MessageFrame, encode_frame, format_message_for_poll, is_mail_for, parse_line
+from sot_tui.comm.frames import (
+    MessageFrame,
+    encode_frame,
+    format_message_for_poll,
+    is_message_addressed_to,
+    parse_inbox_line,
+)
 
 TS = "2026-01-02T03:04:05Z"
 
@@ -64,13 +70,13 @@ def test_shown_when_a_json_object_then_one_entry(line: bytes, text: bytes) -> No
 @pytest.mark.parametrize("line", [b"", b"\n", b"garbage", b"[1,2]", b'"text"', b"null", b"7", b'{"from":"b"', b"{}{}"])
 def test_shown_when_not_one_json_object_then_skipped(line: bytes) -> None:
     assert format_message_for_poll(line) is None
-    assert parse_line(line) is None
-    assert not is_mail_for(line, "a")
+    assert parse_inbox_line(line) is None
+    assert not is_message_addressed_to(line, "a")
 
 
 def test_parse_line_when_to_is_a_text_or_not_then_a_broadcast_is_told_from_a_line_to_nobody() -> None:
-    assert parse_line(encode_frame("b", "", "r", "m", TS)) == MessageFrame("b", "", "r", "m", TS)
-    assert parse_line(b'{"from":"b","to":7}') == MessageFrame("b", None, "", "", "")
+    assert parse_inbox_line(encode_frame("b", "", "r", "m", TS)) == MessageFrame("b", "", "r", "m", TS)
+    assert parse_inbox_line(b'{"from":"b","to":7}') == MessageFrame("b", None, "", "", "")
 
 
 @pytest.mark.parametrize(("depth", "is_shown"), [(255, True), (256, False), (985, False), (100_000, False)])
@@ -102,7 +108,7 @@ def test_shown_when_a_line_is_nested_then_its_depth_decides_and_no_stack(depth: 
     ],
 )
 def test_counts_when_directed_by_another_then_only_then(fields: dict[str, object], *, unread: bool) -> None:
-    assert is_mail_for(json.dumps(fields).encode(), "a") is unread
+    assert is_message_addressed_to(json.dumps(fields).encode(), "a") is unread
 
 
 @pytest.mark.parametrize(
@@ -121,4 +127,4 @@ def test_counts_when_directed_by_another_then_only_then(fields: dict[str, object
     ],
 )
 def test_counts_when_odd_json_then_strict_json_alone_counts(line: bytes, *, unread: bool) -> None:
-    assert is_mail_for(line, "a") is unread
+    assert is_message_addressed_to(line, "a") is unread

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.base.disk import Disk
-from sot_tui.comm.home import CommHome, ensure_comm_home, home_path
+from sot_tui.comm.home import CommHome, ensure_comm_home, resolve_comm_home_path
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -131,12 +131,12 @@ def test_registry_when_it_exists_then_is_never_replaced_truncated_or_repaired(tm
 def test_path_when_the_variable_says_so_then_is_the_comm_home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """LAY-01: `$SOT_COMM_HOME` overrides the usual location, `~/.sot-comm`."""
     monkeypatch.chdir(tmp_path)
-    assert home_path({"SOT_COMM_HOME": "/srv/comm", "HOME": "/h"}) == "/srv/comm"
-    assert home_path({"SOT_COMM_HOME": "rel", "HOME": "/h"}) == f"{tmp_path}/rel"
-    assert home_path({"SOT_COMM_HOME": "", "HOME": "/h"}) == "/h/.sot-comm"
-    assert home_path({"HOME": "/h"}) == "/h/.sot-comm"
+    assert resolve_comm_home_path({"SOT_COMM_HOME": "/srv/comm", "HOME": "/h"}) == "/srv/comm"
+    assert resolve_comm_home_path({"SOT_COMM_HOME": "rel", "HOME": "/h"}) == f"{tmp_path}/rel"
+    assert resolve_comm_home_path({"SOT_COMM_HOME": "", "HOME": "/h"}) == "/h/.sot-comm"
+    assert resolve_comm_home_path({"HOME": "/h"}) == "/h/.sot-comm"
     listed = pwd.getpwuid(os.getuid()).pw_dir
-    assert home_path({"HOME": ""}) == home_path({}) == f"{listed}/.sot-comm"
+    assert resolve_comm_home_path({"HOME": ""}) == resolve_comm_home_path({}) == f"{listed}/.sot-comm"
 
 
 def test_home_when_a_umask_takes_even_the_owners_right_then_its_folders_are_whole_all_the_same(tmp_path: Path) -> None:

@@ -393,7 +393,7 @@ def test_read_batch_when_the_inbox_cannot_be_read_then_failed_and_never_empty(co
     assert inbox.read_unread_batch(home, "a") == InboxReadFailed("Is a directory")
     assert inbox.count_unread(home, "a") == InboxReadFailed("Is a directory")
     assert isinstance(inbox_pages.peek_inbox(home, "a", 5), InboxReadFailed)
-    assert inbox.format_count_error("a", InboxReadFailed("Is a directory")) == (
+    assert inbox.format_unread_count_error("a", InboxReadFailed("Is a directory")) == (
         "WARNING: the unread count for @a failed (Is a directory) — run comm-poll.sh to read your mail"
     )
     assert inbox.format_read_error("a", InboxReadFailed("Is a directory")) == (
@@ -453,7 +453,7 @@ def test_unread_when_there_is_no_inbox_then_none(comm_home: Path) -> None:
 
 def test_mailbox_stamp_when_inbox_or_cursor_change_then_another_one(comm_home: Path) -> None:
     home = mail_home(comm_home)
-    stamps = [inbox.mailbox_fingerprint(home, "a")]
+    stamps = [inbox.read_inbox_and_cursor_fingerprint(home, "a")]
     for change in (
         lambda: inbox.append_lines(home, "a", LINE),
         lambda: inbox.append_lines(home, "a", LINE),
@@ -461,9 +461,9 @@ def test_mailbox_stamp_when_inbox_or_cursor_change_then_another_one(comm_home: P
         lambda: inbox.write_cursor(home, "a", UnreadMessageBatch([LINE[:-1]], start=1)),
     ):
         change()
-        stamps.append(inbox.mailbox_fingerprint(home, "a"))
+        stamps.append(inbox.read_inbox_and_cursor_fingerprint(home, "a"))
     assert len(set(stamps)) == 5
-    assert inbox.mailbox_fingerprint(home, "a") == stamps[-1]
+    assert inbox.read_inbox_and_cursor_fingerprint(home, "a") == stamps[-1]
 
 
 # -- the peek

@@ -21,8 +21,8 @@ from sot_tui.comm.inbox_lock import (
     InboxLockFailed,
     InboxLockTimeout,
     LockMode,
-    acquire,
-    release,
+    acquire_inbox_lock,
+    release_inbox_lock,
     timeout_from_env,
 )
 from tests.mailbox import mail_home
@@ -122,11 +122,11 @@ def test_take_when_free_then_held_until_release_and_no_thread_started(
 ) -> None:
     home = mail_home(comm_home)
     before = threading.active_count()
-    held = acquire(home, "a", grip, manager, 2.0)
+    held = acquire_inbox_lock(home, "a", grip, manager, 2.0)
     assert isinstance(held, HeldInboxLock)
     assert threading.active_count() == before
     assert not is_free(lock_file)
-    release(home, held)
+    release_inbox_lock(home, held)
     assert is_free(lock_file)
     assert stat.S_IMODE(lock_file.stat().st_mode) == 0o600
     with pytest.raises(OSError, match="Bad file descriptor"):
@@ -143,7 +143,7 @@ def test_take_when_any_grip_then_every_descriptor_is_opened_read_write(
     home = mail_home(comm_home, disk=disk)
     disk.flags.clear()
     with other_holder(lock_file):
-        assert acquire(home, "a", grip, manager, 0.02) == InboxLockTimeout(0.02)
+        assert acquire_inbox_lock(home, "a", grip, manager, 0.02) == InboxLockTimeout(0.02)
     assert disk.flags
     assert all(flags & os.O_ACCMODE == os.O_RDWR for flags in disk.flags)
 
@@ -154,10 +154,10 @@ def test_take_when_readers_share_then_readers_pass_and_writers_do_not(
 ) -> None:
     home = mail_home(comm_home)
     with other_holder(lock_file, fcntl.LOCK_SH):
-        held = acquire(home, "a", LockMode.READER, manager, 0)
+        held = acquire_inbox_lock(home, "a", LockMode.READER, manager, 0)
         assert isinstance(held, HeldInboxLock)
-        release(home, held)
-        assert acquire(home, "a", LockMode.WRITER, manager, 0) == InboxLockTimeout(0)
+        release_inbox_lock(home, held)
+        assert acquire_inbox_lock(home, "a", LockMode.WRITER, manager, 0) == InboxLockTimeout(0)
 
 
 def test_take_when_nfs4_then_tries_every_15_to_25_ms_until_the_bound(comm_home: Path, lock_file: Path) -> None:
@@ -165,7 +165,7 @@ def test_take_when_nfs4_then_tries_every_15_to_25_ms_until_the_bound(comm_home: 
     clock, disk = JumpingClock(), LockDisk()
     home = mail_home(comm_home, clock=clock, disk=disk)
     with other_holder(lock_file):
-        assert acquire(home, "a", LockMode.WRITER, NFS, 2.0) == InboxLockTimeout(2.0)
+        assert acquire_inbox_lock(home, "a", LockMode.WRITER, NFS, 2.0) == InboxLockTimeout(2.0)
     assert all(operation & fcntl.LOCK_NB for operation in disk.operations)
     assert len(disk.operations) == len(clock.slept) + 1
     assert sum(clock.slept) == pytest.approx(2.0)
@@ -181,7 +181,9 @@ def test_take_when_the_holder_lets_go_then_a_blocked_waiter_is_woken(
     home = mail_home(comm_home, disk=disk)
     with other_holder(lock_file) as holder:
         outcome: list[object] = []
-        waiting = threading.Thread(target=lambda: outcome.append(acquire(home, "a", LockMode.WRITER, manager, 30)))
+        waiting = threading.Thread(
+            target=lambda: outcome.append(acquire_inbox_lock(home, "a", LockMode.WRITER, manager, 30))
+        )
         waiting.start()
         wait_until(lambda: fcntl.LOCK_EX in disk.operations)  # the blocking call, after the one that does not block
         fcntl.flock(holder, fcntl.LOCK_UN)
@@ -190,7 +192,7 @@ def test_take_when_the_holder_lets_go_then_a_blocked_waiter_is_woken(
     assert isinstance(held, HeldInboxLock)
     assert disk.operations == [fcntl.LOCK_EX | fcntl.LOCK_NB, fcntl.LOCK_EX]
     assert not is_free(lock_file)
-    release(home, held)
+    release_inbox_lock(home, held)
     assert is_free(lock_file)
 
 
@@ -198,7 +200,7 @@ def test_take_when_granted_too_late_then_the_lock_is_let_go_at_once(comm_home: P
     """A waiter that gave up is woken by the kernel all the same; it must not sit on the lock."""
     home = mail_home(comm_home)
     with other_holder(lock_file):
-        assert acquire(home, "a", LockMode.WRITER, LOCAL, 0.05) == InboxLockTimeout(0.05)
+        assert acquire_inbox_lock(home, "a", LockMode.WRITER, LOCAL, 0.05) == InboxLockTimeout(0.05)
         assert inbox_lock._LockWaiterThread.abandoned
     wait_until(lambda: not inbox_lock._LockWaiterThread.abandoned)
     wait_until(lambda: is_free(lock_file))
@@ -210,7 +212,7 @@ def test_take_when_many_waiters_were_left_behind_then_no_more_threads_are_starte
     home = mail_home(comm_home)
     with other_holder(lock_file):
         for _ in range(inbox_lock._MAX_ABANDONED_THREADS + 3):
-            assert acquire(home, "a", LockMode.READER, LOCAL, 0.01) == InboxLockTimeout(0.01)
+            assert acquire_inbox_lock(home, "a", LockMode.READER, LOCAL, 0.01) == InboxLockTimeout(0.01)
         assert len(inbox_lock._LockWaiterThread.abandoned) == inbox_lock._MAX_ABANDONED_THREADS
     wait_until(lambda: not inbox_lock._LockWaiterThread.abandoned)
 
@@ -219,7 +221,7 @@ def test_take_when_no_wait_is_allowed_then_one_try_and_no_thread(comm_home: Path
     disk = LockDisk()
     home = mail_home(comm_home, disk=disk)
     with other_holder(lock_file):
-        assert acquire(home, "a", LockMode.READER, LOCAL, 0) == InboxLockTimeout(0)
+        assert acquire_inbox_lock(home, "a", LockMode.READER, LOCAL, 0) == InboxLockTimeout(0)
         assert not inbox_lock._LockWaiterThread.abandoned
     assert disk.operations == [fcntl.LOCK_SH | fcntl.LOCK_NB]
 
@@ -230,7 +232,7 @@ def test_take_when_the_lock_file_cannot_be_opened_then_a_fault_that_says_so(
 ) -> None:
     home = mail_home(comm_home)
     lock_file.mkdir()
-    assert acquire(home, "a", LockMode.READER, manager, 1.0) == InboxLockFailed("cannot open its lock file")
+    assert acquire_inbox_lock(home, "a", LockMode.READER, manager, 1.0) == InboxLockFailed("cannot open its lock file")
 
 
 @pytest.mark.parametrize("manager", [LOCAL, NFS])
@@ -238,7 +240,9 @@ def test_take_when_flock_fails_then_its_code_and_its_own_text(comm_home: Path, m
     """RDR-08: a flock failure is reported with its error code and message."""
     disk = LockDisk(OSError(37, "No locks available"))
     home = mail_home(comm_home, disk=disk)
-    assert acquire(home, "a", LockMode.READER, manager, 1.0) == InboxLockFailed("flock 37: No locks available")
+    assert acquire_inbox_lock(home, "a", LockMode.READER, manager, 1.0) == InboxLockFailed(
+        "flock 37: No locks available"
+    )
 
 
 def test_take_when_a_signal_interrupts_the_wait_then_nothing_is_held_afterwards(
@@ -253,7 +257,7 @@ def test_take_when_a_signal_interrupts_the_wait_then_nothing_is_held_afterwards(
         waiter = inbox_lock._LockWaiterThread(home, "a", LockMode.WRITER)
         monkeypatch.setattr(waiter._ended, "wait", interrupted)
         with pytest.raises(KeyboardInterrupt):
-            waiter.acquire_before(home.clock.monotonic() + 30)
+            waiter.acquire_before_deadline(home.clock.monotonic() + 30)
         assert inbox_lock._LockWaiterThread.abandoned
     wait_until(lambda: not inbox_lock._LockWaiterThread.abandoned)
     wait_until(lambda: is_free(lock_file))
@@ -272,7 +276,7 @@ def test_take_when_a_signal_comes_with_the_grant_then_the_lock_is_let_go(
 
     monkeypatch.setattr(waiter._ended, "wait", interrupted)
     with pytest.raises(KeyboardInterrupt):
-        waiter.acquire_before(home.clock.monotonic() + 30)
+        waiter.acquire_before_deadline(home.clock.monotonic() + 30)
     assert is_free(lock_file)
 
 
@@ -287,14 +291,16 @@ def test_take_when_the_blocking_call_fails_then_its_code_and_text_and_no_descrip
 
     home = mail_home(comm_home, disk=BrokenDisk())
     with other_holder(lock_file):
-        assert acquire(home, "a", LockMode.WRITER, LOCAL, 30) == InboxLockFailed("flock 4: Interrupted system call")
+        assert acquire_inbox_lock(home, "a", LockMode.WRITER, LOCAL, 30) == InboxLockFailed(
+            "flock 4: Interrupted system call"
+        )
     assert not descriptors_on(lock_file)
 
 
 def test_take_when_busy_then_no_descriptor_stays(comm_home: Path, lock_file: Path) -> None:
     home = mail_home(comm_home)
     with other_holder(lock_file):
-        assert acquire(home, "a", LockMode.WRITER, NFS, 0.02) == InboxLockTimeout(0.02)
+        assert acquire_inbox_lock(home, "a", LockMode.WRITER, NFS, 0.02) == InboxLockTimeout(0.02)
     assert not descriptors_on(lock_file)
 
 

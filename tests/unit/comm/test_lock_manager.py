@@ -11,7 +11,7 @@ import pytest
 from sot_tui.base.disk import Disk
 from sot_tui.comm import mounts
 from sot_tui.comm.home import CommHome
-from sot_tui.comm.mounts import LockManagerCheck, LockManagerRecord
+from sot_tui.comm.mounts import LockManagerCheckResult, LockManagerRecord
 from tests.mailbox import NAMELESS, Machine
 
 if TYPE_CHECKING:
@@ -140,20 +140,20 @@ def test_appends_here_when_each_record_then_line_1_alone_decides(
     home = home_on(comm_home, "ext4")
     if record is not None:
         (comm_home / "inbox-lock-manager").write_text(record)
-    assert mounts.lock_manager_for_append(home) == appends
+    assert mounts.get_lock_manager_if_append_allowed(home) == appends
 
 
 def test_appends_here_when_both_are_bare_none_then_never(comm_home: Path) -> None:
     """RT1-07: `none` without a machine id is not even equal to itself."""
     home = home_on(comm_home, "tmpfs", procs=NAMELESS)
     (comm_home / "inbox-lock-manager").write_text("none\n")
-    assert mounts.lock_manager_for_append(home) is None
+    assert mounts.get_lock_manager_if_append_allowed(home) is None
 
 
 def test_appends_here_when_the_record_cannot_be_read_then_not(comm_home: Path) -> None:
     home = home_on(comm_home, "ext4")
     (comm_home / "inbox-lock-manager").mkdir()
-    assert mounts.lock_manager_for_append(home) is None
+    assert mounts.get_lock_manager_if_append_allowed(home) is None
 
 
 def test_appends_here_when_not_on_linux_then_the_daemon_alone(comm_home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -162,8 +162,8 @@ def test_appends_here_when_not_on_linux_then_the_daemon_alone(comm_home: Path, m
     (comm_home / "inbox-lock-manager").write_text("none@m1\n")
     monkeypatch.setattr("sys.platform", "darwin")
     assert mounts.identify_lock_manager(home) == "none@m1"
-    assert mounts.lock_manager_for_append(home) is None
-    assert mounts.lock_manager_for_append(home, daemon=True) == "none@m1"
+    assert mounts.get_lock_manager_if_append_allowed(home) is None
+    assert mounts.get_lock_manager_if_append_allowed(home, daemon=True) == "none@m1"
 
 
 # -- the hub's record
@@ -181,11 +181,11 @@ def drafts(path: Path) -> list[str]:
 @pytest.mark.parametrize("named_hub", [True, False])
 def test_record_when_absent_then_a_hub_on_its_own_disk_makes_it(comm_home: Path, *, named_hub: bool) -> None:
     home = home_on(comm_home, "ext4")
-    assert mounts.record_lock_manager(home, named_hub=named_hub) == LockManagerCheck("local m1", "")
+    assert mounts.record_lock_manager(home, named_hub=named_hub) == LockManagerCheckResult("local m1", "")
     assert record_of(comm_home) == "local m1\nm1\n"
     assert stat.S_IMODE((comm_home / "inbox-lock-manager").stat().st_mode) == 0o600
     assert drafts(comm_home) == []
-    assert mounts.lock_manager_for_append(home) == "local m1"
+    assert mounts.get_lock_manager_if_append_allowed(home) == "local m1"
 
 
 @pytest.mark.parametrize("before", [None, "nfs4 server:/old\nm1\n"])
@@ -193,7 +193,7 @@ def test_record_when_a_guest_then_it_never_writes(comm_home: Path, before: str |
     home = home_on(comm_home, "nfs4", "vers=4.2,local_lock=none")
     if before is not None:
         (comm_home / "inbox-lock-manager").write_text(before)
-    assert mounts.record_lock_manager(home, named_hub=False) == LockManagerCheck("nfs4 server:/export", "")
+    assert mounts.record_lock_manager(home, named_hub=False) == LockManagerCheckResult("nfs4 server:/export", "")
     assert record_of(comm_home) == before
 
 
@@ -201,7 +201,7 @@ def test_record_when_the_mac_counts_the_disk_as_its_own_then_a_hub(comm_home: Pa
     home = home_on(comm_home, "overlay")
     assert isinstance(home.disk, MountedDisk)
     home.disk.own_disk = True
-    assert mounts.record_lock_manager(home, named_hub=False) == LockManagerCheck("none@m1", "")
+    assert mounts.record_lock_manager(home, named_hub=False) == LockManagerCheckResult("none@m1", "")
     assert record_of(comm_home) == "none@m1\nm1\n"
 
 
@@ -211,14 +211,14 @@ def test_record_when_line_1_is_its_own_then_left_alone(comm_home: Path, writer: 
     path = comm_home / "inbox-lock-manager"
     path.write_text(f"local m1\n{writer}")
     before = path.stat().st_ino
-    assert mounts.record_lock_manager(home, named_hub=True) == LockManagerCheck("local m1", "")
+    assert mounts.record_lock_manager(home, named_hub=True) == LockManagerCheckResult("local m1", "")
     assert (path.stat().st_ino, path.read_text()) == (before, f"local m1\n{writer}")
 
 
 def test_record_when_its_own_machine_wrote_another_then_replaced_after_the_remount(comm_home: Path) -> None:
     home = home_on(comm_home, "ext4")
     (comm_home / "inbox-lock-manager").write_text("nfs4 server:/export\nm1\n")
-    assert mounts.record_lock_manager(home, named_hub=True) == LockManagerCheck("local m1", "")
+    assert mounts.record_lock_manager(home, named_hub=True) == LockManagerCheckResult("local m1", "")
     assert record_of(comm_home) == "local m1\nm1\n"
     assert drafts(comm_home) == []
 
@@ -248,7 +248,7 @@ def test_record_when_the_hub_has_no_machine_id_then_nothing_and_the_recovery(
     if before is not None:
         (comm_home / "inbox-lock-manager").write_text(before)
     found = mounts.record_lock_manager(home, named_hub=True)
-    assert found == LockManagerCheck(
+    assert found == LockManagerCheckResult(
         "none",
         f"this hub has no machine id, so it cannot own the inbox lock record at {comm_home}/inbox-lock-manager: "
         "give this machine a machine id (/etc/machine-id on Linux), then restart the daemon",
@@ -288,13 +288,13 @@ def test_record_when_the_mac_cannot_tell_whose_disk_it_is_then_a_guest(comm_home
 
     home = home_on(comm_home, "overlay")
     home = home._replace(disk=Untold(ROOT.replace(b"ext4", b"overlay")))
-    assert mounts.record_lock_manager(home, named_hub=False) == LockManagerCheck("none@m1", "")
+    assert mounts.record_lock_manager(home, named_hub=False) == LockManagerCheckResult("none@m1", "")
     assert record_of(comm_home) is None
 
 
 def test_record_when_an_nfs_hub_has_no_machine_id_then_an_unknown_writer(comm_home: Path) -> None:
     home = home_on(comm_home, "nfs4", "vers=4.2,local_lock=none", procs=NAMELESS)
-    assert mounts.record_lock_manager(home, named_hub=True) == LockManagerCheck("nfs4 server:/export", "")
+    assert mounts.record_lock_manager(home, named_hub=True) == LockManagerCheckResult("nfs4 server:/export", "")
     assert record_of(comm_home) == "nfs4 server:/export\n"
     (comm_home / "inbox-lock-manager").write_text("local m1\n-\n")
     assert "written by machine -" in mounts.record_lock_manager(home, named_hub=True).error

@@ -19,10 +19,10 @@ from sot_tui.base.process_proof import _read_start_time
 from sot_tui.comm import mounts
 from sot_tui.comm.home import CommHome
 from sot_tui.comm.mounts import (
+    comm_home_guarantees_fresh_reads,
+    find_comm_home_mount,
     find_mount,
-    home_mount,
-    home_reads_are_never_stale,
-    mount_reads_are_never_stale,
+    mount_guarantees_fresh_reads,
     parse_mountinfo,
 )
 
@@ -95,7 +95,7 @@ def test_fresh_when_a_mount_is_listed_then_only_the_contracts_kinds_count(
 ) -> None:
     """PRF-04, PRF-05: reads are fresh on the known local file systems, and on NFS unless `nocto` is set."""
     (mount,) = parse_mountinfo(_line(30, 27, "/x", kind or "-", options).encode())
-    assert mount_reads_are_never_stale(mount) is fresh
+    assert mount_guarantees_fresh_reads(mount) is fresh
 
 
 class Told(Disk):
@@ -115,7 +115,7 @@ def test_home_when_it_lies_behind_a_link_then_the_mount_behind_it_counts(tmp_pat
     real.mkdir()
     (tmp_path / "link").symlink_to(real)
     text = "\n".join([ROOT, _line(40, 27, str(real), "overlay")]).encode()
-    mount = home_mount(CommHome(str(tmp_path / "link"), Told(text)))
+    mount = find_comm_home_mount(CommHome(str(tmp_path / "link"), Told(text)))
     assert mount is not None
     assert mount.fs_type == "overlay"
 
@@ -127,14 +127,14 @@ def test_home_when_it_lies_behind_a_link_then_the_mount_behind_it_counts(tmp_pat
 def test_home_when_its_mount_is_told_or_not_then_proves_only_what_is_known(
     tmp_path: Path, text: bytes | None, *, proves: bool
 ) -> None:
-    assert home_reads_are_never_stale(CommHome(str(tmp_path), Told(text))) is proves
+    assert comm_home_guarantees_fresh_reads(CommHome(str(tmp_path), Told(text))) is proves
 
 
 def test_home_when_on_a_real_mount_then_agrees_with_the_device_the_kernel_names(tmp_path: Path) -> None:
     """The mount found here carries the device number of the folder itself (field 3 of mountinfo)."""
     for path in (str(tmp_path), "/dev/shm", "/proc", "/"):
         if os.path.isdir(path):
-            mount = home_mount(CommHome(path))
+            mount = find_comm_home_mount(CommHome(path))
             assert mount is not None
             lines = Path(MOUNTINFO).read_text(encoding="utf-8").splitlines()
             (device,) = [line.split()[2] for line in lines if line.split()[0] == mount.id]
@@ -187,22 +187,22 @@ def test_macos_when_a_call_answers_or_refuses_then_it_is_read_or_unread_and_neve
         monkeypatch.setattr(ctypes, "CDLL", lambda *_name, **_words: MacLibrary(code, error, data))
 
     answers(data=bytes(range(16)))
-    assert darwin.host_uuid() == "00010203-0405-0607-0809-0A0B0C0D0E0F"
+    assert darwin.read_host_uuid() == "00010203-0405-0607-0809-0A0B0C0D0E0F"
     answers(data=b"B-1\0")
-    assert darwin.boot_session() == "B-1"
+    assert darwin.read_boot_session_uuid() == "B-1"
     answers(data=struct.pack("=qi", 1_780_000_000, 9) + bytes(632))
-    assert darwin.process_start_time(7) == "1780000000"
+    assert darwin.read_process_start_time(7) == "1780000000"
     answers()
-    assert darwin.process_start_time(7) is None
+    assert darwin.read_process_start_time(7) is None
     answers(-1, errno.ESRCH)
-    assert darwin.process_start_time(7) is None
+    assert darwin.read_process_start_time(7) is None
     answers(-1, errno.EPERM, bytes(16))
     with pytest.raises(PermissionError):
-        darwin.host_uuid()
+        darwin.read_host_uuid()
     with pytest.raises(PermissionError):
-        darwin.boot_session()
+        darwin.read_boot_session_uuid()
     with pytest.raises(PermissionError):
-        darwin.process_start_time(7)
+        darwin.read_process_start_time(7)
 
 
 def test_macos_when_there_is_nothing_at_a_path_then_its_mount_cannot_be_asked(tmp_path: Path) -> None:
@@ -230,7 +230,7 @@ def test_home_when_many_are_asked_about_then_few_are_kept_in_mind_and_each_answe
     for number in range(3 * mounts._MOUNT_CACHE_SIZE):
         folder = tmp_path / str(number)
         folder.mkdir()
-        found = mounts.mount_for_path(CommHome(str(folder), disk=disk), str(folder))
+        found = mounts.find_mount_for_path_cached(CommHome(str(folder), disk=disk), str(folder))
         assert found is not None
         assert found.fs_type == "ext4"
         kept.append(len(mounts._mount_cache))

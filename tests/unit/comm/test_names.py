@@ -40,26 +40,26 @@ def test_handle_when_it_names_a_folder_everywhere_then_it_cannot_name_files(name
     [("vm", "vm", "vm"), ("BigBox", "bigbox", "BigBox"), ("Node7.example.org", "node7", "Node7")],
 )
 def test_host_when_nothing_is_said_then_it_is_the_machines_first_label(machine: str, declared: str, raw: str) -> None:
-    assert names.declared_host({}, Machine(machine)) == declared
-    assert names.raw_host_name({}, Machine(machine)) == raw
+    assert names.get_configured_host_name({}, Machine(machine)) == declared
+    assert names.get_case_preserved_host_name({}, Machine(machine)) == raw
 
 
 def test_host_when_said_by_variable_then_it_is_taken_as_written() -> None:
     environ = {"SOT_SELF_HOST": "Declared-Box", "SOT_COMM_TEST_HOST": "Test-Box"}
-    assert names.declared_host(environ, Machine("vm")) == "Declared-Box"
-    assert names.raw_host_name(environ, Machine("vm")) == "Test-Box"
+    assert names.get_configured_host_name(environ, Machine("vm")) == "Declared-Box"
+    assert names.get_case_preserved_host_name(environ, Machine("vm")) == "Test-Box"
 
 
 @pytest.mark.parametrize("said", ["a/b", "../x", "..", "a\nroot=/x", "a\0", "a\x1b[2J"])
 def test_host_when_said_as_no_part_of_a_files_name_then_it_is_misuse(said: str) -> None:
     with pytest.raises(UsageError, match="SOT_SELF_HOST"):
-        names.declared_host({"SOT_SELF_HOST": said}, Machine("vm"))
+        names.get_configured_host_name({"SOT_SELF_HOST": said}, Machine("vm"))
 
 
 @pytest.mark.parametrize("machine", ["", " ", ".example.org"])
 def test_host_when_the_machine_has_no_name_then_it_is_refused(machine: str) -> None:
     with pytest.raises(RefusedError, match="set SOT_SELF_HOST"):
-        names.declared_host({}, Machine(machine))
+        names.get_configured_host_name({}, Machine(machine))
 
 
 def test_derived_handle_when_tier_by_tier_then_base_parent_hash() -> None:

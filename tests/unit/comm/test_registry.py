@@ -16,8 +16,13 @@ from sot_tui.base.errors import UsageError
 from sot_tui.base.race_points import set_race_point_listener
 from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome, ensure_comm_home
-from sot_tui.comm.registry import Registry, RegistryReadFailed, RegistryWriteFailed, RegistryWritten, update
-from sot_tui.comm.registry_lock import HeldRegistryLock, RegistryTimeout, acquire, release
+from sot_tui.comm.registry import Registry, RegistryReadFailed, RegistryWriteFailed, RegistryWritten, update_registry
+from sot_tui.comm.registry_lock import (
+    HeldRegistryLock,
+    RegistryLockTimeout,
+    acquire_registry_lock,
+    release_registry_lock,
+)
 from tests.faults.disks import Counting, Failing, Step
 from tests.golden.tables import rows
 from tests.oracles import file_version
@@ -44,12 +49,12 @@ def raw(path: str) -> bytes:
 
 
 def put(home: CommHome, data: bytes) -> None:
-    with open(home.registry, "wb") as file:
+    with open(home.registry_path, "wb") as file:
         file.write(data)
 
 
 def book(home: CommHome) -> Any:
-    with open(home.registry, "rb") as file:
+    with open(home.registry_path, "rb") as file:
         return json.loads(file.read())
 
 
@@ -86,7 +91,7 @@ STALE = OSError(errno.ESTALE, os.strerror(errno.ESTALE))
 
 def test_read_when_the_file_is_there_then_it_is_read_once(home: CommHome) -> None:
     disk = Counting()
-    found = registry.read(home._replace(disk=disk))
+    found = registry.read_registry(home._replace(disk=disk))
     assert isinstance(found, Registry)
     assert found.entry("a-box") == BOOK["agents"]["a-box"]  # type: ignore[index]
     assert [step.name for step in disk.steps] == ["open", "read_all", "close"]
@@ -99,7 +104,7 @@ def test_read_when_it_fails_or_is_empty_then_is_tried_three_times_more(
 ) -> None:
     """WRI-13: an error or an empty read gets up to three fresh retries over roughly 200 ms."""
     disk = Flaky(*[answer] * failures)
-    found = registry.read(home._replace(disk=disk))
+    found = registry.read_registry(home._replace(disk=disk))
     assert isinstance(found, Registry)
     assert [step.name for step in disk.steps] == [
         *["open", "read_all", "close", "revalidate"] * failures,
@@ -112,34 +117,38 @@ def test_read_when_it_fails_or_is_empty_then_is_tried_three_times_more(
 
 def test_read_when_it_fails_four_times_then_is_unreadable(home: CommHome) -> None:
     disk = Flaky(*[STALE] * 9)
-    assert registry.read(home._replace(disk=disk)) == RegistryReadFailed(
+    assert registry.read_registry(home._replace(disk=disk)) == RegistryReadFailed(
         missing=False, why="Stale file handle", errno=errno.ESTALE
     )
     assert len(disk.answers) == 5
-    assert registry.read(home._replace(disk=Flaky(*[b""] * 9))) == RegistryReadFailed(missing=False, why="it is empty")
+    assert registry.read_registry(home._replace(disk=Flaky(*[b""] * 9))) == RegistryReadFailed(
+        missing=False, why="it is empty"
+    )
 
 
 def test_read_when_bytes_do_not_parse_then_is_never_tried_again(home: CommHome) -> None:
     """WRI-15: malformed content fails on the first read."""
     put(home, b"not json\n")
     disk = Counting()
-    found = registry.read(home._replace(disk=disk))
+    found = registry.read_registry(home._replace(disk=disk))
     assert found == RegistryReadFailed(missing=False, why="it is not one JSON document with an object .agents")
     assert [step.name for step in disk.steps] == ["open", "read_all", "close"]
 
 
 def test_read_when_there_is_no_file_then_it_is_missing_and_told_at_the_open(home: CommHome) -> None:
     """WRI-14: only `open` decides whether the file exists; `stat` is not consulted."""
-    os.unlink(home.registry)
+    os.unlink(home.registry_path)
     disk = Counting()
-    assert registry.read(home._replace(disk=disk)) == RegistryReadFailed(missing=True, why="there is no registry.json")
+    assert registry.read_registry(home._replace(disk=disk)) == RegistryReadFailed(
+        missing=True, why="there is no registry.json"
+    )
     assert [step.name for step in disk.steps] == ["open"]
-    assert registry.read(CommHome(home.path + "/none", Disk(), home.clock)).missing  # type: ignore[union-attr]
+    assert registry.read_registry(CommHome(home.path + "/none", Disk(), home.clock)).missing  # type: ignore[union-attr]
 
 
 def test_read_when_it_may_not_be_opened_then_is_unreadable_and_not_missing(home: CommHome) -> None:
     for error in (errno.EACCES, errno.ELOOP, errno.ENOTDIR, errno.ESTALE):
-        found = registry.read(home._replace(disk=Failing(1, error, until=99)))
+        found = registry.read_registry(home._replace(disk=Failing(1, error, until=99)))
         assert found == RegistryReadFailed(missing=False, why=os.strerror(error), errno=error)
 
 
@@ -147,10 +156,10 @@ def test_read_when_a_failed_read_is_followed_by_a_missing_file_then_it_is_missin
     class Gone(Flaky):
         def step(self, step: Step, act: Callable[[], Any]) -> Any:
             if step.name == "revalidate":
-                os.unlink(home.registry)
+                os.unlink(home.registry_path)
             return super().step(step, act)
 
-    found = registry.read(home._replace(disk=Gone(STALE)))
+    found = registry.read_registry(home._replace(disk=Gone(STALE)))
     assert found == RegistryReadFailed(missing=True, why="there is no registry.json")
 
 
@@ -158,19 +167,19 @@ def test_read_when_a_failed_read_is_followed_by_a_missing_file_then_it_is_missin
 
 
 def test_replace_when_the_change_says_so_then_the_new_whole_stands_there(home: CommHome) -> None:
-    written = update(home, set_summary("new"), RegistryTimeout.RULED)
+    written = update_registry(home, set_summary("new"), RegistryLockTimeout.RULED)
     assert isinstance(written, RegistryWritten)
     assert book(home)["agents"]["a-box"]["summary"] == "new"
     assert dict(written.registry.agents) == book(home)["agents"]
-    assert stat.S_IMODE(os.stat(home.registry).st_mode) == 0o600
+    assert stat.S_IMODE(os.stat(home.registry_path).st_mode) == 0o600
     assert sorted(os.listdir(home.path)) == ["inbox", "read", "registry.json", "self"]
 
 
 def test_replace_when_there_is_nothing_to_write_then_the_file_stays_the_same_file(home: CommHome) -> None:
-    before = file_version(home.registry)
-    written = update(home, lambda _: False, RegistryTimeout.RULED)
+    before = file_version(home.registry_path)
+    written = update_registry(home, lambda _: False, RegistryLockTimeout.RULED)
     assert isinstance(written, RegistryWritten)
-    assert file_version(home.registry) == before
+    assert file_version(home.registry_path) == before
     assert ".registry.lock" not in os.listdir(home.path)
 
 
@@ -178,7 +187,7 @@ def test_replace_when_there_is_nothing_to_write_then_the_file_stays_the_same_fil
 def test_replace_when_the_registry_is_unreadable_then_nothing_is_written_and_nothing_is_repaired(
     home: CommHome, data: bytes | None
 ) -> None:
-    os.unlink(home.registry)
+    os.unlink(home.registry_path)
     if data is not None:
         put(home, data)
     asked: list[Registry] = []
@@ -187,13 +196,13 @@ def test_replace_when_the_registry_is_unreadable_then_nothing_is_written_and_not
         asked.append(found)
         return True
 
-    outcome = update(home, change, RegistryTimeout.RULED)
+    outcome = update_registry(home, change, RegistryLockTimeout.RULED)
     assert outcome == RegistryWriteFailed("FAILED: the registry could not be read or updated, so nothing was written")
     assert not asked
     if data is None:
-        assert not os.path.exists(home.registry)  # writers never create it
+        assert not os.path.exists(home.registry_path)  # writers never create it
     else:
-        assert raw(home.registry) == data
+        assert raw(home.registry_path) == data
     assert not [name for name in os.listdir(home.path) if name.startswith((".registry", "registry.json."))]
 
 
@@ -203,25 +212,25 @@ def test_replace_when_the_change_raises_then_the_lock_is_released_and_nothing_is
         return True
 
     with pytest.raises(TypeError):
-        update(home, change, RegistryTimeout.RULED)
+        update_registry(home, change, RegistryLockTimeout.RULED)
     assert book(home) == BOOK
-    assert isinstance(update(home, set_summary("again"), RegistryTimeout.HEARTBEAT), RegistryWritten)
+    assert isinstance(update_registry(home, set_summary("again"), RegistryLockTimeout.HEARTBEAT), RegistryWritten)
 
 
 def test_replace_when_a_temp_file_was_left_then_it_is_no_hindrance_and_its_mode_and_target_do_not_matter(
     home: CommHome, tmp_path: Path
 ) -> None:
-    temp = home.registry + ".tmp"
+    temp = home.registry_path + ".tmp"
     with open(temp, "w", encoding="ascii") as file:
         file.write("junk" * 1000)
     os.chmod(temp, 0o644)
-    assert isinstance(update(home, set_summary("one"), RegistryTimeout.RULED), RegistryWritten)
-    assert stat.S_IMODE(os.stat(home.registry).st_mode) == 0o600
+    assert isinstance(update_registry(home, set_summary("one"), RegistryLockTimeout.RULED), RegistryWritten)
+    assert stat.S_IMODE(os.stat(home.registry_path).st_mode) == 0o600
     (tmp_path / "elsewhere").write_text("precious")
     os.symlink(tmp_path / "elsewhere", temp)
-    assert isinstance(update(home, set_summary("two"), RegistryTimeout.RULED), RegistryWritten)
+    assert isinstance(update_registry(home, set_summary("two"), RegistryLockTimeout.RULED), RegistryWritten)
     assert (tmp_path / "elsewhere").read_text() == "precious"
-    assert not os.path.islink(home.registry)
+    assert not os.path.islink(home.registry_path)
     assert book(home)["agents"]["a-box"]["summary"] == "two"
 
 
@@ -230,20 +239,20 @@ def test_replace_when_another_writer_was_between_then_its_change_is_kept(home: C
         found.agents["b-box"] = {"host": "other"}
         return True
 
-    assert isinstance(registry.read(home), Registry)
-    assert isinstance(update(home, change, RegistryTimeout.RULED), RegistryWritten)
-    assert isinstance(update(home, set_summary("x"), RegistryTimeout.RULED), RegistryWritten)
+    assert isinstance(registry.read_registry(home), Registry)
+    assert isinstance(update_registry(home, change, RegistryLockTimeout.RULED), RegistryWritten)
+    assert isinstance(update_registry(home, set_summary("x"), RegistryLockTimeout.RULED), RegistryWritten)
     assert set(book(home)["agents"]) == {"a-box", "b-box"}
 
 
 def test_replace_locked_when_the_caller_holds_the_lock_then_takes_none(home: CommHome) -> None:
-    held = acquire(home, RegistryTimeout.RULED)
+    held = acquire_registry_lock(home, RegistryLockTimeout.RULED)
     assert isinstance(held, HeldRegistryLock)
     try:
-        assert isinstance(registry.update_while_locked(home, held, set_summary("inside")), RegistryWritten)
-        assert os.path.exists(home.lock)
+        assert isinstance(registry.update_registry_while_locked(home, held, set_summary("inside")), RegistryWritten)
+        assert os.path.exists(home.lock_path)
     finally:
-        release(home, held)
+        release_registry_lock(home, held)
     assert book(home)["agents"]["a-box"]["summary"] == "inside"
 
 
@@ -254,25 +263,25 @@ def test_replace_when_the_lock_was_removed_by_hand_meanwhile_then_the_old_pictur
 
     def frozen(found: Registry) -> bool:
         found.agents["a-box"]["summary"] = "old picture"
-        os.unlink(home.lock)
-        with open(home.lock, "w", encoding="ascii") as file:
+        os.unlink(home.lock_path)
+        with open(home.lock_path, "w", encoding="ascii") as file:
             file.write("other:m2:b2:1:5:6\n")
         put(home, json.dumps({"agents": {"theirs": {}}}).encode())
         return True
 
-    outcome = update(home, frozen, RegistryTimeout.RULED)
+    outcome = update_registry(home, frozen, RegistryLockTimeout.RULED)
     assert outcome == RegistryWriteFailed("FAILED: the registry could not be read or updated, so nothing was written")
     assert book(home) == {"agents": {"theirs": {}}}
-    assert raw(home.lock) == b"other:m2:b2:1:5:6\n"
-    assert not os.path.exists(f"{home.registry}.tmp")
+    assert raw(home.lock_path) == b"other:m2:b2:1:5:6\n"
+    assert not os.path.exists(f"{home.registry_path}.tmp")
 
 
 def test_replace_when_the_lock_is_held_then_says_so_as_the_contract_words_it(home: CommHome) -> None:
-    with open(home.lock, "w", encoding="ascii") as file:
+    with open(home.lock_path, "w", encoding="ascii") as file:
         file.write("otherbox:m2:b2:1:5:6\n")
-    outcome = update(home, set_summary("x"), RegistryTimeout.RULED)
+    outcome = update_registry(home, set_summary("x"), RegistryLockTimeout.RULED)
     assert isinstance(outcome, RegistryWriteFailed)
-    assert outcome.message.startswith(f"ERROR: registry lock {home.lock} is held by otherbox pid 5 start 6 (")
+    assert outcome.message.startswith(f"ERROR: registry lock {home.lock_path} is held by otherbox pid 5 start 6 (")
     assert book(home) == BOOK
 
 
@@ -290,53 +299,53 @@ def _seen(text: str) -> str:
 
 @pytest.mark.parametrize("row", rows("live"), ids=lambda row: repr(row["last_seen"]))
 def test_live_when_the_golden_table_says_so_then_it_is(row: dict[str, Any]) -> None:
-    assert registry.is_live({"last_seen": _seen(row["last_seen"])}, NOW) is row["live"]
+    assert registry.is_entry_recently_seen({"last_seen": _seen(row["last_seen"])}, NOW) is row["live"]
 
 
 @pytest.mark.parametrize(("age", "live"), [(599, True), (600, False), (601, False), (0, True), (-1, True)], ids=str)
 def test_live_when_the_stamp_is_at_the_edge_then_under_600_seconds_counts(age: int, *, live: bool) -> None:
     """LIV-01: liveness needs a well-formed `last_seen` from the last ten minutes."""
-    assert registry.is_live({"last_seen": format_timestamp(NOW - age)}, NOW) is live
+    assert registry.is_entry_recently_seen({"last_seen": format_timestamp(NOW - age)}, NOW) is live
 
 
 @pytest.mark.parametrize("entry", [None, 5, "x", [], {}, {"last_seen": None}, {"last_seen": 5}, {"last_seen": ["x"]}])
 def test_live_when_there_is_no_stamp_then_it_is_not(entry: object) -> None:
-    assert registry.is_live(entry, NOW) is False
+    assert registry.is_entry_recently_seen(entry, NOW) is False
 
 
 def test_live_when_the_variable_sets_another_life_then_it_counts(monkeypatch: pytest.MonkeyPatch) -> None:
     entry = {"last_seen": format_timestamp(NOW - 100)}
     monkeypatch.setenv("COMM_LIVE_SECS", "50")
-    assert registry.is_live(entry, NOW) is False
-    assert registry.is_live(entry, NOW, 600) is True
+    assert registry.is_entry_recently_seen(entry, NOW) is False
+    assert registry.is_entry_recently_seen(entry, NOW, 600) is True
     monkeypatch.setenv("COMM_LIVE_SECS", "")
-    assert registry.is_live(entry, NOW) is True
+    assert registry.is_entry_recently_seen(entry, NOW) is True
     for wrong in ("ten", "-5", "1e3", "inf", "nan", "5s", "86401", " 5", "٣", "1.", ".5", "0x10"):
         monkeypatch.setenv("COMM_LIVE_SECS", wrong)
         with pytest.raises(UsageError) as caught:
-            registry.is_live(entry, NOW)
+            registry.is_entry_recently_seen(entry, NOW)
         assert caught.value.message == f"COMM_LIVE_SECS is not a number of seconds from 0 to 86400: {wrong!r}"
 
 
 def test_touch_when_the_handle_has_an_entry_then_stamps_it_alone(home: CommHome) -> None:
     registry.update_last_seen(home, "a-box")
     assert book(home)["agents"]["a-box"] == {"host": "box", "last_seen": format_timestamp(EPOCH)}
-    before = file_version(home.registry)
+    before = file_version(home.registry_path)
     registry.update_last_seen(home, "nobody")
-    assert file_version(home.registry) == before
+    assert file_version(home.registry_path) == before
 
 
 @pytest.mark.parametrize("data", [b"", b"junk", None, b'{"agents":{"a-box":7}}'])
 def test_touch_when_the_registry_is_no_good_then_is_silent(home: CommHome, data: bytes | None) -> None:
-    os.unlink(home.registry)
+    os.unlink(home.registry_path)
     if data is not None:
         put(home, data)
     registry.update_last_seen(home, "a-box")
-    assert not os.path.exists(home.registry) if data is None else raw(home.registry) == data
+    assert not os.path.exists(home.registry_path) if data is None else raw(home.registry_path) == data
 
 
 def test_touch_when_the_lock_is_held_then_gives_up_silently_after_a_second(home: CommHome) -> None:
-    with open(home.lock, "w", encoding="ascii") as file:
+    with open(home.lock_path, "w", encoding="ascii") as file:
         file.write("otherbox:m2:b2:1:5:6\n")
     began = home.clock.monotonic()
     registry.update_last_seen(home, "a-box")
@@ -353,7 +362,7 @@ def done_book(**entry: object) -> bytes:
 def test_clear_done_when_a_person_viewed_it_then_done_goes_and_nothing_else_is_touched(home: CommHome) -> None:
     """WRK-18: viewing removes the `done` fact and turns a `done` state into `idle`; the rest is unchanged."""
     put(home, done_book(summary="s", status_at="x", last_seen="y", odd=[1]))
-    assert isinstance(registry.clear_done(home, "a-box", "BOX"), RegistryWritten)
+    assert isinstance(registry.clear_done_flag(home, "a-box", "BOX"), RegistryWritten)
     assert book(home)["agents"]["a-box"] == {
         "host": "box",
         "state": "idle",
@@ -364,7 +373,7 @@ def test_clear_done_when_a_person_viewed_it_then_done_goes_and_nothing_else_is_t
         "odd": [1],
     }
     put(home, done_book(state="working"))
-    assert isinstance(registry.clear_done(home, "a-box", "box"), RegistryWritten)
+    assert isinstance(registry.clear_done_flag(home, "a-box", "box"), RegistryWritten)
     assert book(home)["agents"]["a-box"]["state"] == "working"
 
 
@@ -372,17 +381,17 @@ def test_clear_done_when_a_person_viewed_it_then_done_goes_and_nothing_else_is_t
 def test_clear_done_when_it_is_another_hosts_then_takes_no_lock(home: CommHome, entry: dict[str, object]) -> None:
     put(home, done_book(**entry))
     disk = Counting()
-    assert registry.clear_done(home._replace(disk=disk), "a-box", "box") is None
+    assert registry.clear_done_flag(home._replace(disk=disk), "a-box", "box") is None
     assert [step for step in disk.steps if step.changes] == []
 
 
 def test_clear_done_when_nothing_is_done_then_takes_no_lock(home: CommHome) -> None:
     for handle in ("a-box", "nobody"):
         disk = Counting()
-        assert registry.clear_done(home._replace(disk=disk), handle, "box") is None
+        assert registry.clear_done_flag(home._replace(disk=disk), handle, "box") is None
         assert [step for step in disk.steps if step.changes] == []
     put(home, b"junk")
-    assert registry.clear_done(home, "a-box", "box") is None
+    assert registry.clear_done_flag(home, "a-box", "box") is None
 
 
 def test_clear_done_when_another_cleared_it_first_then_writes_nothing(home: CommHome) -> None:
@@ -395,15 +404,15 @@ def test_clear_done_when_another_cleared_it_first_then_writes_nothing(home: Comm
             return super().step(step, act)
 
     disk = Between()
-    assert registry.clear_done(home._replace(disk=disk), "a-box", "box") is None
+    assert registry.clear_done_flag(home._replace(disk=disk), "a-box", "box") is None
     assert "rename" not in {step.name for step in disk.steps}
 
 
 def test_clear_done_when_the_lock_is_held_then_says_why_after_a_second(home: CommHome) -> None:
     put(home, done_book())
-    with open(home.lock, "w", encoding="ascii") as file:
+    with open(home.lock_path, "w", encoding="ascii") as file:
         file.write("otherbox:m2:b2:1:5:6\n")
-    outcome = registry.clear_done(home, "a-box", "box")
+    outcome = registry.clear_done_flag(home, "a-box", "box")
     assert isinstance(outcome, RegistryWriteFailed)
     assert outcome.message.startswith("ERROR: registry lock ")
 
@@ -413,7 +422,7 @@ def test_replace_when_a_test_listens_then_it_comes_through_each_named_point_in_o
     points: list[str] = []
     set_race_point_listener(points.append)
     try:
-        assert isinstance(update(home, set_summary("x"), RegistryTimeout.RULED), RegistryWritten)
+        assert isinstance(update_registry(home, set_summary("x"), RegistryLockTimeout.RULED), RegistryWritten)
     finally:
         set_race_point_listener(None)
     assert [point for point in points if point != "lock.recorded"] == [
@@ -434,7 +443,7 @@ class Stuck(Disk):
 
 def test_replace_when_it_cannot_be_renamed_into_place_then_no_temp_file_is_left(home: CommHome) -> None:
     before = sorted(os.listdir(home.path))
-    failed = update(home._replace(disk=Stuck()), set_summary("x"), RegistryTimeout.RULED)
+    failed = update_registry(home._replace(disk=Stuck()), set_summary("x"), RegistryLockTimeout.RULED)
     assert failed == RegistryWriteFailed(
         "FAILED: the registry update could not be renamed into place (Input/output error), so nothing was written"
     )
@@ -452,7 +461,7 @@ def test_forget_row_when_a_row_is_gone_then_its_entries_of_this_box_go_and_no_ot
         "free": {"host": "box"},
         "odd": ["ws-1"],
     }
-    found = registry.parse(json.dumps({"agents": entries}).encode())
+    found = registry.parse_registry(json.dumps({"agents": entries}).encode())
     assert found is not None
     assert registry.remove_row_entries(found, "ws-1", "named", "box")
     assert list(found.agents) == ["away", "nowhere", "other", "free", "odd"]

@@ -23,11 +23,11 @@ from sot_tui.comm.registry_lock import (
     LockAlreadyFree,
     LockNotAcquired,
     LockNotCleared,
-    RegistryTimeout,
+    RegistryLockTimeout,
     StaleLockCleared,
-    acquire,
+    acquire_registry_lock,
     clear_stale_lock,
-    release,
+    release_registry_lock,
 )
 from tests.faults.disks import Counting, Step
 from tests.seams import STALE_MOUNT, JumpingClock, Machine, MountedDisk, Process
@@ -63,7 +63,7 @@ class World:
 
     def hold(self, record: ProcessRecord | bytes, path: str = "") -> None:
         with open(path or self.lock, "wb") as file:
-            file.write(record.line.encode() if isinstance(record, ProcessRecord) else record)
+            file.write(record.lock_file_line.encode() if isinstance(record, ProcessRecord) else record)
 
     def marker(self, record: ProcessRecord) -> str:
         return f"{self.lock}.reclaim.{record.id}"
@@ -161,13 +161,13 @@ class Refusing(MountedDisk):
 
 def test_take_when_free_then_the_lock_names_its_holder_and_no_temp_file_is_left(world: World) -> None:
     home = world.process()
-    held = taken(acquire(home, RegistryTimeout.RULED))
+    held = taken(acquire_registry_lock(home, RegistryLockTimeout.RULED))
     assert world.holder() == "box:m1:b1:4026531836:1001:101\n"
     assert held.record == world.record(home)
     assert world.files() == [".registry.lock"]
     assert stat.S_IMODE(os.stat(world.lock).st_mode) == 0o600
     assert os.stat(world.lock).st_nlink == 1
-    release(home, held)
+    release_registry_lock(home, held)
     assert world.files() == []
     assert world.clock.slept == []
 
@@ -175,7 +175,7 @@ def test_take_when_free_then_the_lock_names_its_holder_and_no_temp_file_is_left(
 def test_take_when_free_then_its_steps_are_few(world: World) -> None:
     disk = Counting()
     home = world.process(disk)
-    release(home, taken(acquire(home, RegistryTimeout.RULED)))
+    release_registry_lock(home, taken(acquire_registry_lock(home, RegistryLockTimeout.RULED)))
     steps = [step.name for step in disk.steps if step.name not in {"mount_table", "real_path", "target_stat"}]
     assert steps == ["open", "write", "close", "link", "stat", "unlink", "stat", "unlink"]
 
@@ -184,15 +184,17 @@ def test_take_when_free_then_its_steps_are_few(world: World) -> None:
 def test_take_when_the_link_is_answered_with_an_error_but_was_made_then_it_is_taken(world: World, error: int) -> None:
     """TAK-03: if `link` reports an error but did create the lock, the caller holds it."""
     home = world.process(Refusing("link", world.lock, error, times=1, done=True))
-    held = taken(acquire(home, RegistryTimeout.HEARTBEAT))
-    assert world.holder() == held.record.line
+    held = taken(acquire_registry_lock(home, RegistryLockTimeout.HEARTBEAT))
+    assert world.holder() == held.record.lock_file_line
     assert world.files() == [".registry.lock"]
     assert world.clock.slept == []
 
 
 def test_take_when_the_lock_is_anothers_then_a_failed_link_is_no_take(world: World) -> None:
     world.hold(world.record(world.process()))
-    assert "is held by box pid 1001 start 101" in refused(acquire(world.process(), RegistryTimeout.HEARTBEAT))
+    assert "is held by box pid 1001 start 101" in refused(
+        acquire_registry_lock(world.process(), RegistryLockTimeout.HEARTBEAT)
+    )
     assert world.files() == [".registry.lock"]
 
 
@@ -203,8 +205,8 @@ def test_take_when_a_temp_file_has_its_name_then_it_is_neither_used_nor_touched(
     world.hold(b"left\n", left)
     os.link(left, world.lock)
     world.hold(ELSEWHERE)  # the same file under both names
-    assert "is held by otherbox pid 4242" in refused(acquire(home, RegistryTimeout.HEARTBEAT))
-    assert world.holder() == world.holder(left) == ELSEWHERE.line
+    assert "is held by otherbox pid 4242" in refused(acquire_registry_lock(home, RegistryLockTimeout.HEARTBEAT))
+    assert world.holder() == world.holder(left) == ELSEWHERE.lock_file_line
 
 
 def test_take_when_two_machines_share_a_name_and_a_pid_then_they_are_two_takers(world: World) -> None:
@@ -212,31 +214,31 @@ def test_take_when_two_machines_share_a_name_and_a_pid_then_they_are_two_takers(
     disk = MountedDisk(STALE_MOUNT)
     one = CommHome(world.path, disk, world.clock, Machine(machine="m1").start(7))
     two = CommHome(world.path, disk, world.clock, Machine(machine="m2").start(7))
-    held = taken(acquire(one, RegistryTimeout.HEARTBEAT))
+    held = taken(acquire_registry_lock(one, RegistryLockTimeout.HEARTBEAT))
     registry_lock._thread_mutex.release()  # the other one is another process
-    assert "No box can prove box pid 7 dead" in refused(acquire(two, RegistryTimeout.HEARTBEAT))
+    assert "No box can prove box pid 7 dead" in refused(acquire_registry_lock(two, RegistryLockTimeout.HEARTBEAT))
     registry_lock._thread_mutex.acquire()
-    release(one, held)
+    release_registry_lock(one, held)
 
 
 def test_release_when_the_lock_was_removed_by_hand_and_taken_by_another_then_it_stays(world: World) -> None:
     home = world.process()
-    held = taken(acquire(home, RegistryTimeout.RULED))
+    held = taken(acquire_registry_lock(home, RegistryLockTimeout.RULED))
     os.unlink(world.lock)
     world.hold(ELSEWHERE)
     os.utime(world.lock, (1, 1))  # a moment of its own, as it may have the inode of the other
-    release(home, held)
-    assert world.holder() == ELSEWHERE.line
+    release_registry_lock(home, held)
+    assert world.holder() == ELSEWHERE.lock_file_line
     assert not registry_lock._thread_mutex.locked()
 
 
 def test_release_when_the_lock_is_gone_or_its_status_cannot_be_read_then_the_turn_is_given_back(world: World) -> None:
     home = world.process()
-    held = taken(acquire(home, RegistryTimeout.RULED))
+    held = taken(acquire_registry_lock(home, RegistryLockTimeout.RULED))
     os.unlink(world.lock)
-    release(home, held)
-    held = taken(acquire(home, RegistryTimeout.RULED))
-    release(home._replace(disk=Refusing("stat", world.lock, errno.EIO)), held)
+    release_registry_lock(home, held)
+    held = taken(acquire_registry_lock(home, RegistryLockTimeout.RULED))
+    release_registry_lock(home._replace(disk=Refusing("stat", world.lock, errno.EIO)), held)
     assert world.files() == []
     assert not registry_lock._thread_mutex.locked()
 
@@ -245,15 +247,15 @@ def test_release_when_the_lock_is_gone_or_its_status_cannot_be_read_then_the_tur
 
 
 @pytest.mark.parametrize(
-    ("wait", "tries", "bound"), [(RegistryTimeout.RULED, 200, 10.0), (RegistryTimeout.TOUCH, 20, 1.0)]
+    ("wait", "tries", "bound"), [(RegistryLockTimeout.RULED, 200, 10.0), (RegistryLockTimeout.TOUCH, 20, 1.0)]
 )
 def test_take_when_a_live_process_holds_it_then_is_tried_each_50_ms_until_the_bound(
-    world: World, wait: RegistryTimeout, tries: int, bound: float
+    world: World, wait: RegistryLockTimeout, tries: int, bound: float
 ) -> None:
     """BND-01: a waiter retries at 50 ms intervals until its deadline."""
     world.hold(world.record(world.process()))
     disk = Counting()
-    refused(acquire(world.process(disk), wait))
+    refused(acquire_registry_lock(world.process(disk), wait))
     assert sum(world.clock.slept) == pytest.approx(bound)
     assert all(slept == pytest.approx(0.05) for slept in world.clock.slept)
     links = [step for step in disk.steps if step.name == "link"]
@@ -264,7 +266,7 @@ def test_take_when_a_live_process_holds_it_then_is_tried_each_50_ms_until_the_bo
 def test_take_when_it_is_the_heartbeat_then_one_try_is_made_and_no_sleep(world: World) -> None:
     world.hold(world.record(world.process()))
     disk = Counting()
-    refused(acquire(world.process(disk), RegistryTimeout.HEARTBEAT))
+    refused(acquire_registry_lock(world.process(disk), RegistryLockTimeout.HEARTBEAT))
     assert world.clock.slept == []
     assert len([step for step in disk.steps if step.name == "link"]) == 1
 
@@ -274,12 +276,12 @@ def test_take_when_the_variable_sets_a_bound_then_it_is_the_ruled_ones(
 ) -> None:
     world.hold(world.record(world.process()))
     monkeypatch.setenv("SOT_LOCK_WAIT_SECS", "0.3")
-    refused(acquire(world.process(), RegistryTimeout.RULED))
+    refused(acquire_registry_lock(world.process(), RegistryLockTimeout.RULED))
     assert sum(world.clock.slept) == pytest.approx(0.3)
-    refused(acquire(world.process(), RegistryTimeout.TOUCH))
+    refused(acquire_registry_lock(world.process(), RegistryLockTimeout.TOUCH))
     assert sum(world.clock.slept) == pytest.approx(1.3)
     monkeypatch.setenv("SOT_LOCK_WAIT_SECS", "0")
-    refused(acquire(world.process(), RegistryTimeout.RULED))
+    refused(acquire_registry_lock(world.process(), RegistryLockTimeout.RULED))
     assert sum(world.clock.slept) == pytest.approx(1.3)
 
 
@@ -289,10 +291,10 @@ def test_take_when_the_variable_makes_no_sense_then_it_is_a_misuse_and_nothing_i
 ) -> None:
     monkeypatch.setenv("SOT_LOCK_WAIT_SECS", wrong)
     with pytest.raises(UsageError) as caught:
-        acquire(world.process(), RegistryTimeout.RULED)
+        acquire_registry_lock(world.process(), RegistryLockTimeout.RULED)
     assert caught.value.message == f"SOT_LOCK_WAIT_SECS is not a number of seconds from 0 to 86400: {wrong!r}"
     assert world.files() == []
-    taken(acquire(world.process(), RegistryTimeout.TOUCH))
+    taken(acquire_registry_lock(world.process(), RegistryLockTimeout.TOUCH))
 
 
 def test_take_when_the_holder_releases_within_the_bound_then_it_is_taken_at_the_next_try(world: World) -> None:
@@ -303,7 +305,7 @@ def test_take_when_the_holder_releases_within_the_bound_then_it_is_taken_at_the_
             os.unlink(world.lock)
 
     world.clock.on_sleep = released
-    taken(acquire(world.process(), RegistryTimeout.RULED))
+    taken(acquire_registry_lock(world.process(), RegistryLockTimeout.RULED))
     assert sum(world.clock.slept) == pytest.approx(3.0)
 
 
@@ -316,7 +318,7 @@ def test_take_when_the_lock_is_freed_at_the_deadline_then_no_try_starts_after_it
             os.unlink(world.lock)
 
     world.clock.on_sleep = released
-    sentence = refused(acquire(world.process(), RegistryTimeout.TOUCH))
+    sentence = refused(acquire_registry_lock(world.process(), RegistryLockTimeout.TOUCH))
     assert sentence.endswith(
         "was held by box pid 1001 start 101 when last read (it is running); it may have been released since. Retry."
     )
@@ -325,7 +327,9 @@ def test_take_when_the_lock_is_freed_at_the_deadline_then_no_try_starts_after_it
 
 @pytest.mark.parametrize("error", [errno.EPERM, errno.EOPNOTSUPP, errno.EACCES, errno.EROFS, errno.EMLINK])
 def test_take_when_links_cannot_be_made_then_says_so_at_once(world: World, error: int) -> None:
-    sentence = refused(acquire(world.process(Refusing("link", world.lock, error)), RegistryTimeout.RULED))
+    sentence = refused(
+        acquire_registry_lock(world.process(Refusing("link", world.lock, error)), RegistryLockTimeout.RULED)
+    )
     assert sentence == (
         f"registry lock {world.lock} was not taken: cannot hard-link in {world.path}: "
         f"{errno.errorcode[error]} ({os.strerror(error)})"
@@ -346,7 +350,9 @@ def test_take_when_a_later_link_comes_back_past_the_deadline_then_no_reclaim_sta
             world.hold(dead)
             world.clock.pass_(60)
 
-    sentence = refused(acquire(world.process(Acting("link", world.lock, slow, times=9)), RegistryTimeout.RULED))
+    sentence = refused(
+        acquire_registry_lock(world.process(Acting("link", world.lock, slow, times=9)), RegistryLockTimeout.RULED)
+    )
     assert len(links) == 2
     assert world.files() == [".registry.lock"]
     assert sentence.endswith(": it took the lock just then. If it is dead, run any comm command on box.")
@@ -358,22 +364,22 @@ def test_take_when_its_record_cannot_be_written_then_no_temp_file_is_left(world:
             os.write(descriptor, data[:9])
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
-    sentence = refused(acquire(world.process(Full()), RegistryTimeout.RULED))
+    sentence = refused(acquire_registry_lock(world.process(Full()), RegistryLockTimeout.RULED))
     assert f"its record could not be written in {world.path}: ENOSPC (No space left on device)" in sentence
     assert world.files() == []
 
 
 @pytest.mark.parametrize("error", [errno.EIO, errno.ESTALE, errno.ENOENT])
 def test_take_when_a_fault_may_pass_then_is_tried_again(world: World, error: int) -> None:
-    taken(acquire(world.process(Refusing("link", world.lock, error, times=3)), RegistryTimeout.RULED))
+    taken(acquire_registry_lock(world.process(Refusing("link", world.lock, error, times=3)), RegistryLockTimeout.RULED))
     assert sum(world.clock.slept) == pytest.approx(0.15)
 
 
 def test_take_when_the_home_is_missing_then_says_what_could_not_be_written(world: World) -> None:
     home = world.process()._replace(path=f"{world.path}/none")
-    sentence = refused(acquire(home, RegistryTimeout.RULED))
+    sentence = refused(acquire_registry_lock(home, RegistryLockTimeout.RULED))
     assert sentence == (
-        f"registry lock {home.lock} was not taken: its record could not be written in {home.path}: "
+        f"registry lock {home.lock_path} was not taken: its record could not be written in {home.path}: "
         "ENOENT (No such file or directory)"
     )
     assert world.clock.slept == []
@@ -382,21 +388,21 @@ def test_take_when_the_home_is_missing_then_says_what_could_not_be_written(world
 # -- reclaim ----------------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("wait", list(RegistryTimeout))
+@pytest.mark.parametrize("wait", list(RegistryLockTimeout))
 def test_take_when_the_holder_is_dead_then_it_is_reclaimed_on_the_first_try_even_past_the_deadline(
-    world: World, wait: RegistryTimeout
+    world: World, wait: RegistryLockTimeout
 ) -> None:
     """RCL-01, RCL-09: a dead holder's lock is reclaimed and taken in the first attempt, whatever the deadline."""
     dead = world.dead()
     world.hold(dead)
     home = world.process()
-    held = taken(acquire(home, wait))
+    held = taken(acquire_registry_lock(home, wait))
     assert world.clock.slept == [1.0]
-    assert world.holder() == held.record.line
+    assert world.holder() == held.record.lock_file_line
     assert world.files() == [".registry.lock", os.path.basename(world.marker(dead))]
-    assert world.holder(world.marker(dead)) == held.record.line
+    assert world.holder(world.marker(dead)) == held.record.lock_file_line
     assert stat.S_IMODE(os.stat(world.marker(dead)).st_mode) == 0o600
-    release(home, held)
+    release_registry_lock(home, held)
     assert world.files() == [os.path.basename(world.marker(dead))]
     assert registry_lock.pop_evicted_lock_holders(threading.get_ident()) == [dead]
     assert registry_lock.pop_evicted_lock_holders() == []  # it is told once
@@ -406,7 +412,9 @@ def test_reclaimed_when_another_thread_has_cleared_a_lock_then_it_is_that_thread
     dead = world.dead()
     world.hold(dead)
     home = world.process()
-    writer = threading.Thread(target=lambda: release(home, taken(acquire(home, RegistryTimeout.RULED))))
+    writer = threading.Thread(
+        target=lambda: release_registry_lock(home, taken(acquire_registry_lock(home, RegistryLockTimeout.RULED)))
+    )
     writer.start()
     writer.join()
     assert registry_lock.pop_evicted_lock_holders(threading.get_ident()) == []
@@ -418,7 +426,7 @@ def test_take_when_it_reclaims_then_its_steps_come_in_the_contracts_order(world:
     dead = world.dead()
     world.hold(dead)
     disk = Counting()
-    taken(acquire(world.process(disk), RegistryTimeout.RULED))
+    taken(acquire_registry_lock(world.process(disk), RegistryLockTimeout.RULED))
     names = [
         (step.name, os.path.basename(str(step.args[-1] if step.name == "link" else step.args[0])))
         for step in disk.steps
@@ -454,13 +462,13 @@ def test_take_when_the_pid_was_given_to_another_process_then_the_holder_is_recla
     dead = world.dead()
     world.hold(dead)
     world.machine.start(int(dead.pid))
-    taken(acquire(world.process(), RegistryTimeout.HEARTBEAT))
+    taken(acquire_registry_lock(world.process(), RegistryLockTimeout.HEARTBEAT))
 
 
 def test_take_when_the_machine_was_rebooted_then_the_holder_is_reclaimed(world: World) -> None:
     world.hold(world.record(world.process()))
     world.machine.reboot()
-    taken(acquire(world.process(), RegistryTimeout.HEARTBEAT))
+    taken(acquire_registry_lock(world.process(), RegistryLockTimeout.HEARTBEAT))
 
 
 def unprovable(world: World) -> list[ProcessRecord]:
@@ -483,11 +491,11 @@ def test_take_when_the_holder_cannot_be_proved_dead_then_it_is_never_forced(worl
     holder = unprovable(world)[kind]
     world.hold(holder)
     world.clock.wall += 1_000_000
-    for wait in RegistryTimeout:
-        refused(acquire(world.process(), wait))
+    for wait in RegistryLockTimeout:
+        refused(acquire_registry_lock(world.process(), wait))
     assert isinstance(clear_stale_lock(world.process()), LockNotCleared)
     assert world.files() == [".registry.lock"]
-    assert world.holder() == holder.line
+    assert world.holder() == holder.lock_file_line
 
 
 def test_take_when_the_mount_proves_no_fresh_read_then_nothing_is_reclaimed_and_no_proof_is_written(
@@ -495,15 +503,15 @@ def test_take_when_the_mount_proves_no_fresh_read_then_nothing_is_reclaimed_and_
 ) -> None:
     """LCK-05, PRF-04: on a mount that may serve stale data, the proof fields are left as `-`."""
     world.hold(world.dead())
-    sentence = refused(acquire(world.process(MountedDisk(STALE_MOUNT)), RegistryTimeout.RULED))
+    sentence = refused(acquire_registry_lock(world.process(MountedDisk(STALE_MOUNT)), RegistryLockTimeout.RULED))
     assert (
         ": this box cannot prove a death in this comm home. If it is dead: run any comm command on box, or, if "
         in sentence
     )
     assert world.files() == [".registry.lock"]
     os.unlink(world.lock)
-    held = taken(acquire(world.process(MountedDisk(STALE_MOUNT)), RegistryTimeout.RULED))
-    assert world.holder() == held.record.line == f"box:-:-:-:{held.record.pid}:-\n"
+    held = taken(acquire_registry_lock(world.process(MountedDisk(STALE_MOUNT)), RegistryLockTimeout.RULED))
+    assert world.holder() == held.record.lock_file_line == f"box:-:-:-:{held.record.pid}:-\n"
 
 
 def test_take_when_another_took_the_lock_during_the_settle_then_it_is_not_removed(world: World) -> None:
@@ -516,8 +524,8 @@ def test_take_when_another_took_the_lock_during_the_settle_then_it_is_not_remove
             world.hold(other)
 
     world.clock.on_sleep = settle
-    sentence = refused(acquire(world.process(), RegistryTimeout.HEARTBEAT))
-    assert world.holder() == other.line
+    sentence = refused(acquire_registry_lock(world.process(), RegistryLockTimeout.HEARTBEAT))
+    assert world.holder() == other.lock_file_line
     assert f"is held by box pid {other.pid} start {other.start} (" in sentence
     assert sentence.endswith(": it took the lock during the reclaim. If it is dead, run any comm command on box.")
 
@@ -529,14 +537,14 @@ def test_take_when_the_lock_is_gone_after_the_settle_then_it_is_taken_by_the_nex
 
     world.hold(world.dead())
     world.clock.on_sleep = settle
-    taken(acquire(world.process(), RegistryTimeout.RULED))
+    taken(acquire_registry_lock(world.process(), RegistryLockTimeout.RULED))
     assert world.clock.slept == [1.0, pytest.approx(0.05)]
 
 
 def test_take_when_the_lock_is_gone_after_the_settle_and_the_deadline_over_then_says_so(world: World) -> None:
     world.hold(world.dead())
     world.clock.on_sleep = lambda _: os.unlink(world.lock)
-    sentence = refused(acquire(world.process(), RegistryTimeout.HEARTBEAT))
+    sentence = refused(acquire_registry_lock(world.process(), RegistryLockTimeout.HEARTBEAT))
     assert sentence == f"registry lock {world.lock} was not taken by the deadline: it was released just then. Retry."
 
 
@@ -552,11 +560,11 @@ def test_take_when_another_retakes_first_then_the_retake_fails_and_nobody_is_rem
 
     set_race_point_listener(at)
     try:
-        sentence = refused(acquire(world.process(), RegistryTimeout.HEARTBEAT))
+        sentence = refused(acquire_registry_lock(world.process(), RegistryLockTimeout.HEARTBEAT))
     finally:
         set_race_point_listener(None)
     assert done == ["lock.removed"]
-    assert world.holder() == other.line
+    assert world.holder() == other.lock_file_line
     assert ": it took the lock during the reclaim. If it is dead," in sentence
 
 
@@ -573,25 +581,28 @@ def test_take_when_the_reread_fails_then_the_lock_stays_and_the_next_try_adopts_
 
     world.clock.on_sleep = once
     home = world.process(disk)
-    held = taken(acquire(home, RegistryTimeout.RULED))
+    held = taken(acquire_registry_lock(home, RegistryLockTimeout.RULED))
     assert world.clock.slept == [1.0, pytest.approx(0.05), 1.0]  # a second try, which settles anew
-    assert world.holder(world.marker(dead)) == held.record.line
+    assert world.holder(world.marker(dead)) == held.record.lock_file_line
 
 
 @pytest.mark.parametrize("error", [errno.EIO, errno.ESTALE, errno.EACCES])
 def test_take_when_the_dead_lock_cannot_be_removed_then_it_is_not_taken(world: World, error: int) -> None:
     dead = world.dead()
     world.hold(dead)
-    sentence = refused(acquire(world.process(Refusing("unlink", world.lock, error)), RegistryTimeout.HEARTBEAT))
-    assert world.holder() == dead.line
+    sentence = refused(
+        acquire_registry_lock(world.process(Refusing("unlink", world.lock, error)), RegistryLockTimeout.HEARTBEAT)
+    )
+    assert world.holder() == dead.lock_file_line
     assert f": it is dead, but the lock could not be removed ({errno.errorcode[error]} (" in sentence
 
 
 def test_take_when_the_removal_says_gone_though_it_was_made_then_the_lock_is_retaken(world: World) -> None:
     world.hold(world.dead())
     taken(
-        acquire(
-            world.process(Refusing("unlink", world.lock, errno.ENOENT, times=1, done=True)), RegistryTimeout.HEARTBEAT
+        acquire_registry_lock(
+            world.process(Refusing("unlink", world.lock, errno.ENOENT, times=1, done=True)),
+            RegistryLockTimeout.HEARTBEAT,
         )
     )
 
@@ -605,9 +616,9 @@ def test_walk_when_the_reclaimer_died_too_then_its_marker_is_passed(world: World
     world.hold(chain[0])
     for one, other in itertools.pairwise(chain):
         world.hold(other, world.marker(one))
-    held = taken(acquire(world.process(), RegistryTimeout.RULED))
+    held = taken(acquire_registry_lock(world.process(), RegistryLockTimeout.RULED))
     assert world.clock.slept == [1.0]
-    assert world.holder(world.marker(chain[-1])) == held.record.line
+    assert world.holder(world.marker(chain[-1])) == held.record.lock_file_line
     assert len(world.files()) == 6  # every marker is kept
 
 
@@ -616,30 +627,32 @@ def test_walk_when_the_deadline_is_over_then_it_goes_no_further_than_its_first_m
     one, two, three = world.dead(), world.dead(), world.dead()
     world.hold(one)
     world.hold(two, world.marker(one))
-    sentence = refused(acquire(world.process(), RegistryTimeout.HEARTBEAT))
+    sentence = refused(acquire_registry_lock(world.process(), RegistryLockTimeout.HEARTBEAT))
     assert ": it is dead, but its reclaim chain was still being walked at the deadline. If it is dead, run" in sentence
     assert not os.path.exists(world.marker(two))
     assert world.clock.slept == []
     # A clock that passes the deadline within the walk is seen at the next marker.
     world.hold(three, world.marker(two))
     slow = Acting("open", world.marker(two), lambda: world.clock.pass_(60))
-    assert "was still being walked at the deadline" in refused(acquire(world.process(slow), RegistryTimeout.RULED))
+    assert "was still being walked at the deadline" in refused(
+        acquire_registry_lock(world.process(slow), RegistryLockTimeout.RULED)
+    )
     assert not os.path.exists(world.marker(three))
 
 
-@pytest.mark.parametrize("wait", list(RegistryTimeout))
-def test_walk_when_the_reclaimer_lives_then_only_it_acts(world: World, wait: RegistryTimeout) -> None:
+@pytest.mark.parametrize("wait", list(RegistryLockTimeout))
+def test_walk_when_the_reclaimer_lives_then_only_it_acts(world: World, wait: RegistryLockTimeout) -> None:
     """RCL-03: a waiter leaves the reclaim to whoever made the marker."""
     dead, live = world.dead(), world.record(world.process())
     world.hold(dead)
     world.hold(live, world.marker(dead))
-    sentence = refused(acquire(world.process(), wait))
+    sentence = refused(acquire_registry_lock(world.process(), wait))
     assert f"is held by box pid {dead.pid} start {dead.start} (" in sentence
     assert (
         f": it is dead, but its reclaim by box pid {live.pid} did not finish: it is running. "
         "If it is dead, run any comm command on box."
     ) in sentence
-    assert world.holder() == dead.line
+    assert world.holder() == dead.lock_file_line
 
 
 def test_walk_when_a_marker_names_a_record_it_has_passed_then_nobody_can_pass_it(world: World) -> None:
@@ -648,13 +661,14 @@ def test_walk_when_a_marker_names_a_record_it_has_passed_then_nobody_can_pass_it
     world.hold(one)
     world.hold(two, world.marker(one))
     world.hold(one, world.marker(two))
-    sentence = refused(acquire(world.process(), RegistryTimeout.RULED))
+    sentence = refused(acquire_registry_lock(world.process(), RegistryLockTimeout.RULED))
     assert sentence.endswith(
-        f": its reclaim marker {world.marker(two)} names {one.line.strip()}, which its reclaim chain already holds, "
+        f": its reclaim marker {world.marker(two)} names {one.lock_file_line.strip()}, which its reclaim "
+        "chain already holds, "
         f"so no reclaim can pass it. If its holder is dead, remove {world.lock} by hand and retry."
     )
     assert f"registry lock {world.lock} still held (" in sentence
-    assert world.holder() == one.line
+    assert world.holder() == one.lock_file_line
 
 
 def test_walk_when_a_marker_names_this_process_then_it_is_adopted(world: World) -> None:
@@ -662,7 +676,7 @@ def test_walk_when_a_marker_names_this_process_then_it_is_adopted(world: World) 
     dead = world.dead()
     world.hold(dead)
     world.hold(world.record(home), world.marker(dead))
-    taken(acquire(home, RegistryTimeout.HEARTBEAT))
+    taken(acquire_registry_lock(home, RegistryLockTimeout.HEARTBEAT))
     assert world.clock.slept == [1.0]
     assert os.path.exists(world.marker(dead))  # it is kept: what the walk passed was another's
 
@@ -674,10 +688,10 @@ def test_walk_when_this_process_has_no_machine_id_then_it_adopts_no_marker(world
     dead = world.dead()
     world.hold(dead)
     world.hold(world.record(home), world.marker(dead))
-    assert "did not finish: it is running" in refused(acquire(home, RegistryTimeout.HEARTBEAT))
+    assert "did not finish: it is running" in refused(acquire_registry_lock(home, RegistryLockTimeout.HEARTBEAT))
     os.unlink(world.marker(dead))
     world.hold(world.record(home))
-    assert "it is running" in refused(acquire(home, RegistryTimeout.HEARTBEAT))
+    assert "it is running" in refused(acquire_registry_lock(home, RegistryLockTimeout.HEARTBEAT))
     assert world.files() == [".registry.lock"]
 
 
@@ -698,7 +712,7 @@ def test_walk_when_a_marker_does_not_parse_then_nobody_can_pass_it(
         os.mkdir(world.marker(dead))
     else:
         world.hold(content, world.marker(dead))
-    sentence = refused(acquire(world.process(), RegistryTimeout.RULED))
+    sentence = refused(acquire_registry_lock(world.process(), RegistryLockTimeout.RULED))
     assert (
         f": its reclaim marker {world.marker(dead)} {why}. If its holder is dead, remove {world.lock} by hand"
         in sentence
@@ -710,18 +724,18 @@ def test_walk_when_a_marker_cannot_be_read_then_the_lock_stays(world: World) -> 
     world.hold(dead)
     world.hold(world.dead(), world.marker(dead))
     disk = Refusing("open", world.marker(dead), errno.EACCES)
-    sentence = refused(acquire(world.process(disk), RegistryTimeout.HEARTBEAT))
+    sentence = refused(acquire_registry_lock(world.process(disk), RegistryLockTimeout.HEARTBEAT))
     assert (
         f": it is dead, but its reclaim marker {world.marker(dead)} could not be read (EACCES (Permission" in sentence
     )
-    assert world.holder() == dead.line
+    assert world.holder() == dead.lock_file_line
 
 
 def test_walk_when_the_marker_cannot_be_taken_then_the_lock_stays(world: World) -> None:
     dead = world.dead()
     world.hold(dead)
     disk = Refusing("link", world.marker(dead), errno.ENOSPC)
-    sentence = refused(acquire(world.process(disk), RegistryTimeout.HEARTBEAT))
+    sentence = refused(acquire_registry_lock(world.process(disk), RegistryLockTimeout.HEARTBEAT))
     assert (
         f": it is dead, but its reclaim marker could not be taken (cannot hard-link in {world.path}: ENOSPC" in sentence
     )
@@ -733,8 +747,9 @@ def test_walk_when_the_markers_link_lies_then_the_marker_was_taken(world: World,
     dead = world.dead()
     world.hold(dead)
     taken(
-        acquire(
-            world.process(Refusing("link", world.marker(dead), error, times=1, done=True)), RegistryTimeout.HEARTBEAT
+        acquire_registry_lock(
+            world.process(Refusing("link", world.marker(dead), error, times=1, done=True)),
+            RegistryLockTimeout.HEARTBEAT,
         )
     )
 
@@ -744,7 +759,7 @@ def test_walk_when_a_marker_is_removed_just_then_then_its_name_is_tried_again(wo
     world.hold(dead)
     world.hold(world.record(world.process()), world.marker(dead))
     disk = Acting("open", world.marker(dead), lambda: os.unlink(world.marker(dead)))
-    taken(acquire(world.process(disk), RegistryTimeout.HEARTBEAT))
+    taken(acquire_registry_lock(world.process(disk), RegistryLockTimeout.HEARTBEAT))
 
 
 def test_walk_when_a_marker_vanishes_again_and_again_then_its_name_is_tried_four_times_and_no_more(
@@ -754,10 +769,10 @@ def test_walk_when_a_marker_vanishes_again_and_again_then_its_name_is_tried_four
     dead = world.dead()
     world.hold(dead)
     disk = Refusing("link", world.marker(dead), errno.EEXIST)
-    sentence = refused(acquire(world.process(disk), RegistryTimeout.HEARTBEAT))
+    sentence = refused(acquire_registry_lock(world.process(disk), RegistryLockTimeout.HEARTBEAT))
     assert "its reclaim marker was removed just then" in sentence
     assert 99 - disk.times == registry_lock.MAX_MARKER_RETRIES + 1
-    assert world.holder() == dead.line
+    assert world.holder() == dead.lock_file_line
 
 
 # -- a lock that a thread of this process left ------------------------------------------------------------------------
@@ -771,7 +786,7 @@ def test_take_when_a_thread_left_the_lock_then_it_is_reclaimed_through_a_marker_
     home = world.process(disk)
     me = world.record(home)
     world.hold(me)
-    held = taken(acquire(home, RegistryTimeout.HEARTBEAT))
+    held = taken(acquire_registry_lock(home, RegistryLockTimeout.HEARTBEAT))
     assert world.clock.slept == [1.0]
     assert world.files() == [".registry.lock"]
     changes = [
@@ -787,16 +802,16 @@ def test_take_when_a_thread_left_the_lock_then_it_is_reclaimed_through_a_marker_
     ]
     assert order == sorted(order)  # a holder that dies with a marker naming itself wedges the lock
     assert "lock.marked" in points
-    release(home, held)
+    release_registry_lock(home, held)
 
 
 def test_take_when_a_release_failed_then_the_next_take_of_this_process_clears_it(world: World) -> None:
     disk = Refusing("unlink", world.lock, errno.EIO, times=1)
     home = world.process(disk)
-    release(home, taken(acquire(home, RegistryTimeout.RULED)))
+    release_registry_lock(home, taken(acquire_registry_lock(home, RegistryLockTimeout.RULED)))
     assert world.files() == [".registry.lock"]
-    assert "it is running" in refused(acquire(world.process(), RegistryTimeout.HEARTBEAT))
-    release(home, taken(acquire(home, RegistryTimeout.HEARTBEAT)))
+    assert "it is running" in refused(acquire_registry_lock(world.process(), RegistryLockTimeout.HEARTBEAT))
+    release_registry_lock(home, taken(acquire_registry_lock(home, RegistryLockTimeout.HEARTBEAT)))
     assert world.files() == []
 
 
@@ -804,7 +819,7 @@ def test_take_when_the_left_lock_is_gone_after_the_settle_then_the_marker_goes_t
     home = world.process()
     world.hold(world.record(home))
     world.clock.on_sleep = lambda _: os.unlink(world.lock)
-    refused(acquire(home, RegistryTimeout.HEARTBEAT))
+    refused(acquire_registry_lock(home, RegistryLockTimeout.HEARTBEAT))
     assert world.files() == []
 
 
@@ -814,12 +829,12 @@ def test_take_when_the_left_locks_reread_fails_then_the_marker_stays_until_it_is
     me = world.record(home)
     world.hold(me)
     world.clock.on_sleep = lambda _: setattr(disk, "times", 1)
-    sentence = refused(acquire(home, RegistryTimeout.HEARTBEAT))
+    sentence = refused(acquire_registry_lock(home, RegistryLockTimeout.HEARTBEAT))
     assert world.files() == [".registry.lock", os.path.basename(world.marker(me))]
     assert "its record could not be read (EIO" in sentence or "is held by" in sentence
     world.clock.on_sleep = None
     disk.times = 0
-    release(home, taken(acquire(home, RegistryTimeout.HEARTBEAT)))
+    release_registry_lock(home, taken(acquire_registry_lock(home, RegistryLockTimeout.HEARTBEAT)))
     assert world.files() == []
 
 
@@ -829,7 +844,7 @@ def test_take_when_the_walk_from_a_left_lock_passed_another_then_no_marker_is_re
     me, dead = world.record(home), world.dead()
     world.hold(me)
     world.hold(dead, world.marker(me))
-    taken(acquire(home, RegistryTimeout.RULED))
+    taken(acquire_registry_lock(home, RegistryLockTimeout.RULED))
     assert os.path.exists(world.marker(me))
     assert os.path.exists(world.marker(dead))
 
@@ -838,7 +853,11 @@ def test_take_when_the_own_marker_cannot_be_removed_then_the_lock_is_taken_all_t
     home = world.process()
     me = world.record(home)
     world.hold(me)
-    taken(acquire(home._replace(disk=Refusing("unlink", world.marker(me), errno.EIO)), RegistryTimeout.HEARTBEAT))
+    taken(
+        acquire_registry_lock(
+            home._replace(disk=Refusing("unlink", world.marker(me), errno.EIO)), RegistryLockTimeout.HEARTBEAT
+        )
+    )
     assert os.path.exists(world.marker(me))
 
 
@@ -848,41 +867,45 @@ def test_take_when_the_own_marker_cannot_be_removed_then_the_lock_is_taken_all_t
 def test_turn_when_another_thread_is_inside_then_the_wait_for_it_is_bounded(world: World) -> None:
     """FLD-09: a thread that times out behind another reports that the lock `was not tried`."""
     home = world.process()
-    held = taken(acquire(home, RegistryTimeout.RULED))
+    held = taken(acquire_registry_lock(home, RegistryLockTimeout.RULED))
     disk = Counting()
-    for wait, bound in ((RegistryTimeout.HEARTBEAT, 0.0), (RegistryTimeout.TOUCH, 1.0), (RegistryTimeout.RULED, 10.0)):
+    for wait, bound in (
+        (RegistryLockTimeout.HEARTBEAT, 0.0),
+        (RegistryLockTimeout.TOUCH, 1.0),
+        (RegistryLockTimeout.RULED, 10.0),
+    ):
         began = world.clock.mono
-        assert refused(acquire(home._replace(disk=disk), wait)) == (
+        assert refused(acquire_registry_lock(home._replace(disk=disk), wait)) == (
             f"registry lock {world.lock} was not tried: another thread of this daemon held its turn past the bound"
         )
         assert world.clock.mono - began == pytest.approx(bound)
     assert disk.steps == []
-    release(home, held)
+    release_registry_lock(home, held)
 
 
 def test_turn_when_it_comes_late_then_it_counts_inside_the_same_deadline(world: World) -> None:
     """BND-07: time spent queueing behind other threads comes out of the lock's timeout."""
     home = world.process()
-    held = taken(acquire(home, RegistryTimeout.RULED))
+    held = taken(acquire_registry_lock(home, RegistryLockTimeout.RULED))
     other = world.record(world.process())
 
     def leaves(_: float) -> None:
-        if sum(world.clock.slept) > 5.999 and world.holder() != other.line:
-            release(home, held)
+        if sum(world.clock.slept) > 5.999 and world.holder() != other.lock_file_line:
+            release_registry_lock(home, held)
             world.hold(other)
 
     world.clock.on_sleep = leaves
     began = world.clock.mono
-    assert f"is held by box pid {other.pid}" in refused(acquire(home, RegistryTimeout.RULED))
+    assert f"is held by box pid {other.pid}" in refused(acquire_registry_lock(home, RegistryLockTimeout.RULED))
     assert world.clock.mono - began == pytest.approx(10.0)
 
 
 def test_turn_when_it_comes_past_the_bound_then_a_try_is_still_made(world: World) -> None:
     """BND-06: a thread whose turn has come makes one attempt, reclaim included, however late it is."""
     home = world.process()
-    held = taken(acquire(home, RegistryTimeout.RULED))
-    world.clock.on_sleep = lambda _: release(home, held) if world.files() else None
-    taken(acquire(home, RegistryTimeout.TOUCH))
+    held = taken(acquire_registry_lock(home, RegistryLockTimeout.RULED))
+    world.clock.on_sleep = lambda _: release_registry_lock(home, held) if world.files() else None
+    taken(acquire_registry_lock(home, RegistryLockTimeout.TOUCH))
 
 
 def test_turn_when_many_threads_write_then_they_go_in_one_by_one(tmp_path: Path) -> None:
@@ -891,11 +914,11 @@ def test_turn_when_many_threads_write_then_they_go_in_one_by_one(tmp_path: Path)
 
     def work() -> None:
         for _ in range(5):
-            held = taken(acquire(home, RegistryTimeout.RULED))
+            held = taken(acquire_registry_lock(home, RegistryLockTimeout.RULED))
             inside[0] += 1
             most[0] = max(most[0], inside[0])
             inside[0] -= 1
-            release(home, held)
+            release_registry_lock(home, held)
 
     threads = [threading.Thread(target=work) for _ in range(4)]
     for thread in threads:
@@ -909,12 +932,12 @@ def test_turn_when_many_threads_write_then_they_go_in_one_by_one(tmp_path: Path)
 @pytest.mark.filterwarnings("ignore:This process:DeprecationWarning")
 def test_turn_when_forked_inside_then_the_child_has_its_own(world: World) -> None:
     home = world.process()
-    held = taken(acquire(home, RegistryTimeout.RULED))
+    held = taken(acquire_registry_lock(home, RegistryLockTimeout.RULED))
     child = os.fork()
     if child == 0:
         os._exit(7 if registry_lock._thread_mutex.acquire(blocking=False) else 8)
     assert os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]) == 7
-    release(home, held)
+    release_registry_lock(home, held)
 
 
 # -- who this process is, on which mount -------------------------------------------------------------------------------
@@ -938,7 +961,7 @@ def test_self_when_locks_are_taken_then_the_mount_is_looked_at_once_a_second(wor
     for passed, looks in ((0.0, 2), (0.5, 2), (0.499, 2), (0.001, 4), (0.9, 4)):
         world.clock.pass_(passed)
         for one in (home, other):
-            release(one, taken(acquire(one, RegistryTimeout.RULED)))
+            release_registry_lock(one, taken(acquire_registry_lock(one, RegistryLockTimeout.RULED)))
         assert disk.looks == looks
 
 
@@ -949,7 +972,7 @@ def test_self_when_one_process_works_on_many_homes_then_few_are_kept_in_mind(tmp
         folder = tmp_path / str(number)
         folder.mkdir()
         home = World(folder).process()
-        release(home, taken(acquire(home, RegistryTimeout.RULED)))
+        release_registry_lock(home, taken(acquire_registry_lock(home, RegistryLockTimeout.RULED)))
         kept.append(len(lock_files._identity_cache))
     assert max(kept) == lock_files.IDENTITY_CACHE_SIZE
 
@@ -960,14 +983,14 @@ def test_self_when_one_process_works_on_many_homes_then_few_are_kept_in_mind(tmp
 def test_lock_when_it_is_a_pipe_or_a_link_then_nobody_hangs_and_nothing_is_followed(world: World) -> None:
     os.mkfifo(world.lock)
     assert "its record names no holder (it is no regular file)" in refused(
-        acquire(world.process(), RegistryTimeout.HEARTBEAT)
+        acquire_registry_lock(world.process(), RegistryLockTimeout.HEARTBEAT)
     )
     os.unlink(world.lock)
     dead = world.dead()
     world.hold(dead, f"{world.path}/elsewhere")
     os.symlink(f"{world.path}/elsewhere", world.lock)
     assert "its record names no holder (it is no regular file)" in refused(
-        acquire(world.process(), RegistryTimeout.HEARTBEAT)
+        acquire_registry_lock(world.process(), RegistryLockTimeout.HEARTBEAT)
     )
     assert inspect_lock(world.process()).state is LockFileState.UNPARSABLE
     assert world.files() == [".registry.lock", "elsewhere"]
@@ -975,7 +998,7 @@ def test_lock_when_it_is_a_pipe_or_a_link_then_nobody_hangs_and_nothing_is_follo
 
 def test_lock_when_its_record_is_long_or_strange_then_the_sentence_stays_one_plain_line(world: World) -> None:
     world.hold(b"\x1b[31m" + b"x" * 9000 + b"\nmore\n")
-    sentence = refused(acquire(world.process(), RegistryTimeout.HEARTBEAT))
+    sentence = refused(acquire_registry_lock(world.process(), RegistryLockTimeout.HEARTBEAT))
     assert len(sentence) < 700
     assert sentence.isprintable()
 
@@ -983,7 +1006,7 @@ def test_lock_when_its_record_is_long_or_strange_then_the_sentence_stays_one_pla
 def test_lock_when_a_field_would_lead_out_of_the_home_then_no_marker_is_made_of_it(world: World) -> None:
     world.hold(b"../../../tmp/x:m1:b1:4026531836:99999:1\n")
     assert "its record names no holder (../../../tmp/x:m1:b1:4026531836:99999:1)" in refused(
-        acquire(world.process(), RegistryTimeout.HEARTBEAT)
+        acquire_registry_lock(world.process(), RegistryLockTimeout.HEARTBEAT)
     )
 
 
@@ -993,7 +1016,7 @@ def test_lock_when_a_field_would_lead_out_of_the_home_then_no_marker_is_made_of_
 def test_clear_when_free_then_says_so(world: World) -> None:
     assert clear_stale_lock(world.process()) == LockAlreadyFree(f"registry lock {world.lock} is free")
     home = world.process()._replace(path=f"{world.path}/none")
-    assert clear_stale_lock(home) == LockAlreadyFree(f"registry lock {home.lock} is free")
+    assert clear_stale_lock(home) == LockAlreadyFree(f"registry lock {home.lock_path} is free")
     assert not os.path.exists(home.path)
 
 
@@ -1052,7 +1075,7 @@ def test_clear_when_another_reclaimed_and_took_it_then_says_who_has_it_now(world
     assert clear_stale_lock(world.process()) == StaleLockCleared(
         f"registry lock {world.lock} was cleared by another writer; box pid {other.pid} holds it now", by_another=True
     )
-    assert world.holder() == other.line
+    assert world.holder() == other.lock_file_line
 
 
 def test_clear_when_the_reclaimer_does_not_finish_then_refuses_after_two_seconds(world: World) -> None:
@@ -1062,7 +1085,7 @@ def test_clear_when_the_reclaimer_does_not_finish_then_refuses_after_two_seconds
     outcome = clear_stale_lock(world.process())
     assert isinstance(outcome, LockNotCleared)
     assert sum(world.clock.slept) == pytest.approx(2.0)
-    assert world.holder() == dead.line
+    assert world.holder() == dead.lock_file_line
 
 
 def test_clear_when_the_reclaimer_dies_meanwhile_then_its_marker_is_passed(world: World) -> None:
@@ -1090,13 +1113,13 @@ def test_clear_when_the_holder_itself_releases_then_it_is_free(world: World) -> 
 
 def test_clear_when_another_thread_is_inside_then_waits_and_then_says_so(world: World) -> None:
     home = world.process()
-    held = taken(acquire(home, RegistryTimeout.RULED))
+    held = taken(acquire_registry_lock(home, RegistryLockTimeout.RULED))
     outcome = clear_stale_lock(home)
     assert outcome == LockNotCleared(
         f"NOT cleared: registry lock {world.lock} was not tried: another thread of this daemon held its turn "
         "past the bound"
     )
-    release(home, held)
+    release_registry_lock(home, held)
 
 
 # -- look -------------------------------------------------------------------------------------------------------------
@@ -1145,16 +1168,16 @@ def test_look_when_the_holder_cannot_be_proved_then_gives_the_failed_lines_own_r
     found = inspect_lock(home)
     assert found.verdict == "cannot be proved from here: another machine"
     assert not found.provable
-    assert refused(acquire(home, RegistryTimeout.HEARTBEAT)).endswith(found.recovery)
+    assert refused(acquire_registry_lock(home, RegistryLockTimeout.HEARTBEAT)).endswith(found.recovery)
 
 
 def test_look_when_this_process_is_inside_then_its_own_lock_is_not_called_left(world: World) -> None:
     home = world.process()
-    held = taken(acquire(home, RegistryTimeout.RULED))
+    held = taken(acquire_registry_lock(home, RegistryLockTimeout.RULED))
     found = inspect_lock(home)
     assert found.verdict == f"alive: pid {held.record.pid} runs on this machine"
     assert not found.provable
-    release(home, held)
+    release_registry_lock(home, held)
     world.hold(held.record)
     assert inspect_lock(home).verdict == "left by a thread of this process"
     assert inspect_lock(home).provable
@@ -1246,12 +1269,12 @@ def test_inspection_when_the_holder_releases_and_exits_meanwhile_then_the_lock_i
 ):
     world = World(tmp_path)
     holder, observer = world.process(), world.process()
-    held = acquire(holder, RegistryTimeout.RULED)
+    held = acquire_registry_lock(holder, RegistryLockTimeout.RULED)
     start_time, pid = observer.procs.start_time, holder.procs.pid()
 
     def exit_first(asked):
         if asked == pid and os.path.exists(world.lock):
-            release(holder, held)
+            release_registry_lock(holder, held)
             world.machine.end(pid)
         return start_time(asked)
 

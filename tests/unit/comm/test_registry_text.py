@@ -7,13 +7,13 @@ import json
 import pytest
 
 from sot_tui.comm import registry_json
-from sot_tui.comm.registry_json import Registry, RegistryEntries, parse, serialize
+from sot_tui.comm.registry_json import Registry, RegistryEntries, parse_registry, serialize_registry
 
 PLAIN = b'{"protocol_version":1,"agents":{"a-box":{"host":"box","last_seen":"x"},"b-box":{"host":"box"}}}\n'
 
 
 def read(data: bytes) -> Registry:
-    registry = parse(data)
+    registry = parse_registry(data)
     assert registry is not None
     return registry
 
@@ -24,7 +24,7 @@ def value(data: bytes) -> object:
 
 @pytest.fixture(autouse=True)
 def _nothing_seen_before() -> None:
-    parse(b'{"agents":{}}')
+    parse_registry(b'{"agents":{}}')
 
 
 @pytest.mark.parametrize(
@@ -68,7 +68,7 @@ def _nothing_seen_before() -> None:
 )
 def test_parse_when_it_is_not_one_document_with_agents_then_is_none(data: bytes) -> None:
     """WRI-09: a readable registry is a single JSON document in which `agents` is an object."""
-    assert parse(data) is None
+    assert parse_registry(data) is None
 
 
 @pytest.mark.parametrize(
@@ -95,7 +95,7 @@ def test_parse_when_it_is_one_document_then_says_what_any_reader_says(data: byte
     }
     again = read(data)  # from what was kept of the first look
     assert dict(again.agents) == expected["agents"]
-    assert value(serialize(read(data))) == expected
+    assert value(serialize_registry(read(data))) == expected
 
 
 def test_write_when_one_entry_changes_then_all_else_stays_letter_for_letter() -> None:
@@ -103,7 +103,7 @@ def test_write_when_one_entry_changes_then_all_else_stays_letter_for_letter() ->
     data = f'{{"zz": {{"kept":  1}}, "agents": {{"other": {foreign},"me":{{"a":1}},"odd": [1, 2 ]}}, "version": 1}}'
     registry = read(data.encode())
     registry.agents["me"]["a"] = 2
-    written = serialize(registry).decode()
+    written = serialize_registry(registry).decode()
     assert f'"other": {foreign},' in written
     assert '"odd": [1, 2 ]' in written
     order = [written.index(f'"{key}"') for key in ("zz", "other", "me", "odd", "version")]
@@ -116,21 +116,21 @@ def test_write_when_an_entry_with_odd_numbers_changes_then_they_stay_as_they_wer
     odd = b'"big": 1e1000, "long": 0.1234567890123456789012345, "int": 12345678901234567890123'
     registry = read(b'{"agents": {"me": {' + odd + b', "a": 1}}}')
     registry.agents["me"]["a"] = 2
-    assert b'"me": {' + odd + b', "a": 2}' in serialize(registry)
+    assert b'"me": {' + odd + b', "a": 2}' in serialize_registry(registry)
 
 
 def test_write_when_an_integer_is_longer_than_python_reads_then_it_is_kept() -> None:
     digits = "9" * 5000
     registry = read(f'{{"agents": {{"me": {{"n": {digits}, "l": [{digits}], "a": 1}}}}}}'.encode())
     registry.agents["me"]["a"] = 2
-    assert f'"n": {digits}, "l": [{digits}], "a": 2'.encode() in serialize(registry)
+    assert f'"n": {digits}, "l": [{digits}], "a": 2'.encode() in serialize_registry(registry)
 
 
 def test_write_when_text_holds_half_a_surrogate_pair_then_it_is_escaped_and_comes_back() -> None:
     registry = read(b'{"agents": {"me": {"s": "x\\ud800y"}}}')
     registry.agents["me"]["t"] = "\udcff é"  # as argv holds bytes that are no UTF-8
     registry.document["top\udc80"] = "\ud83d"
-    written = serialize(registry)
+    written = serialize_registry(registry)
     assert '"s": "x\\ud800y", "t": "\\udcff é"'.encode() in written
     again = read(written)
     assert again.entry("me") == {"s": "x\ud800y", "t": "\udcff é"}
@@ -141,7 +141,7 @@ def test_write_when_done_then_one_entry_stands_on_each_line() -> None:
     registry = read(PLAIN)
     registry.agents["c-box"] = {"expertise": ["x", "y"], "done": True, "none": None, "f": 1.5, "q": 'a"b\\\n'}
     del registry.agents["b-box"]
-    assert serialize(registry).decode() == (
+    assert serialize_registry(registry).decode() == (
         "{\n"
         '  "protocol_version": 1,\n'
         '  "agents": {\n'
@@ -150,12 +150,12 @@ def test_write_when_done_then_one_entry_stands_on_each_line() -> None:
         "  }\n"
         "}\n"
     )
-    assert serialize(read(b'{"agents":{}}')) == b'{\n  "agents": {}\n}\n'
+    assert serialize_registry(read(b'{"agents":{}}')) == b'{\n  "agents": {}\n}\n'
 
 
 def test_write_when_agents_were_replaced_by_a_plain_mapping_then_it_is_written() -> None:
     registry = Registry({"protocol_version": 1, "agents": {"a": {"x": 1}}})
-    assert value(serialize(registry)) == {"protocol_version": 1, "agents": {"a": {"x": 1}}}
+    assert value(serialize_registry(registry)) == {"protocol_version": 1, "agents": {"a": {"x": 1}}}
 
 
 @pytest.mark.parametrize(
@@ -172,7 +172,7 @@ def test_write_when_agents_were_replaced_by_a_plain_mapping_then_it_is_written()
 )
 def test_write_when_the_document_is_no_registry_then_raises_before_anything_is_written(document: object) -> None:
     with pytest.raises((TypeError, ValueError)):
-        serialize(Registry(document))  # type: ignore[arg-type]
+        serialize_registry(Registry(document))  # type: ignore[arg-type]
 
 
 def test_agents_when_changed_in_every_way_then_behave_like_a_dict() -> None:
@@ -197,7 +197,7 @@ def test_agents_when_changed_in_every_way_then_behave_like_a_dict() -> None:
     assert dict(agents) == plain
     assert list(agents) == list(plain)
     assert repr(agents) == f"Agents({plain!r})"
-    assert value(serialize(Registry({"agents": agents}))) == {"agents": plain}
+    assert value(serialize_registry(Registry({"agents": agents}))) == {"agents": plain}
 
 
 def test_registry_when_it_holds_what_is_no_entry_then_says_none() -> None:
@@ -240,7 +240,7 @@ def test_parse_when_two_readers_hold_one_registry_then_neither_sees_the_others_c
 def test_parse_when_it_was_seen_before_in_part_then_reads_what_stands_there_now(now: bytes) -> None:
     read(b'{"agents": {"a": 1, "b": 2, "c": 3}}')
     assert dict(read(now).agents) == json.loads(now)["agents"]
-    assert value(serialize(read(now))) == json.loads(now)
+    assert value(serialize_registry(read(now))) == json.loads(now)
 
 
 def test_parse_when_a_key_stands_twice_and_the_last_one_was_seen_before_then_the_last_one_counts() -> None:
@@ -262,13 +262,13 @@ def test_parse_when_a_key_stands_twice_and_the_last_one_was_seen_before_then_the
 )
 def test_parse_when_it_was_seen_before_in_part_then_still_refuses_what_is_broken(now: bytes) -> None:
     read(b'{"agents": {"a": 1, "b": 2, "c": 3}}')
-    assert parse(now) is None
+    assert parse_registry(now) is None
 
 
 def test_parse_when_only_one_entry_is_new_then_parses_that_one_alone(monkeypatch: pytest.MonkeyPatch) -> None:
     """What a replace costs follows from what changed, not from how many agents there are."""
     agents = {f"p{number}-box": {"host": "box", "n": number} for number in range(100)}
-    first = serialize(Registry({"agents": agents}))
+    first = serialize_registry(Registry({"agents": agents}))
     parsed = []
     decoder = registry_json._DECODER
 
@@ -294,11 +294,11 @@ def test_parse_when_nested_past_what_the_daemon_reads_then_is_none_and_what_was_
     """The decoder takes more levels than can be written again: a send once filed its mail and then failed."""
     value = "[" * depth + "]" * depth
     top, entry = (value, "0") if where == "top" else ("0", value)
-    book = parse(f'{{"x":{top},"agents":{{"a":{entry}}}}}'.encode())
+    book = parse_registry(f'{{"x":{top},"agents":{{"a":{entry}}}}}'.encode())
     assert (book is not None) is (depth <= (126 if where == "top" else 125))
     if book is not None:
         assert book.agents["a"] is not None
-        assert value in serialize(book).decode()
+        assert value in serialize_registry(book).decode()
 
 
 def test_parse_when_an_integer_is_as_long_as_python_reads_then_it_is_one_and_counts_exactly() -> None:

@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 from sot_tui.agents.doors import diffs, file_edits, hook_forms, request_form
-from sot_tui.agents.doors.claude_choices import DialogContext
+from sot_tui.agents.doors.claude_choices import PermissionDialogContext
 from sot_tui.base.disk import Disk
 
 RULE = {"type": "addRules", "behavior": "allow", "destination": "localSettings", "rules": [{"toolName": "Bash"}]}
@@ -27,26 +27,26 @@ def decision(form, digit):
 @pytest.mark.parametrize(
     ("asked", "dialog", "effects"),
     [
-        (event("Bash"), DialogContext(), "allow deny"),
-        (event("Bash", EDITS), DialogContext(), "allow deny"),
-        (event("Bash", RULE, FOLDER, EDITS), DialogContext(), "allow lasting deny"),
-        (event("Bash", RULE), DialogContext(rules_are_managed=True), "allow deny"),
-        (event("Bash", RULE) | {"permission_mode": "auto"}, DialogContext(), "allow deny"),
-        (event("NewTool", RULE), DialogContext(), "allow deny"),
-        (event("Edit", EDITS, FOLDER, file_path="/else/a"), DialogContext(), "allow mode deny"),
-        (event("ExitPlanMode", plan="# Go"), DialogContext(), "mode mode deny"),
-        (event("ExitPlanMode"), DialogContext(), "mode deny"),
-        (event("Bash", RULE), DialogContext(("Yes", "No")), "allow deny"),
-        (event("Bash"), DialogContext(("Yes", AUTO, "No")), "allow mode deny"),
-        (event("Bash", RULE), DialogContext(("Yes", "Yes, and do something new", "No")), ""),
+        (event("Bash"), PermissionDialogContext(), "allow deny"),
+        (event("Bash", EDITS), PermissionDialogContext(), "allow deny"),
+        (event("Bash", RULE, FOLDER, EDITS), PermissionDialogContext(), "allow lasting deny"),
+        (event("Bash", RULE), PermissionDialogContext(rules_are_managed=True), "allow deny"),
+        (event("Bash", RULE) | {"permission_mode": "auto"}, PermissionDialogContext(), "allow deny"),
+        (event("NewTool", RULE), PermissionDialogContext(), "allow deny"),
+        (event("Edit", EDITS, FOLDER, file_path="/else/a"), PermissionDialogContext(), "allow mode deny"),
+        (event("ExitPlanMode", plan="# Go"), PermissionDialogContext(), "mode mode deny"),
+        (event("ExitPlanMode"), PermissionDialogContext(), "mode deny"),
+        (event("Bash", RULE), PermissionDialogContext(("Yes", "No")), "allow deny"),
+        (event("Bash"), PermissionDialogContext(("Yes", AUTO, "No")), "allow mode deny"),
+        (event("Bash", RULE), PermissionDialogContext(("Yes", "Yes, and do something new", "No")), ""),
         (
             event("Skill", RULE),
-            DialogContext(("Yes", "Yes, and don't ask again a", "Yes, and don't ask again b", "No")),
+            PermissionDialogContext(("Yes", "Yes, and don't ask again a", "Yes, and don't ask again b", "No")),
             "",
         ),
         (
             event("ExitPlanMode", plan="x"),
-            DialogContext(("Yes, clear context and auto-accept edits", "Tell Claude what")),
+            PermissionDialogContext(("Yes, clear context and auto-accept edits", "Tell Claude what")),
             "",
         ),
     ],
@@ -62,7 +62,7 @@ def test_lasting_answer_applies_what_the_dialog_would():
     assert decision(command, 2)["updatedPermissions"] == [FOLDER]
     for path, rule in (("/shop/.claude/a", "/.claude/**"), ("/home/.claude/a", "~/.claude/**")):
         form = hook_forms.form_from_hook_request(
-            "claude", event("Write", EDITS, file_path=path), DialogContext((), "/home/.claude")
+            "claude", event("Write", EDITS, file_path=path), PermissionDialogContext((), "/home/.claude")
         )
         assert decision(form, 2)["updatedPermissions"][0]["rules"] == [{"toolName": "Edit", "ruleContent": rule}]
 
@@ -125,7 +125,7 @@ def test_diff_is_one_that_git_applies(tmp_path, changed, end):
     old = "".join(f"line {number}\n" for number in range(6000))
     new = "\n".join("other\nlines" if number in changed else f"line {number}" for number in range(6000)) + end
     (tmp_path / "file").write_text(old)
-    patch = "\n".join(diffs.unified_diff("a/file", old, "b/file", new)) + "\n"
+    patch = "\n".join(diffs.build_unified_diff("a/file", old, "b/file", new)) + "\n"
     subprocess.run(["git", "apply", "--unidiff-zero"], cwd=tmp_path, input=patch, text=True, check=True)
     assert (tmp_path / "file").read_text() == new
 
@@ -133,7 +133,7 @@ def test_diff_is_one_that_git_applies(tmp_path, changed, end):
 def test_request_that_is_too_long_keeps_its_start_and_loses_its_answers():
     form = hook_forms.form_from_hook_request(
         "claude", event("Bash", command="make " * request_form.MAX_CHARS)
-    ).without_answers()
-    assert (form.fits_size_limits, form.has_answers, form.action) == (True, False, "")
+    ).as_read_only()
+    assert (form.fits_size_limits, form.is_answerable, form.action) == (True, False, "")
     assert "too long" in form.lines[0]
     assert form.lines[2].startswith("command: make")

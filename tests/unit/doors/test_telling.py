@@ -5,7 +5,7 @@ import pytest
 from sot_tui.agents.report import StatusReport
 from sot_tui.agents.sessions.session import BY_QUEUE, BY_SERVER, BY_SIGNAL_FILE, INTERRUPTED, Session
 from sot_tui.base.disk import Disk
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.comm.inbox import UnreadCount
 from sot_tui.fleet import explanation, notice_policy
 from sot_tui.session import announced_mail
@@ -55,7 +55,7 @@ def test_way_when_a_row_is_typed_into_then_that_comes_first_and_else_its_door(ha
         sessions={f"row:{one.workspace_id}" if one.workspace_id else handle: Session(agent, "s", door=door)}
     )
     assert dict(explanation.explain_agent_state(fleet, one, NOW)).get("alerted by", "").partition(",")[0] == way
-    assert (handle in notice_policy.notifiable_sessions(fleet)) is bool(door)
+    assert (handle in notice_policy.find_notifiable_sessions(fleet)) is bool(door)
 
 
 @pytest.mark.parametrize(
@@ -66,7 +66,7 @@ def test_way_when_a_row_is_typed_into_then_that_comes_first_and_else_its_door(ha
     ids=["the same", "read", "a line for another", "one more", "cut back"],
 )  # fmt: skip
 def test_claim_when_a_batch_was_told_then_only_newer_mail_is_news(count, news):
-    home = current_home()
+    home = get_current_comm_home()
     assert announced_mail.claim_mail_notice(home, "s", BATCH)
     assert announced_mail.claim_mail_notice(home, "s", count) is news
     announced_mail.release_mail_notice(home, "s")
@@ -75,7 +75,7 @@ def test_claim_when_a_batch_was_told_then_only_newer_mail_is_news(count, news):
 
 @pytest.mark.parametrize("step", [1, 2, 3, 4])
 def test_claim_when_a_rival_comes_between_any_two_steps_then_one_of_them_tells(step):
-    home, steps, claims = current_home(), [], []
+    home, steps, claims = get_current_comm_home(), [], []
 
     def rival():
         steps.append(None)

@@ -125,7 +125,7 @@ async def test_fleet_when_it_changes_then_it_is_told_and_the_engine_s_very_own(
     home = put(comm_home, anna={"state": "working", "summary": ODD})
     async with client_of(kind, home, pool) as at:
         told: list[int] = []
-        unheard = at.client.listen(lambda: told.append(at.client.fleet.revision))
+        unheard = at.client.subscribe_to_changes(lambda: told.append(at.client.fleet.revision))
         assert at.client.fleet.registry.reading is RegistryReadStatus.PRESENT
         put(comm_home, bob=DONE, anna=None)
         await until(lambda: "bob" in at.client.fleet.agents, "the newcomer")

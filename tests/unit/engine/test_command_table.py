@@ -12,7 +12,7 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.engine import service
 from sot_tui.engine.client import COMMANDS, Command, CommandOutcome, CreateRow, SendMessage, SetAway
 from sot_tui.engine.command_types import command as table
-from sot_tui.engine.commands import HANDLERS, handles
+from sot_tui.engine.commands import HANDLERS, command_handler
 from sot_tui.engine.ops import json_values
 
 USER_ONLY = (
@@ -47,7 +47,7 @@ def test_commands_when_the_engine_is_loaded_then_each_has_a_handler():
 @pytest.mark.parametrize("name", COMMANDS)
 def test_command_when_refused_then_its_own_result_type_or_an_error_gives_the_reason(name):
     command = example(COMMANDS[name])
-    for report in (command.refused, command.failed):
+    for report in (command.build_refusal, command.build_failure):
         try:
             result = report("THE REASON")
         except RefusedError as error:
@@ -92,7 +92,7 @@ def test_command_when_it_has_no_name_of_its_own_then_it_cannot_be_defined(name):
 
 def test_handler_when_the_command_has_one_then_a_second_is_an_error():
     with pytest.raises(TypeError, match="set_away has two handlers"):
-        handles(SetAway)(print)
+        command_handler(SetAway)(print)
 
 
 def test_client_when_imported_then_it_knows_every_command_without_the_handlers():

@@ -215,7 +215,7 @@ def test_sheet_when_laid_out_then_is_private_and_comes_back_as_the_editor_left_i
     assert stat.S_IMODE(path.parent.stat().st_mode) == 0o700
     path.with_name("message.txt~").write_text("what an editor leaves beside it")
     path.write_bytes("né\r\nw\n\n".encode())
-    assert here.collect_editor_file(sheet).text == "né\nw\n"
+    assert here.read_and_remove_editor_file(sheet).text == "né\nw\n"
     assert not path.parent.exists()
 
 
@@ -224,11 +224,13 @@ def test_sheet_when_the_editor_removed_it_or_made_it_huge_then_says_so_and_nothi
     sheet = here.create_editor_file(b"x")
     with open(sheet.path, "wb") as file:
         file.truncate(window_state_store.EDITOR_FILE_BYTES + 1)
-    assert here.collect_editor_file(sheet).fault.endswith(f"longer than 4194304 bytes; it stays in {sheet.path}")
+    assert here.read_and_remove_editor_file(sheet).fault.endswith(
+        f"longer than 4194304 bytes; it stays in {sheet.path}"
+    )
     assert os.path.exists(sheet.path)
     os.unlink(sheet.path)
     assert (
-        here.collect_editor_file(sheet).fault
+        here.read_and_remove_editor_file(sheet).fault
         == f"what the editor wrote could not be read (No such file or directory): {sheet.path}"
     )
 
@@ -243,7 +245,9 @@ def test_sheet_when_it_is_none_of_this_store_then_nothing_is_read_or_removed(tmp
     os.makedirs(os.path.dirname(path), exist_ok=True)
     with open(path, "w") as file:
         file.write("mine")
-    assert here.collect_editor_file(EditorFile(path)) == MessageBody(fault=f"this is no sheet of this engine: {path}")
+    assert here.read_and_remove_editor_file(EditorFile(path)) == MessageBody(
+        fault=f"this is no sheet of this engine: {path}"
+    )
     assert os.path.exists(path)
 
 

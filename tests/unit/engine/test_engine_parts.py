@@ -212,15 +212,15 @@ def test_recover_when_the_proof_does_not_hold_then_gives_the_failed_line(comm_ho
     """The proof is run again at the key press: what the dialog once showed proves nothing."""
     home = CommHome(str(comm_home))
     ensure_comm_home(home)
-    held = registry_lock.acquire(home, registry_lock.RegistryTimeout.RULED)
+    held = registry_lock.acquire_registry_lock(home, registry_lock.RegistryLockTimeout.RULED)
     assert isinstance(held, registry_lock.HeldRegistryLock)
     try:
-        found = RegistryObserver(home).recover_lock(held.record.line.rstrip("\n"))
+        found = RegistryObserver(home).recover_lock(held.record.lock_file_line.rstrip("\n"))
         assert found.what is LockRecoveryStatus.REFUSED
-        assert found.sentence.startswith(f"registry lock {home.lock} is held by ")
+        assert found.sentence.startswith(f"registry lock {home.lock_path} is held by ")
         assert (comm_home / ".registry.lock").exists()
     finally:
-        registry_lock.release(home, held)
+        registry_lock.release_registry_lock(home, held)
 
 
 def test_registry_when_its_bytes_are_the_same_then_is_not_taken_apart_again(comm_home: Path) -> None:

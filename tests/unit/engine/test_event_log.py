@@ -168,7 +168,7 @@ def line(text: str) -> EventLogEntry:
 
 
 def read(more: str = "") -> str:
-    with open(paths.events_log(os.environ) + more, encoding="utf-8") as file:
+    with open(paths.events_log_path(os.environ) + more, encoding="utf-8") as file:
         return file.read()
 
 
@@ -176,8 +176,8 @@ def test_file_when_lines_are_added_then_each_has_time_kind_and_text_and_acts_on_
     event_log.append_to_event_log(home, os.environ, [line("watch: gone")])
     event_log.append_to_event_log(home, os.environ, [line("\x1b]2;x\x07 two\nlines")])
     assert read() == "2026-05-28T20:26:40Z duty watch: gone\n2026-05-28T20:26:40Z duty ␛]2;x␇ two␊lines\n"
-    assert os.stat(paths.events_log(os.environ)).st_mode & 0o777 == 0o600
-    assert not home.path.startswith(paths.state_root(os.environ))
+    assert os.stat(paths.events_log_path(os.environ)).st_mode & 0o777 == 0o600
+    assert not home.path.startswith(paths.daemon_state_folder(os.environ))
 
 
 def test_file_when_it_reaches_its_bound_then_is_put_aside_once(home: CommHome) -> None:
@@ -186,10 +186,10 @@ def test_file_when_it_reaches_its_bound_then_is_put_aside_once(home: CommHome) -
     many = [half] * (log_file.FILE_BYTES // 2100)
     for _ in range(3):
         event_log.append_to_event_log(home, os.environ, many)
-        assert os.path.getsize(paths.events_log(os.environ)) <= log_file.FILE_BYTES
+        assert os.path.getsize(paths.events_log_path(os.environ)) <= log_file.FILE_BYTES
     assert sorted(os.listdir(paths.tui_state_folder(os.environ))) == ["events.log", "events.log.1"]
     assert "first" not in read() + read(".1")
-    assert os.stat(paths.events_log(os.environ) + ".1").st_mode & 0o777 == 0o600
+    assert os.stat(paths.events_log_path(os.environ) + ".1").st_mode & 0o777 == 0o600
 
 
 @pytest.mark.parametrize("step", ["open", "write", "rename"])

@@ -58,7 +58,7 @@ class Site:
 
     def there(self) -> list[str]:
         """Return the texts in the inbox."""
-        return [json.loads(line)["msg"] for line in Path(self.home.inbox("h")).read_bytes().splitlines()]
+        return [json.loads(line)["msg"] for line in Path(self.home.inbox_path("h")).read_bytes().splitlines()]
 
 
 @pytest.fixture
@@ -66,7 +66,7 @@ def site(comm_home: Path) -> Iterator[Site]:
     disk = Flushes()
     home = mail_home(comm_home, disk=disk)
     agents = {"h": {"host": "atlas", "last_seen": format_timestamp(SystemClock().now())}}
-    Path(home.registry).write_text(json.dumps({"protocol_version": 1, "agents": agents}))
+    Path(home.registry_path).write_text(json.dumps({"protocol_version": 1, "agents": agents}))
     pool = GrowingThreadPool("test", 8)
     yield Site(home, disk, pool)
     pool.close()
@@ -76,14 +76,14 @@ async def held_up(
     site: Site, first: str, *texts: str
 ) -> list[asyncio.Task[InboxDeliverySuccess | InboxDeliveryFailure]]:
     """Hand messages over while another process writes: the first waits for its lock, the others for the first."""
-    held = inbox_lock.acquire(site.home, "h", LockMode.WRITER, "none@m1", 0)
+    held = inbox_lock.acquire_inbox_lock(site.home, "h", LockMode.WRITER, "none@m1", 0)
     assert isinstance(held, HeldInboxLock)
     sent = site.send(first)
     while not any(step.name == "lock" and step.args[1] == LockMode.WRITER.value for step in site.disk.steps):  # noqa: ASYNC110
         await asyncio.sleep(0.005)  # until a thread of the filer blocks for the lock
     sent += site.send(*texts)
     await asyncio.sleep(0)
-    inbox_lock.release(site.home, held)
+    inbox_lock.release_inbox_lock(site.home, held)
     return sent
 
 

@@ -29,7 +29,7 @@ def home(comm_home, monkeypatch):
     mounts.record_lock_manager(home, named_hub=True)
     monkeypatch.setattr(home_watch, "MAILBOXES_PER_SCAN", 0)
     monkeypatch.setattr(home_watch, "CHECK_SECS", 0.05)
-    if mount := mounts.home_mount(home):
+    if mount := mounts.find_comm_home_mount(home):
         monkeypatch.setattr(home_watch, "_LOCAL_KINDS", {mount.fs_type})
     return home
 
@@ -55,7 +55,7 @@ async def watching(home):
 async def test_mailboxes_when_writes_are_reported_then_only_those_are_due_and_all_once_the_watch_ends(home):
     async with watching(home) as (boxes, _, _):
         assert not boxes.take_mailboxes_to_check(NAMES)
-        for name, path in (("a.7", home.inbox("a.7")), ("a.9", home.cursor("a.9"))):
+        for name, path in (("a.7", home.inbox_path("a.7")), ("a.9", home.cursor_path("a.9"))):
             Path(path).touch()
             await until(lambda name=name: boxes.take_mailboxes_to_check(NAMES) == {name}, "it alone is due")
     assert boxes.take_mailboxes_to_check(NAMES) == boxes.take_mailboxes_to_check(NAMES) == set(NAMES)
@@ -64,7 +64,7 @@ async def test_mailboxes_when_writes_are_reported_then_only_those_are_due_and_al
 async def test_mailboxes_when_writes_may_go_unreported_then_all_are_due_at_every_look(home, monkeypatch):
     monkeypatch.setattr(home_watch, "_LOCAL_KINDS", ())
     async with watching(home) as (boxes, hint, _):
-        Path(home.inbox("a.7")).touch()
+        Path(home.inbox_path("a.7")).touch()
         await until(hint.is_set, "a hint")
         assert boxes.take_mailboxes_to_check(NAMES) == set(NAMES)
 
@@ -72,8 +72,8 @@ async def test_mailboxes_when_writes_may_go_unreported_then_all_are_due_at_every
 async def test_watch_when_a_new_folder_has_the_old_ones_number_then_it_ends_all_the_same(home, monkeypatch):
     monkeypatch.setattr(home_watch, "_get_folder_ids", lambda _: [])
     async with watching(home) as (_, _, task):
-        shutil.rmtree(home.inboxes)
-        os.mkdir(home.inboxes)
+        shutil.rmtree(home.inbox_folder)
+        os.mkdir(home.inbox_folder)
         await until(task.done, "its end")
         task.result()
 

@@ -58,7 +58,7 @@ async def test_connection_when_it_is_the_first_then_hosts_and_the_second_is_its_
         lines = (await second.run_command(ReadEvents())).lines
         assert sum(line.what is EventTopic.OPERATOR for line in lines) == 1
         told: list[None] = []
-        second.listen(lambda: told.append(None))()
+        second.subscribe_to_changes(lambda: told.append(None))()
         put(comm_home, bob=DONE)
         await until(lambda: "bob" in second.fleet.agents, "it is live")
         assert (await second.run_command(SnoozeNeed("bob"))).good
@@ -77,7 +77,7 @@ async def test_connection_when_the_engine_cannot_start_then_commands_fail_and_cl
     connection = connect(CommHome(str(comm_home), disk=Broken()))
     with pytest.raises(LookupError, match="nobody expects this of "):
         async with connection:
-            assert await connection.run_command(MarkTurnSeen("anna")) == MarkTurnSeen("anna").refused(
+            assert await connection.run_command(MarkTurnSeen("anna")) == MarkTurnSeen("anna").build_refusal(
                 "there is no engine"
             )
     assert not connection._thread.is_alive()
@@ -101,7 +101,7 @@ async def test_engine_when_the_ui_loop_is_blocked_then_it_works_on_and_notifies_
     async with connect(home) as connection:
         await until(lambda: "anna" in connection.fleet.agents, "the list")
         shown, notified = connection.fleet, []
-        connection.listen(lambda: notified.append(connection.fleet))
+        connection.subscribe_to_changes(lambda: notified.append(connection.fleet))
         deadline = time.monotonic() + DEADLINE_SECS
         for name in ("bob", "cleo", "dan"):
             put(comm_home, **{name: DONE})
@@ -171,7 +171,7 @@ async def test_connection_when_it_may_only_look_then_asks_for_no_lock_and_no_eng
     home = put(comm_home, anna=DONE)
     async with EngineConnection(home, environ(), readonly=True) as one:
         assert (one.fleet.stance, one.fleet.stance_why) == (EngineRole.READ_ONLY, READ_ONLY)
-        assert not os.path.exists(paths.daemon_lock(environ()))
+        assert not os.path.exists(paths.daemon_lock_path(environ()))
 
 
 # -- leaving ----------------------------------------------------------------------------------------------------------
@@ -216,7 +216,7 @@ async def test_leaving_when_rows_run_then_a_daemon_has_the_duties_before_it_is_s
     pid = daemon_lock.read_last_lock_holder(home, environ()).pid
     assert (sentence, what) == ("Your 2 agents keep running. Run sot-tui to come back", "daemon")
     assert os.getsid(int(pid)) == int(pid)
-    if not ancestry.non_user_reason(home, os.getpid()):  # the daemon asks who this test is
+    if not ancestry.explain_why_process_is_not_user(home, os.getpid()):  # the daemon asks who this test is
         async with connect(home) as again:
             await until(lambda: again.fleet.stance is EngineRole.HOST, "a window of the daemon's")
             await until(lambda: again.fleet.operator in again.fleet.agents, "the person is back")
@@ -260,12 +260,12 @@ async def test_leaving_when_no_daemon_is_wanted_then_none_is_started(
 async def test_leaving_when_the_daemon_cannot_run_then_says_where_it_says_why(comm_home: Path) -> None:
     home = put(comm_home)
     pool = GrowingThreadPool("test", 2)
-    os.makedirs(paths.daemon_lock(environ()))
+    os.makedirs(paths.daemon_lock_path(environ()))
     leaving = DaemonHandover(home, environ(), pool.run)
     await leaving.start_daemon_if_needed(Fleet(rows={"a": ROW}), "always")
     await leaving.wait_for_daemon()
     pool.close()
-    log = Path(paths.daemon_log(environ()))
+    log = Path(paths.daemon_log_path(environ()))
     assert leaving.exit_message.startswith(
         "Your agent keeps running, but without the daemon: sotd run ended with 1; why: "
     )

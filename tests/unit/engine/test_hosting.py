@@ -96,7 +96,7 @@ async def test_engine_when_it_is_the_first_then_hosts_and_its_lock_lies_under_th
     async with engine(home) as first:
         assert (first.fleet.stance, first.fleet.stance_why) == (EngineRole.HOST, "")
         await until(joined(first), "the join")
-        assert os.path.exists(paths.daemon_lock(environ()))
+        assert os.path.exists(paths.daemon_lock_path(environ()))
         assert not (comm_home / "daemon.lock").exists()
 
 
@@ -127,8 +127,9 @@ async def test_engine_when_another_one_hosts_then_only_looks_and_takes_over_when
 async def test_engine_when_its_host_was_killed_then_takes_over(comm_home: Path) -> None:
     home = put(comm_home, anna=DONE)
     words = (
-        "import os, sys; from sot_tui.wire import daemon_lock; from sot_tui.comm.home import current_home; "
-        "print(type(daemon_lock.try_acquire(current_home(), os.environ)).__name__, flush=True); sys.stdin.read()"
+        "import os, sys; from sot_tui.wire import daemon_lock; from sot_tui.comm.home import get_current_comm_home; "
+        "print(type(daemon_lock.try_acquire(get_current_comm_home(), os.environ)).__name__, flush=True); "
+        "sys.stdin.read()"
     )
     holder = await asyncio.create_subprocess_exec(
         sys.executable, "-c", words, stdin=subprocess.PIPE, stdout=subprocess.PIPE
@@ -199,7 +200,7 @@ async def test_engine_when_the_state_root_cannot_be_used_then_only_looks_and_say
     (comm_home.parent / "state" / "sot").write_text("in the way")
     async with engine(home) as one:
         assert one.fleet.stance is EngineRole.READ_ONLY
-        path = paths.daemon_lock(environ())
+        path = paths.daemon_lock_path(environ())
         assert one.fleet.stance_why == f"this dashboard is read-only: {path} could not be opened: Not a directory"
         await looked(one)
         assert "operator-box" not in one.fleet.agents
@@ -234,8 +235,8 @@ def test_command_when_nothing_may_be_written_then_is_refused_with_the_reason(com
 # -- below an agent ---------------------------------------------------------------------------------------------------
 
 _BELOW = (
-    "import sys; from sot_tui.comm.home import current_home; from sot_tui.engine import hosting; "
-    "print(hosting.get_read_only_reason(current_home(), requested=False))"
+    "import sys; from sot_tui.comm.home import get_current_comm_home; from sot_tui.engine import hosting; "
+    "print(hosting.get_read_only_reason(get_current_comm_home(), requested=False))"
 )
 
 
@@ -416,7 +417,7 @@ async def test_leave_when_the_handle_is_stale_then_its_entry_goes_and_its_mail_s
         outcome = await one.run_command(RemoveStaleHandle("gone"))
         words = "Removed @gone from the registry (row only; comm-despawn.sh does full teardown)."
         assert outcome == CommandOutcome(good=True, sentence=words)
-        book = registry.read(home)
+        book = registry.read_registry(home)
         assert not isinstance(book, registry.RegistryReadFailed)
         assert set(book.agents) == {"anna", "row", "operator-box"}
         assert (comm_home / "inbox" / "gone.jsonl").read_text() == "x\n"
@@ -502,6 +503,7 @@ def test_hosting_when_the_state_root_is_shared_by_machines_then_nobody_hosts_and
     assert found.role is EngineRole.READ_ONLY
     only = "" if what == "daemon" else "this dashboard is read-only: "
     assert found.reason == (
-        f"{only}{paths.state_root(environ())} is on nfs4, where no lock shows whether another dashboard runs; set "
+        f"{only}{paths.daemon_state_folder(environ())} is on nfs4, where no lock shows whether another "
+        "dashboard runs; set "
         "XDG_STATE_HOME to a folder on this machine's own disk"
     )

@@ -352,7 +352,7 @@ async def test_link_when_the_hub_sends_what_is_no_frame_and_ends_then_it_is_trie
         hub.writer.write_eof()
         await one.until(lambda: one.faults)
         await hub.meet()
-        assert not Path(home.inbox("h")).exists()
+        assert not Path(home.inbox_path("h")).exists()
         assert await hub.offer() == {"ok": True}
 
 
@@ -474,7 +474,7 @@ async def test_offer_when_the_handle_is_of_this_box_then_filed_once(comm_home: P
     async with kept(home):
         await hub.meet()
         assert await hub.offer(text="grün\n😀") == {"ok": True}
-    lines = Path(home.inbox("h")).read_bytes().splitlines()
+    lines = Path(home.inbox_path("h")).read_bytes().splitlines()
     assert [json.loads(line)["msg"] for line in lines] == ["grün\n😀"]
     assert json.loads(lines[0])["from"] == "web-hub"
 
@@ -488,9 +488,9 @@ async def test_offer_when_the_folder_does_not_list_the_handle_under_this_box_the
     async with kept(home):
         await hub.meet()
         assert await hub.offer(to="far") == NOT_HERE
-        Path(home.registry).unlink()
+        Path(home.registry_path).unlink()
         assert await hub.offer(to="far") == NOT_HERE
-    assert not Path(home.inbox("far")).exists()
+    assert not Path(home.inbox_path("far")).exists()
 
 
 async def test_offer_when_another_box_of_the_folder_has_the_handle_then_only_a_guest_s_forward_is_filed(
@@ -514,7 +514,7 @@ async def test_offer_when_its_folder_refuses_then_in_the_words_of_route_1(comm_h
             "code": "no_live_session",
         }
         assert (await hub.offer(to="../h"))["code"] == "bad_handle"
-        Path(home.registry).write_text("{")
+        Path(home.registry_path).write_text("{")
         words = "the registry could not be read, so @far is unverified; nothing was filed"
         assert await hub.offer(to="far") == {"error": words, "code": "file_failed"}
 
@@ -533,7 +533,7 @@ async def test_offer_when_this_daemon_may_not_append_then_refused_and_never_forw
                 "code": "file_failed",
             }
     assert len(Path(os.environ["SAID"]).read_text().splitlines()) == 1
-    assert not Path(home.inbox("h")).exists()
+    assert not Path(home.inbox_path("h")).exists()
 
 
 async def test_offer_when_an_inbox_is_held_then_no_other_answer_waits(
@@ -542,7 +542,7 @@ async def test_offer_when_an_inbox_is_held_then_no_other_answer_waits(
     """RT2-07: a locked inbox does not hold up offers for other inboxes."""
     monkeypatch.setenv("SOT_INBOX_LOCK_WAIT_SECS", "2")
     home = home_at(comm_home, h=live(), other=live())
-    held = inbox_lock.acquire(home, "h", LockMode.WRITER, "none@m1", 0)
+    held = inbox_lock.acquire_inbox_lock(home, "h", LockMode.WRITER, "none@m1", 0)
     assert isinstance(held, HeldInboxLock)
     async with kept(home):
         await hub.meet()
@@ -557,8 +557,8 @@ async def test_offer_when_an_inbox_is_held_then_no_other_answer_waits(
         assert answers[0]["payload"] == said
         assert all(one["payload"] in (said, late) for one in answers)
         assert sorted(one["id"] for one in answers) == list(range(100, 120))
-    inbox_lock.release(home, held)
-    assert not Path(home.inbox("h")).exists()
+    inbox_lock.release_inbox_lock(home, held)
+    assert not Path(home.inbox_path("h")).exists()
 
 
 async def test_request_when_it_is_none_that_a_link_serves_then_refused_and_the_link_stands(
@@ -580,14 +580,14 @@ async def test_request_when_it_is_none_that_a_link_serves_then_refused_and_the_l
 
 async def test_duty_when_it_ends_with_an_offer_under_way_then_it_is_answered_first(comm_home: Path, hub: Hub) -> None:
     home = home_at(comm_home, h=live())
-    held = inbox_lock.acquire(home, "h", LockMode.WRITER, "none@m1", 0)
+    held = inbox_lock.acquire_inbox_lock(home, "h", LockMode.WRITER, "none@m1", 0)
     assert isinstance(held, HeldInboxLock)
     async with kept(home) as one:
         await hub.meet()
         hub.say("req", "comm.file", MAIL, 9)
         await one.until(lambda: one.link._filing)
-        ending = asyncio.get_running_loop().call_later(0.2, inbox_lock.release, home, held)
+        ending = asyncio.get_running_loop().call_later(0.2, inbox_lock.release_inbox_lock, home, held)
     assert ending.when()
     found = await hub.answer()
     assert (found["id"], found["payload"]) == (9, {"ok": True})
-    assert len(Path(home.inbox("h")).read_bytes().splitlines()) == 1
+    assert len(Path(home.inbox_path("h")).read_bytes().splitlines()) == 1

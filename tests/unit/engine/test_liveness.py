@@ -26,12 +26,12 @@ def home(comm_home: Path) -> CommHome:
 
 
 def put(home: CommHome, agents: dict[str, Any]) -> None:
-    with open(home.registry, "w", encoding="utf-8") as file:
+    with open(home.registry_path, "w", encoding="utf-8") as file:
         json.dump({"protocol_version": 1, "agents": agents}, file)
 
 
 def agents(home: CommHome) -> dict[str, Any]:
-    with open(home.registry, encoding="utf-8") as file:
+    with open(home.registry_path, encoding="utf-8") as file:
         found: dict[str, Any] = json.load(file)["agents"]
         return found
 
@@ -51,7 +51,7 @@ def test_stamp_when_rows_run_then_only_their_last_seen_is_new(home: CommHome) ->
 def test_stamp_when_the_lock_is_held_then_nothing_is_written_and_the_warning_says_whose(home: CommHome) -> None:
     """LIV-05: if the lock is unavailable, the daemon skips the stamp and warns."""
     put(home, {"a-box": {"host": "box", "last_seen": ""}})
-    with open(home.lock, "w", encoding="utf-8") as file:
+    with open(home.lock_path, "w", encoding="utf-8") as file:
         file.write("no record")
     said = liveness.update_last_seen(home, ["a-box"], "box")
     assert said.startswith(
@@ -62,10 +62,10 @@ def test_stamp_when_the_lock_is_held_then_nothing_is_written_and_the_warning_say
 
 
 def test_stamp_when_the_registry_cannot_be_read_then_it_is_left_and_warned(home: CommHome) -> None:
-    with open(home.registry, "wb") as file:
+    with open(home.registry_path, "wb") as file:
         file.write(b"{")
     assert liveness.UPDATE_FAILED_WARNING in liveness.update_last_seen(home, ["a-box"], "box")
-    with open(home.registry, "rb") as file:
+    with open(home.registry_path, "rb") as file:
         assert file.read() == b"{"
 
 

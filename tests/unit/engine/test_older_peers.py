@@ -10,21 +10,27 @@ import pytest
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.comm.lock_files import LockFileState
 from sot_tui.comm.lock_inspection import inspect_lock
-from sot_tui.comm.registry_lock import HeldRegistryLock, LockNotAcquired, RegistryTimeout, acquire, release
+from sot_tui.comm.registry_lock import (
+    HeldRegistryLock,
+    LockNotAcquired,
+    RegistryLockTimeout,
+    acquire_registry_lock,
+    release_registry_lock,
+)
 
 
 def test_older_waiter_when_our_lock_stands_then_its_mkdir_fails_and_ours_stays(tmp_path: Path) -> None:
     """OLD-02: our lock file blocks an older version's `mkdir`, so that version keeps waiting."""
     home = CommHome(str(tmp_path))
     ensure_comm_home(home)
-    held = acquire(home, RegistryTimeout.HEARTBEAT)
+    held = acquire_registry_lock(home, RegistryLockTimeout.HEARTBEAT)
     assert isinstance(held, HeldRegistryLock)
-    record = Path(home.lock).read_bytes()
+    record = Path(home.lock_path).read_bytes()
     with pytest.raises(FileExistsError):
-        os.mkdir(home.lock)
-    assert Path(home.lock).read_bytes() == record
-    release(home, held)
-    os.mkdir(home.lock)
+        os.mkdir(home.lock_path)
+    assert Path(home.lock_path).read_bytes() == record
+    release_registry_lock(home, held)
+    os.mkdir(home.lock_path)
     assert inspect_lock(home).state is LockFileState.OLDER_VERSION
-    assert isinstance(acquire(home, RegistryTimeout.HEARTBEAT), LockNotAcquired)
-    assert os.path.isdir(home.lock)
+    assert isinstance(acquire_registry_lock(home, RegistryLockTimeout.HEARTBEAT), LockNotAcquired)
+    assert os.path.isdir(home.lock_path)

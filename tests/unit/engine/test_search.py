@@ -113,7 +113,7 @@ def test_search_when_a_hit_then_says_what_is_known_of_it(home: CommHome) -> None
         TS,
         read=False,
         inbox="anna",
-        mark=cursor.line_hash(said("me", "anna", "schema? which\none")),
+        mark=cursor.compute_line_checksum(said("me", "anna", "schema? which\none")),
         chars=17,
     )
 

@@ -436,7 +436,7 @@ async def test_registry_when_what_others_show_changes_then_one_event_and_a_stamp
     monkeypatch.setattr(server, "POLL_SECS", 0.01)
     disk = Counting()
     home = mail_home(comm_home, disk=disk)
-    file = Path(home.registry)
+    file = Path(home.registry_path)
 
     async def put(text: str) -> None:
         draft = file.with_suffix(".tmp")
@@ -475,7 +475,7 @@ async def test_registry_when_nobody_is_connected_then_is_not_looked_at_and_who_c
     monkeypatch.setattr(server, "POLL_SECS", 0.01)
     disk = Counting()
     home = mail_home(comm_home, disk=disk)
-    file = Path(home.registry)
+    file = Path(home.registry_path)
     file.write_text('{"agents": {"h": {"host": "atlas", "state": "idle"}}}')
     async with daemon(home) as one:
         async with Caller(one.path) as caller:
@@ -522,11 +522,11 @@ def test_socket_when_the_umask_hides_nothing_then_closed_from_its_first_moment(t
     folder.mkdir(mode=0o700)
     was = os.umask(0)
     try:
-        made = listener.listen(CommHome(str(tmp_path), Late()), str(folder / "s"))
+        made = listener.open_control_socket(CommHome(str(tmp_path), Late()), str(folder / "s"))
     finally:
         os.umask(was)
     assert stat.S_IMODE(os.stat(made.path).st_mode) == 0o600
-    listener.close(CommHome(str(tmp_path)), made)
+    listener.close_control_socket(CommHome(str(tmp_path)), made)
 
 
 async def test_socket_when_a_daemon_lives_on_it_then_never_taken(one: Daemon, home: CommHome) -> None:

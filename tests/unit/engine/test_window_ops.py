@@ -243,7 +243,7 @@ def asking(path: str, above: str) -> dict[str, Any]:
 
 def above_us(home: CommHome) -> str:
     """Return what keeps this very test from passing for a person, if anything does."""
-    return ancestry.non_user_reason(home, os.getpid())
+    return ancestry.explain_why_process_is_not_user(home, os.getpid())
 
 
 async def test_do_when_an_agent_or_a_capsule_is_above_then_refused_and_a_person_is_served(home: CommHome) -> None:
@@ -275,10 +275,10 @@ def test_person_when_a_process_is_itself_an_agent_or_cannot_be_read_then_it_is_n
     with subprocess.Popen(words, executable=sys.executable, **pipes) as agent:  # type: ignore[call-overload]  # two pipes
         try:
             assert agent.stdout.readline() == b"up\n"
-            assert ancestry.non_user_reason(home, agent.pid) == "it runs below codex, an agent"
+            assert ancestry.explain_why_process_is_not_user(home, agent.pid) == "it runs below codex, an agent"
         finally:
             agent.kill()
-    assert ancestry.non_user_reason(home, agent.pid) == "its ancestors cannot be read in full"
+    assert ancestry.explain_why_process_is_not_user(home, agent.pid) == "its ancestors cannot be read in full"
 
 
 class Blank(SystemProcessInfo):
@@ -290,8 +290,8 @@ class Blank(SystemProcessInfo):
 
 def test_person_when_a_process_has_no_command_line_then_it_is_none(comm_home: Path) -> None:
     blank = CommHome(str(comm_home), procs=Blank())
-    why = ancestry.non_user_reason(blank, os.getpid())
-    assert why == ancestry.non_user_reason(CommHome(str(comm_home)), os.getpid()) or why.startswith(
+    why = ancestry.explain_why_process_is_not_user(blank, os.getpid())
+    assert why == ancestry.explain_why_process_is_not_user(CommHome(str(comm_home)), os.getpid()) or why.startswith(
         "its ancestors cannot"
     )
     assert why
@@ -330,7 +330,7 @@ async def test_engine_when_it_has_no_window_then_it_serves_and_nobody_is_the_ope
         said = await burst(engine.server.config.path, "version.query", {}, host="box")
         assert said["daemon"]["program"] == "sot-tui"
         assert engine.fleet.operator == "operator-box"
-    assert json.loads(Path(home.registry).read_text())["agents"] == {}
+    assert json.loads(Path(home.registry_path).read_text())["agents"] == {}
 
 
 async def test_rows_when_one_waits_for_the_registry_lock_then_no_other_request_does(
@@ -338,7 +338,7 @@ async def test_rows_when_one_waits_for_the_registry_lock_then_no_other_request_d
 ) -> None:
     """Lock order: the row's lock, then the registry's; what waits there delays nothing else."""
     done = {"host": "box", "done": True, "state": "done", "last_seen": "2026-01-01T00:00:00Z"}
-    Path(home.registry).write_text(json.dumps({"protocol_version": 1, "agents": {"docs": done}}))
+    Path(home.registry_path).write_text(json.dumps({"protocol_version": 1, "agents": {"docs": done}}))
     environ = {**os.environ, "SOT_SELF_HOST": "box", "SHELL": "/bin/sh"}
     async with Engine(home, environ, window=False) as engine:
         async with asyncio.timeout(DEADLINE_S):
@@ -362,6 +362,6 @@ async def test_rows_when_one_waits_for_the_registry_lock_then_no_other_request_d
                 assert (await caller.frame("workspace.activate"))["payload"] == {"workspace_id": rows[0]}
         finally:
             kill(holder)
-            os.unlink(home.lock)  # its holder is of another machine than this test's, and would be waited for
+            os.unlink(home.lock_path)  # its holder is of another machine than this test's, and would be waited for
         for row in rows:
             assert "error" not in await burst(path, "workspace.destroy", {"workspace_id": row}, host="box")

@@ -7,7 +7,7 @@ from sot_tui.agents.report import BLOCKED, IDLE, StatusReport
 from sot_tui.agents.sessions import handle_links
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base import paths
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet import session_matching, state as rules
 from sot_tui.fleet.values import Agent, Fleet, RowSnapshot
 
@@ -33,7 +33,7 @@ CLEARED = OWN._replace(id="cleared", folder="/src/shop")
     ],
 )
 def test_session_when_it_is_in_a_container_then_it_is_on_one_line(comm_home, row, session, where):
-    home, environ = current_home(), {"HOME": str(comm_home.parent)}
+    home, environ = get_current_comm_home(), {"HOME": str(comm_home.parent)}
     conversations.store_conversation_id(home, paths.row_folder(environ, row.id), "claude", "started")
     agents = {"shop-box": Agent("shop-box", host="box", workspace_id=row.id)}
     fleet = Fleet(host="box", agents=agents, rows={row.id: row})

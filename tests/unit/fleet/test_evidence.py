@@ -16,7 +16,7 @@ from sot_tui.agents.sessions.session import Session
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.disk import Disk
 from sot_tui.fleet import registry_entry
-from sot_tui.fleet.evidence import StateEvidence, derive_agent_state, main_turn_state
+from sot_tui.fleet.evidence import StateEvidence, derive_agent_state, derive_main_turn_state
 from sot_tui.fleet.values import Fleet, RowSnapshot, State
 from sot_tui.notify import unhooked_needs
 
@@ -129,14 +129,14 @@ def told(*texts):
 
 
 def test_command_when_it_alone_still_runs_then_it_is_work_for_ten_minutes_and_holds_no_wake_back():
-    found = terminal_status.interpret_terminal_status(
+    found = terminal_status.derive_report_from_terminal_status(
         told("state=working:id=by15vslu7", "state=working:app=claude-code:msg=MSBzaGVsbCBzdGlsbCBydW5uaW5n")
     )
     assert [derive_agent_state(StateEvidence(report=found), NOW + age).state for age in (599, 600)] == [
         State.WORKING,
         State.DONE,
     ]
-    assert main_turn_state(found) is State.DONE
+    assert derive_main_turn_state(found) is State.DONE
 
 
 @pytest.mark.parametrize(
@@ -153,7 +153,7 @@ def test_command_when_it_alone_still_runs_then_it_is_work_for_ten_minutes_and_ho
     ],
 )
 def test_signs_when_read_by_an_agents_table_then_they_mean_this(texts, agent, state):
-    found = terminal_status.interpret_terminal_status(told(*texts), catalog.BUILT_IN[agent])
+    found = terminal_status.derive_report_from_terminal_status(told(*texts), catalog.BUILT_IN[agent])
     assert (found.state, found.parts) == (state, ())
 
 
@@ -186,14 +186,14 @@ def test_need_when_no_hook_has_pushed_it_then_the_engine_does(agent, session, re
     entry = facts(host="box", workspace_id="r", done=True, status_at=format_timestamp(NOW - ended_ago))
     row = RowSnapshot("r", "r", "r", "/", agent, "ready", report=reported)
     fleet = Fleet(host="box", agents={"h": entry}, rows={"r": row}, sessions={"row:r": session} if session else {})
-    assert len(list(unhooked_needs.build_attention_pushes(fleet, "box", NOW, lambda _: True))) == pushed
+    assert len(list(unhooked_needs.build_pushes_for_waiting_agents(fleet, "box", NOW, lambda _: True))) == pushed
 
 
 @pytest.mark.parametrize(("session", "pushed"), [(HERE, 0), (None, 1), (HERE._replace(elsewhere=True), 1)])
 def test_dialog_when_its_row_runs_a_container_then_the_engine_pushes_it_despite_the_hooks(session, pushed):
     row = RowSnapshot("r", "r", "r", "/", "claude", "ready", report=said("blocked"))
     fleet = Fleet(host="box", rows={"r": row}, sessions={"row:r": session} if session else {})
-    assert len(list(unhooked_needs.build_attention_pushes(fleet, "box", NOW, lambda _: True))) == pushed
+    assert len(list(unhooked_needs.build_pushes_for_waiting_agents(fleet, "box", NOW, lambda _: True))) == pushed
 
 
 @pytest.mark.parametrize(

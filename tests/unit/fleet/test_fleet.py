@@ -9,16 +9,16 @@ import pytest
 from sot_tui.base.clock import format_timestamp
 from sot_tui.fleet import overview
 from sot_tui.fleet.explanation import explain_agent_state
-from sot_tui.fleet.filters import filter_agent_list, unknown_field_warning
+from sot_tui.fleet.filters import describe_unknown_filter_field, filter_agent_list
 from sot_tui.fleet.registry_entry import parse_agent
 from sot_tui.fleet.state import (
+    AttentionItem,
+    AttentionReason,
     FleetCounts,
-    Need,
-    NeedReason,
-    collect_attention_needs,
+    collect_attention_items,
     compute_fleet_counts,
     display_status,
-    get_attention_need,
+    get_attention_item,
     is_live,
     is_snoozed,
     make_snooze,
@@ -128,33 +128,33 @@ def test_line_of_the_operator_when_derived_then_says_you_and_the_mail() -> None:
 @pytest.mark.parametrize(
     ("said", "unread", "why"),
     [
-        pytest.param(BLOCKED, 0, NeedReason.BLOCKED, id="blocked"),
+        pytest.param(BLOCKED, 0, AttentionReason.BLOCKED, id="blocked"),
         pytest.param(
             BLOCKED | {"last_seen": format_timestamp(NOW - 9999)},
             0,
-            NeedReason.BLOCKED,
+            AttentionReason.BLOCKED,
             id="blocked-and-stale-still-waits",
         ),
-        pytest.param(DONE, 0, NeedReason.DONE, id="done-not-viewed"),
+        pytest.param(DONE, 0, AttentionReason.DONE, id="done-not-viewed"),
         pytest.param(DONE | {"host": "far"}, 0, None, id="done-of-another-box"),
         pytest.param(entry(state="done", summary=""), 0, None, id="done-already-cleared-of-its-fact"),
         pytest.param(WORKING | {"done": True}, 0, None, id="works-again"),
         pytest.param(WORKING, 5, None, id="live-with-mail"),
-        pytest.param(IDLE | {"last_seen": format_timestamp(NOW - 601)}, 1, NeedReason.DEAF, id="stale-with-mail"),
+        pytest.param(IDLE | {"last_seen": format_timestamp(NOW - 601)}, 1, AttentionReason.DEAF, id="stale-with-mail"),
         pytest.param(IDLE | {"last_seen": format_timestamp(NOW - 601)}, 0, None, id="stale-without-mail"),
         pytest.param(WAITING, 0, None, id="waiting"),
         pytest.param([], 0, None, id="no-object-and-no-mail"),
     ],
 )
-def test_need_when_asked_then_is_the_one_predicate(said: object, unread: int, why: NeedReason | None) -> None:
+def test_need_when_asked_then_is_the_one_predicate(said: object, unread: int, why: AttentionReason | None) -> None:
     fleet = fleet_of({"a": said}, {"a": unread})
-    found = get_attention_need(fleet, fleet.agents["a"], NOW)
+    found = get_attention_item(fleet, fleet.agents["a"], NOW)
     assert (found.why if found else None) is why
 
 
 def test_need_of_the_operator_when_mail_is_there_then_is_mail() -> None:
     fleet = fleet_of({"me": entry(at=None)}, {"me": 1})
-    assert get_attention_need(fleet, fleet.agents["me"], NOW) == Need("me", NeedReason.MAIL, NOW - 60)
+    assert get_attention_item(fleet, fleet.agents["me"], NOW) == AttentionItem("me", AttentionReason.MAIL, NOW - 60)
 
 
 def test_needs_when_listed_then_the_lock_comes_first_and_then_the_oldest() -> None:
@@ -166,11 +166,11 @@ def test_needs_when_listed_then_the_lock_comes_first_and_then_the_oldest() -> No
         "fine": WORKING,
     }
     fleet = fleet_of(entries, lock=lock)
-    assert [(wanted.handle, wanted.why) for wanted in collect_attention_needs(fleet, NOW)] == [
-        ("", NeedReason.WEDGED),
-        ("ageless", NeedReason.BLOCKED),
-        ("old", NeedReason.DONE),
-        ("new", NeedReason.BLOCKED),
+    assert [(wanted.handle, wanted.why) for wanted in collect_attention_items(fleet, NOW)] == [
+        ("", AttentionReason.WEDGED),
+        ("ageless", AttentionReason.BLOCKED),
+        ("old", AttentionReason.DONE),
+        ("new", AttentionReason.BLOCKED),
     ]
 
 
@@ -287,7 +287,7 @@ def aside(fleet: Fleet, *handles: str) -> Fleet:
 
 def test_need_when_set_aside_then_is_none_anywhere_and_the_detail_says_so() -> None:
     fleet = aside(fleet_of({"a": BLOCKED, "b": WORKING, "z": DONE}, {"me": 0}), "a")
-    assert [wanted.handle for wanted in collect_attention_needs(fleet, NOW)] == ["z"]
+    assert [wanted.handle for wanted in collect_attention_items(fleet, NOW)] == ["z"]
     assert compute_fleet_counts(fleet, NOW).needs == 1
     assert sorted_agent_keys(fleet, NOW) == ("z", "a", "b")
     told = dict(explain_agent_state(fleet, fleet.agents["a"], NOW))
@@ -312,14 +312,14 @@ def test_need_that_was_set_aside_when_something_changes_then_needs_the_person_ag
 ) -> None:
     before = aside(fleet_of({"a": BLOCKED}, {"a": 1}), "a")
     after = fleet_of({"a": said}, {"a": unread})._replace(aside=before.aside)
-    assert (get_attention_need(after, after.agents["a"], NOW) is not None) is again
+    assert (get_attention_item(after, after.agents["a"], NOW) is not None) is again
 
 
 def test_mail_that_was_set_aside_when_as_much_new_mail_came_then_needs_the_person_again() -> None:
     before = aside(fleet_of({"me": entry(at=None)}, {"me": 2}), "me")
-    assert collect_attention_needs(before, NOW) == ()
+    assert collect_attention_items(before, NOW) == ()
     newer = MappingProxyType({"me": Mail(MailCountStatus.COUNTED, 2, format_timestamp(NOW - 1))})
-    assert len(collect_attention_needs(before._replace(mail=newer), NOW)) == 1
+    assert len(collect_attention_items(before._replace(mail=newer), NOW)) == 1
 
 
 ALL: dict[str, object] = {
@@ -433,4 +433,4 @@ def test_expertise_when_it_holds_other_things_than_texts_then_they_are_left_out(
     ],
 )
 def test_filter_when_a_word_names_no_field_then_the_first_is_told(text: str, wrong: str) -> None:
-    assert unknown_field_warning(text) == (f"Unknown filter {wrong}; try state:, is:, host:" if wrong else "")
+    assert describe_unknown_filter_field(text) == (f"Unknown filter {wrong}; try state:, is:, host:" if wrong else "")

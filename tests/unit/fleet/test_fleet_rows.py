@@ -12,18 +12,18 @@ from sot_tui.engine.rows.row import Row, new_run_id
 from sot_tui.fleet import as_json, overview
 from sot_tui.fleet.explanation import explain_agent_state
 from sot_tui.fleet.filters import filter_agent_list
-from sot_tui.fleet.queries.turn_progress import check_turn
+from sot_tui.fleet.queries.turn_progress import get_turn_progress
 from sot_tui.fleet.registry_entry import parse_agent
 from sot_tui.fleet.state import (
-    collect_attention_needs,
+    collect_attention_items,
     compute_fleet_counts,
     describe_how_program_ended,
     display_status,
     find_agent,
+    find_live_address_in_terminal,
     find_terminal,
     label_or_address,
     list_agents,
-    live_address_in_terminal,
     program_name,
     sorted_agent_keys,
     terminal_list_key,
@@ -92,7 +92,7 @@ def test_line_when_no_session_has_joined_then_is_never_idle(row: RowSnapshot, st
     assert one is not None
     shown = display_status(fleet, one, NOW)
     assert (label_or_address(one), shown.state, shown.summary, shown.doubtful) == ("Api", state, summary, True)
-    assert collect_attention_needs(fleet, NOW) == ()
+    assert collect_attention_items(fleet, NOW) == ()
     said = dict(explain_agent_state(fleet, one, NOW))
     assert said["why"].startswith("its process is gone" if state is State.ENDED else "no status has come")
     assert said["row"].startswith("ws-api-1 · 'Api' · shell")
@@ -105,14 +105,14 @@ def test_line_when_its_rows_run_is_over_then_it_has_ended_whatever_it_said() -> 
     assert (shown.state, shown.summary, shown.doubtful) == (State.ENDED, "its run has ended: exit 3", True)
     old = fleet_of(OVER, web_box=entry(7200, workspace_id=OVER.id, state="idle", summary=""))
     assert display_status(old, old.agents["web-box"], NOW).summary == "its run has ended: exit 3"
-    assert [need.handle for need in collect_attention_needs(old, NOW)] == []
+    assert [need.handle for need in collect_attention_items(old, NOW)] == []
 
 
 def test_need_when_a_blocked_ones_run_is_over_then_nobody_is_asked_any_more() -> None:
     blocked = entry(workspace_id=OVER.id, state="blocked", summary="which?", question="which?")
-    assert collect_attention_needs(fleet_of(OVER, web_box=blocked), NOW) == ()
+    assert collect_attention_items(fleet_of(OVER, web_box=blocked), NOW) == ()
     going = OVER._replace(phase="ready", ended="")
-    assert [need.handle for need in collect_attention_needs(fleet_of(going, web_box=blocked), NOW)] == ["web-box"]
+    assert [need.handle for need in collect_attention_items(fleet_of(going, web_box=blocked), NOW)] == ["web-box"]
 
 
 def test_order_when_rows_have_no_entry_then_they_stand_among_the_others_by_state_and_name() -> None:
@@ -158,7 +158,7 @@ def test_filter_when_rows_have_no_entry_then_finds_them_by_the_same_words(text: 
 def test_joined_when_a_live_session_of_the_row_has_said_so_then_is_its_handle(
     said: dict[str, dict[str, object]], handle: str
 ) -> None:
-    assert live_address_in_terminal(fleet_of(API, **said), API.id, NOW) == handle
+    assert find_live_address_in_terminal(fleet_of(API, **said), API.id, NOW) == handle
 
 
 def test_row_of_when_asked_of_an_entry_then_is_the_row_of_this_box_alone() -> None:
@@ -249,7 +249,7 @@ def test_agent_when_just_started_then_it_is_starting_and_needs_nobody(rows, fiel
     assert (line.state_label, line.why) == ("Starting", None)
     listed = as_json.serialize_agent(fleet, line.agent, NOW)
     assert (listed["state"], listed["summary"], listed["needs_you"]) == ("no signal", "starting", None)
-    assert check_turn(fleet, line.agent, NOW, turn_is_due=False, awaits_reply=False).outcome is None
+    assert get_turn_progress(fleet, line.agent, NOW, turn_is_due=False, awaits_reply=False).outcome is None
 
 
 @pytest.mark.parametrize(

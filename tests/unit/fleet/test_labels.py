@@ -93,7 +93,7 @@ def test_names_when_they_would_clash_then_each_gets_its_own_and_commands_find_it
 def test_names_when_the_declared_host_is_not_the_one_in_addresses_then_neither_is_shown(machine):
     root = "/src/worktrees/shop-wt-coupons"
     row = ROW._replace(label="shop-wt-coupons", root=root, handle=names.derive_handle(root, machine, 1))
-    outside = Agent(f"notes-term-{names.host_suffix(machine)}", "box", root="/src/notes")
+    outside = Agent(f"notes-term-{names.build_handle_host_suffix(machine)}", "box", root="/src/notes")
     elsewhere = Agent(f"api-{machine}", "atlas", root="/srv/api")
     fleet = fleet_of(row, outside, elsewhere)._replace(address_host=machine)
     assert sorted(labels.display_names(fleet).values()) == [f"api-{machine}", "notes", "shop/coupons"]

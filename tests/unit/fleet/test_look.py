@@ -41,7 +41,7 @@ ENTRIES: st.SearchStrategy[dict[str, object]] = st.dictionaries(
 
 
 def read(entries: dict[str, object], indent: int | None = None) -> Registry:
-    book = registry.parse(json.dumps({"protocol_version": 1, "agents": entries}, indent=indent).encode())
+    book = registry.parse_registry(json.dumps({"protocol_version": 1, "agents": entries}, indent=indent).encode())
     assert book is not None
     return book
 
@@ -93,8 +93,8 @@ def test_fleet_when_there_is_no_registry_then_it_is_no_fleet(home: CommHome) -> 
 def test_fleet_when_read_then_each_agent_is_named_and_mail_counted_of_those_that_can_have_an_inbox(
     home: CommHome,
 ) -> None:
-    Path(home.registry).write_text(json.dumps({"protocol_version": 1, "agents": {"a": {}, "b": {}, "../x": {}}}))
-    Path(home.inbox("a")).write_bytes(frames.encode_frame("b", "a", "beta", "hello", TS) * 2)
+    Path(home.registry_path).write_text(json.dumps({"protocol_version": 1, "agents": {"a": {}, "b": {}, "../x": {}}}))
+    Path(home.inbox_path("a")).write_bytes(frames.encode_frame("b", "a", "beta", "hello", TS) * 2)
     found = seen(home)
     assert list(found.agents) == ["../x", "a", "b"]
     assert {handle: mail.unread for handle, mail in found.mail.items()} == {"a": 2, "b": 0}
@@ -109,10 +109,10 @@ def test_fleet_when_the_lock_has_been_held_for_long_then_it_is_looked_at_twice_a
     """One look alone may meet a write of a moment on a file server whose clock is another."""
     clock = home.clock
     assert isinstance(clock, JumpingClock)
-    Path(home.registry).write_text('{"agents": {}}')
+    Path(home.registry_path).write_text('{"agents": {}}')
     if age_s is not None:
-        Path(home.lock).write_text("box:m9:b9:1:4242:77\n")
-        os.utime(home.lock, (clock.now() - age_s, clock.now() - age_s))
+        Path(home.lock_path).write_text("box:m9:b9:1:4242:77\n")
+        os.utime(home.lock_path, (clock.now() - age_s, clock.now() - age_s))
     found = seen(home)
     assert clock.slept == [scan.LOCK_RECHECK_SECS] * (looks - 1)
     assert (found.lock.phase is LockPhase.FREE) is (age_s is None)
@@ -123,7 +123,7 @@ def test_list_before_the_engine_when_none_runs_then_it_has_the_sessions_and_what
     settings = config.load_config(os.environ)
     assert from_registry.build_startup_fleet(home, os.environ, settings) is None
     entries = {"a": {"state": "blocked"}, from_registry.operator_handle("box", settings): {}}
-    Path(home.registry).write_text(json.dumps({"protocol_version": 1, "agents": entries}))
+    Path(home.registry_path).write_text(json.dumps({"protocol_version": 1, "agents": entries}))
     assert not snoozes.write_snoozes(home, os.environ, {"a": Snooze("blocked", "", 0, "")})
     found = from_registry.build_startup_fleet(home, os.environ, settings)
     assert (list(found.agents), list(found.aside), found.host, found.operator) == (["a"], ["a"], "box", "")

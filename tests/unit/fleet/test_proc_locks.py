@@ -104,7 +104,7 @@ def home(comm_home: Path) -> CommHome:
 
 
 def inbox_file(home: CommHome, name: str) -> Path:
-    return Path(home.inboxes) / name
+    return Path(home.inbox_folder) / name
 
 
 def until_waits(home: CommHome, pid: int) -> InboxLocks:
@@ -246,7 +246,7 @@ def test_look_when_the_system_is_another_then_nothing_is_known(home: CommHome, m
 
 def test_look_when_the_mount_names_another_device_than_stat_then_both_are_looked_for(home: CommHome) -> None:
     """On btrfs and on overlays stat tells another device than the kernel's own list does."""
-    path = f"{home.inboxes}/Docs-box.lock"
+    path = f"{home.inbox_folder}/Docs-box.lock"
     os.close(os.open(path, os.O_CREAT | os.O_WRONLY))
     inode = os.stat(path).st_ino
     listing = (
@@ -271,8 +271,8 @@ def test_hold_when_the_same_is_seen_again_then_its_age_grows_and_a_new_holder_st
         (InboxLockHolders("a", (one,), (other,), 1007.0), InboxLockHolders("b", (other,), (), 1007.0)),
         mono=clock.monotonic(),
     )
-    seen = proc_locks.keep_first_seen_times(first, again)
-    assert [seen.observed_seconds(hold) for hold in seen.held] == [7.0, 0.0]
+    seen = proc_locks.carry_over_first_seen_times(first, again)
+    assert [seen.seconds_with_same_holders(hold) for hold in seen.held] == [7.0, 0.0]
     assert [hold.waiters for hold in seen.held] == [(other,), ()]
 
 
@@ -288,7 +288,7 @@ def test_look_when_the_kernel_names_no_pid_then_no_process_is_asked_about_and_no
     home: CommHome,
 ) -> None:
     """Signal and start of pid 0 are those of this process's own group: it must never be taken for a holder's pid."""
-    path = f"{home.inboxes}/h.lock"
+    path = f"{home.inbox_folder}/h.lock"
     os.close(os.open(path, os.O_CREAT | os.O_WRONLY))
     status = os.stat(path)
     place = f"{os.major(status.st_dev):02x}:{os.minor(status.st_dev):02x}:{status.st_ino}"

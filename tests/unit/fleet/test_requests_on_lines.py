@@ -36,7 +36,7 @@ def test_dialog_on_a_rows_screen_stands_in_for_its_own_request_only():
     dialog = Request("keys", row.id, needs.KEYS, 1.0, "permission", "", ("│ make", "│ lint"), ("Yes", "No"))
     listed = needs.list_items_needing_user(fleet, {key: dialog}, 2.0)
     assert [(need["id"], need["subagent"]) for need in listed] == [("keys", "bob"), ("ann", "ann")]
-    assert rules.answerable_requests(fleet, rules.find_agent(fleet, key), 2.0) == []  # so the screen is read
+    assert rules.list_answerable_requests(fleet, rules.find_agent(fleet, key), 2.0) == []  # so the screen is read
 
 
 def test_subagents_request_is_settled_only_by_the_result_of_its_own_call(tmp_path):
@@ -62,5 +62,5 @@ def test_subagents_request_is_settled_only_by_the_result_of_its_own_call(tmp_pat
 def test_request_that_no_hook_has_sent_takes_its_command_from_the_screen():
     report = StatusReport(BLOCKED, "permission prompt")
     dialog = " Bash command · from the bob agent\n Run it\n╌╌╌\n │ make\n │ lint\n╌╌╌\n ❯ 1. Yes\n   2. No"
-    assert claude_files.add_command_from_dialog(report, dialog).says == "approve from the bob agent: make lint"
-    assert claude_files.add_command_from_dialog(report, f"{dialog}\n Edit file\n╌╌╌\n+a\n╌╌╌\n") == report
+    assert claude_files.add_dialog_command_to_report(report, dialog).says == "approve from the bob agent: make lint"
+    assert claude_files.add_dialog_command_to_report(report, f"{dialog}\n Edit file\n╌╌╌\n+a\n╌╌╌\n") == report

@@ -29,14 +29,14 @@ def test_marks_when_written_then_are_read_back_after_a_restart_and_are_private(h
     assert snoozes.read_snoozes(home, os.environ) == ({"MyRepo-box": MARK}, "")
     path = paths.snooze_file(os.environ)
     assert os.stat(path).st_mode & 0o777 == 0o600
-    for folder in (paths.state_root(os.environ), paths.tui_state_folder(os.environ)):
+    for folder in (paths.daemon_state_folder(os.environ), paths.tui_state_folder(os.environ)):
         assert os.stat(folder).st_mode & 0o777 == 0o700
     assert os.listdir(paths.tui_state_folder(os.environ)) == ["aside.json"]
 
 
 def test_marks_when_there_is_no_file_then_nothing_is_aside_and_nothing_is_made(home: CommHome) -> None:
     assert snoozes.read_snoozes(home, os.environ) == ({}, "")
-    assert not os.path.exists(paths.state_root(os.environ))
+    assert not os.path.exists(paths.daemon_state_folder(os.environ))
 
 
 def test_marks_of_another_comm_home_when_written_then_both_stand(home: CommHome) -> None:

@@ -144,7 +144,7 @@ def test_answer_when_it_cannot_be_stamped_then_its_mark_stays(
     monkeypatch.setenv("SOT_LOCK_WAIT_SECS", "0")
     ask(session, {}, tool_use_id="t")
     here = session.who_am_i()
-    Path(session.home.registry).write_text("broken")
+    Path(session.home.registry_path).write_text("broken")
     assert hook_events.record_answer(session.home, here, session.event(tool_use_id="t")).startswith("FAILED")
     assert session.scratch("askq-t.marker") == ""
 
@@ -214,7 +214,7 @@ def test_heartbeat_when_it_looks_again_then_its_tick_is_new(session: JoinedSessi
 def test_heartbeat_when_the_lock_is_held_then_it_makes_one_try_and_is_silent(session: JoinedSession) -> None:
     """WRI-06, BND-05: the heartbeat tries the registry lock once, without waiting or complaining."""
     session.facts(floor="user")
-    Path(session.home.lock).write_text("box-b:m:b:1:1:1\n")
+    Path(session.home.lock_path).write_text("box-b:m:b:1:1:1\n")
     before = session.h
     hook_events.record_heartbeat(session.home, session.who_am_i(), KEY, resumes=True)
     assert session.h == before

@@ -9,7 +9,7 @@ import pytest
 
 import sot_tui
 from sot_tui.cli import VERBS, subcommand_module_name
-from sot_tui.comm.facts import StatusVerb
+from sot_tui.comm.facts import StatusSubcommand
 from sot_tui.comm.home import CommHome
 from sot_tui.hooks import skills, turn_report
 from sot_tui.hooks.skills import SkillFileState
@@ -29,7 +29,7 @@ def test_skill_when_it_names_a_command_then_the_verb_and_its_options_are_there(v
     usage = __import__(subcommand_module_name(verb), fromlist=["USAGE"]).USAGE
     assert all(option in usage for option in re.findall(r"--[a-z]+", words))
     if verb == "status":
-        assert words.split(maxsplit=1)[0] in {one.value for one in StatusVerb}
+        assert words.split(maxsplit=1)[0] in {one.value for one in StatusSubcommand}
 
 
 def test_skill_when_it_names_a_script_then_an_install_puts_it_there() -> None:
@@ -39,7 +39,7 @@ def test_skill_when_it_names_a_script_then_an_install_puts_it_there() -> None:
 def test_skill_when_it_shows_the_report_markers_then_each_is_read_as_it_says() -> None:
     shown = [line.strip() for line in TEXT.splitlines() if line.strip().startswith("SITREP")]
     found = [marker.verb for line in shown if (marker := turn_report.find_last_report_marker(line)) is not None]
-    assert found == [StatusVerb.DONE, StatusVerb.BLOCKED, StatusVerb.WAITING]
+    assert found == [StatusSubcommand.DONE, StatusSubcommand.BLOCKED, StatusSubcommand.WAITING]
 
 
 def test_skill_when_read_by_an_agent_then_it_opens_with_a_name_and_what_it_is_for() -> None:

@@ -93,7 +93,7 @@ def test_subagent_when_its_shell_runs_a_verb_then_the_walk_takes_it_for_its_sess
         AncestorProcess(("claude",)),
         AncestorProcess(("-zsh",)),
     )
-    assert analyze_ancestry(AncestorChain(chain, complete=True), "").refusal_reason("") is None
+    assert analyze_ancestry(AncestorChain(chain, complete=True), "").identity_refusal_reason("") is None
     guarded = {agent for agent, table in WITH_HOOKS.items() if any(entry.words == "subagent" for entry in table.hooks)}
     assert guarded == {"claude"}
     root = Path(__file__).parents[3]

@@ -129,7 +129,7 @@ class _FullForMail(Disk):
 def test_turn_when_only_a_part_can_be_remembered_then_nothing_of_it_stays_and_the_turn_goes_on(
     session: JoinedSession,
 ) -> None:
-    Path(session.home.inbox_lock("h")).mkdir()
+    Path(session.home.inbox_lock_path("h")).mkdir()
     session.share_locks()
     session.facts()
     session.mail("peer")
@@ -180,7 +180,7 @@ LOCK += "none is lost"
 @pytest.fixture
 def faulty(session: JoinedSession) -> JoinedSession:
     """Return a session whose inbox lock cannot be opened."""
-    Path(session.home.inbox_lock("h")).mkdir()
+    Path(session.home.inbox_lock_path("h")).mkdir()
     session.share_locks()
     session.mail()
     return session
@@ -197,7 +197,7 @@ def test_fault_when_it_lasts_then_it_holds_one_turn_and_is_named_in_every_block(
 
 def test_fault_when_it_is_over_then_the_next_one_is_told_anew(faulty: JoinedSession) -> None:
     faulty.held()
-    lock = Path(faulty.home.inbox_lock("h"))
+    lock = Path(faulty.home.inbox_lock_path("h"))
     lock.rmdir()
     assert faulty.ended() == ()
     assert faulty.scratch(f"lock-fault-h.{KEY}.tick") is None
@@ -208,7 +208,7 @@ def test_fault_when_it_is_over_then_the_next_one_is_told_anew(faulty: JoinedSess
 
 def test_count_when_it_fails_then_it_is_named_and_never_read_as_none(session: JoinedSession) -> None:
     """RDR-07: a failure to count unread mail produces a warning and is not mistaken for an empty inbox."""
-    Path(session.home.inbox("h")).mkdir()
+    Path(session.home.inbox_path("h")).mkdir()
     warning = "WARNING: the unread count for @h failed (Is a directory) — run comm-poll.sh to read your mail"
     assert session.held() == warning
     assert session.ended() == ()
@@ -281,7 +281,7 @@ def test_turn_when_another_row_took_the_handle_meanwhile_then_nothing_is_stamped
     here = session.who_am_i()
     session.book({"h": session.entry(workspace_id="ws-9", floor="user")})
     before = session.agents()
-    outcome = turn_end.check_turn_end(session.home, here, turn_end.TurnEndEvent(KEY, False, "", ""))
+    outcome = turn_end.decide_turn_end(session.home, here, turn_end.TurnEndEvent(KEY, False, "", ""))
     assert outcome == turn_end.TurnEndAllowed()
     assert session.agents() == before
 
@@ -291,8 +291,8 @@ def test_turn_when_the_registry_cannot_be_written_then_it_ends_and_says_so(
 ) -> None:
     monkeypatch.setenv("SOT_LOCK_WAIT_SECS", "0")
     here = session.who_am_i()
-    Path(session.home.registry).write_text("broken")
-    outcome = turn_end.check_turn_end(session.home, here, turn_end.TurnEndEvent(KEY, False, "", ""))
+    Path(session.home.registry_path).write_text("broken")
+    outcome = turn_end.decide_turn_end(session.home, here, turn_end.TurnEndEvent(KEY, False, "", ""))
     assert outcome == turn_end.TurnEndAllowed((registry.NOT_WRITTEN,))
 
 

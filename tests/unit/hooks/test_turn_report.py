@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from sot_tui.base.text import MAX_LINE_CHARS
-from sot_tui.comm.facts import StatusVerb
+from sot_tui.comm.facts import StatusSubcommand
 from sot_tui.comm.home import CommHome
 from sot_tui.hooks import stop_feedback, turn_report
 from sot_tui.hooks.turn_report import TurnReportMarker, find_last_report_marker
@@ -23,21 +23,24 @@ HELD = "New sot-comm mail for @h — run comm-poll.sh now, act on it, then end t
 @pytest.mark.parametrize(
     ("text", "marker"),
     [
-        ("SITREP: all done", TurnReportMarker(StatusVerb.DONE, "all done")),
-        ("SITREP-QUESTION: which?", TurnReportMarker(StatusVerb.BLOCKED, "which?")),
-        ("SITREP-WAITING: for CI", TurnReportMarker(StatusVerb.WAITING, "for CI")),
-        ("prose\n\nSITREP: headline\n\nmore prose", TurnReportMarker(StatusVerb.DONE, "headline")),
-        ("## **SITREP-QUESTION:** Which branch?  \nbecause", TurnReportMarker(StatusVerb.BLOCKED, "** Which branch?")),
-        ("**SITREP-QUESTION: which box?**\n", TurnReportMarker(StatusVerb.BLOCKED, "which box?")),
-        ("SITREP-WAITING:\n\nfor the nightly run", TurnReportMarker(StatusVerb.WAITING, "for the nightly run")),
-        ("**SITREP:**\n\n  the docs\nmore", TurnReportMarker(StatusVerb.DONE, "the docs")),
-        ("SITREP: first\nSITREP-WAITING: last", TurnReportMarker(StatusVerb.WAITING, "last")),
-        ("SITREP: a\r\nb", TurnReportMarker(StatusVerb.DONE, "a")),
-        ("SITREP:", TurnReportMarker(StatusVerb.DONE, None)),
-        ("SITREP-QUESTION:  \n \n", TurnReportMarker(StatusVerb.BLOCKED, None)),
-        ("SITREP: 项目 — done", TurnReportMarker(StatusVerb.DONE, "项目 — done")),
-        ("SITREP: half \ud83d", TurnReportMarker(StatusVerb.DONE, "half \ufffd")),
-        ("SITREP: " + "x" * 3000, TurnReportMarker(StatusVerb.DONE, "x" * 1999 + "…")),
+        ("SITREP: all done", TurnReportMarker(StatusSubcommand.DONE, "all done")),
+        ("SITREP-QUESTION: which?", TurnReportMarker(StatusSubcommand.BLOCKED, "which?")),
+        ("SITREP-WAITING: for CI", TurnReportMarker(StatusSubcommand.WAITING, "for CI")),
+        ("prose\n\nSITREP: headline\n\nmore prose", TurnReportMarker(StatusSubcommand.DONE, "headline")),
+        (
+            "## **SITREP-QUESTION:** Which branch?  \nbecause",
+            TurnReportMarker(StatusSubcommand.BLOCKED, "** Which branch?"),
+        ),
+        ("**SITREP-QUESTION: which box?**\n", TurnReportMarker(StatusSubcommand.BLOCKED, "which box?")),
+        ("SITREP-WAITING:\n\nfor the nightly run", TurnReportMarker(StatusSubcommand.WAITING, "for the nightly run")),
+        ("**SITREP:**\n\n  the docs\nmore", TurnReportMarker(StatusSubcommand.DONE, "the docs")),
+        ("SITREP: first\nSITREP-WAITING: last", TurnReportMarker(StatusSubcommand.WAITING, "last")),
+        ("SITREP: a\r\nb", TurnReportMarker(StatusSubcommand.DONE, "a")),
+        ("SITREP:", TurnReportMarker(StatusSubcommand.DONE, None)),
+        ("SITREP-QUESTION:  \n \n", TurnReportMarker(StatusSubcommand.BLOCKED, None)),
+        ("SITREP: 项目 — done", TurnReportMarker(StatusSubcommand.DONE, "项目 — done")),
+        ("SITREP: half \ud83d", TurnReportMarker(StatusSubcommand.DONE, "half \ufffd")),
+        ("SITREP: " + "x" * 3000, TurnReportMarker(StatusSubcommand.DONE, "x" * 1999 + "…")),
     ],
 )
 def test_marker_when_a_message_has_one_then_the_last_with_its_text(text: str, marker: TurnReportMarker) -> None:
@@ -86,7 +89,7 @@ def marker(folder: Path, lines: Iterable[dict[str, Any] | str], last: str = "", 
 def test_marker_when_anywhere_in_the_turn_then_the_last_one(tmp_path: Path) -> None:
     """WAK-15: the turn's latest marker sets the state, once the turn is allowed to end."""
     lines = [user(), says("SITREP: early"), RESULT, says("SITREP-QUESTION: late"), RESULT, says("anything else?")]
-    assert marker(tmp_path, lines) == TurnReportMarker(StatusVerb.BLOCKED, "late")
+    assert marker(tmp_path, lines) == TurnReportMarker(StatusSubcommand.BLOCKED, "late")
 
 
 def test_marker_when_it_stands_before_the_turn_then_it_does_not_count(tmp_path: Path) -> None:
@@ -95,9 +98,11 @@ def test_marker_when_it_stands_before_the_turn_then_it_does_not_count(tmp_path: 
 
 def test_marker_when_the_agents_last_message_has_one_then_it_wins_over_the_transcript(tmp_path: Path) -> None:
     assert marker(tmp_path, [user(), says("SITREP: early")], "SITREP-WAITING: late") == TurnReportMarker(
-        StatusVerb.WAITING, "late"
+        StatusSubcommand.WAITING, "late"
     )
-    assert marker(tmp_path, [user(), says("SITREP: early")], "no marker") == TurnReportMarker(StatusVerb.DONE, "early")
+    assert marker(tmp_path, [user(), says("SITREP: early")], "no marker") == TurnReportMarker(
+        StatusSubcommand.DONE, "early"
+    )
 
 
 @pytest.mark.parametrize(
@@ -122,7 +127,7 @@ def test_turn_when_something_stands_in_it_that_is_no_prompt_then_it_goes_on_befo
 ) -> None:
     """WAK-15: the turn continues across the notice that holds it."""
     assert marker(tmp_path, [user(), says("SITREP: kept"), aside], told=[HELD]) == TurnReportMarker(
-        StatusVerb.DONE, "kept"
+        StatusSubcommand.DONE, "kept"
     )
 
 
@@ -142,8 +147,8 @@ def test_turn_when_it_is_known_when_it_began_then_nothing_older_counts(tmp_path:
         says("nothing", timestamp="2026-01-02T03:05:01.000Z"),
     ]
     assert marker(tmp_path, lines, since="2026-01-02T03:05:00Z") is None
-    assert marker(tmp_path, lines) == TurnReportMarker(StatusVerb.DONE, "old")
-    assert marker(tmp_path, lines, since="2026-01-02T03:04:09Z") == TurnReportMarker(StatusVerb.DONE, "old")
+    assert marker(tmp_path, lines) == TurnReportMarker(StatusSubcommand.DONE, "old")
+    assert marker(tmp_path, lines, since="2026-01-02T03:04:09Z") == TurnReportMarker(StatusSubcommand.DONE, "old")
 
 
 def test_turn_when_it_is_codexs_then_its_messages_are_read_too(tmp_path: Path) -> None:
@@ -153,7 +158,7 @@ def test_turn_when_it_is_codexs_then_its_messages_are_read_too(tmp_path: Path) -
         codex("user", "b"),
         codex("assistant", "SITREP: new"),
     ]
-    assert marker(tmp_path, lines) == TurnReportMarker(StatusVerb.DONE, "new")
+    assert marker(tmp_path, lines) == TurnReportMarker(StatusSubcommand.DONE, "new")
     assert marker(tmp_path, lines[:3]) is None
 
 
@@ -164,8 +169,8 @@ def test_turn_when_it_is_codexs_then_its_messages_are_read_too(tmp_path: Path) -
 def test_transcript_when_it_is_longer_than_a_look_then_no_line_is_lost(tmp_path: Path, at: int) -> None:
     filler = {"type": "assistant", "message": {"role": "assistant", "content": "x" * at}}
     lines = [user(), says("SITREP: far"), *[filler] * 5]
-    assert marker(tmp_path, lines) == TurnReportMarker(StatusVerb.DONE, "far")
-    assert marker(tmp_path, [says("SITREP: first"), *[filler] * 5]) == TurnReportMarker(StatusVerb.DONE, "first")
+    assert marker(tmp_path, lines) == TurnReportMarker(StatusSubcommand.DONE, "far")
+    assert marker(tmp_path, [says("SITREP: first"), *[filler] * 5]) == TurnReportMarker(StatusSubcommand.DONE, "first")
 
 
 def test_transcript_when_it_is_longer_than_the_bound_then_only_its_end_counts(
@@ -174,7 +179,9 @@ def test_transcript_when_it_is_longer_than_the_bound_then_only_its_end_counts(
     monkeypatch.setattr(turn_report, "MAX_TRANSCRIPT_BYTES", 3000)
     filler = says("x" * 1000)
     assert marker(tmp_path, [user(), says("SITREP: far"), *[filler] * 9]) is None
-    assert marker(tmp_path, [user(), *[filler] * 9, says("SITREP: near")]) == TurnReportMarker(StatusVerb.DONE, "near")
+    assert marker(tmp_path, [user(), *[filler] * 9, says("SITREP: near")]) == TurnReportMarker(
+        StatusSubcommand.DONE, "near"
+    )
 
 
 def test_transcript_when_it_cannot_be_read_then_there_is_no_marker(tmp_path: Path) -> None:

@@ -64,7 +64,10 @@ def test_entry_when_unusable_then_is_reported_with_its_line_and_the_others_apply
 
 def test_keys_when_swapped_then_there_is_no_conflict(load):
     keymap, warnings = load('[keys.in_agents]\nsnooze = "p"\npin = "z"\n')
-    assert (warnings, [keymap.translate(key, KeyContext.AGENTS) for key in "pzx"]) == ([], ["z", "p", "x"])
+    assert (warnings, [keymap.translate_to_default_key(key, KeyContext.AGENTS) for key in "pzx"]) == (
+        [],
+        ["z", "p", "x"],
+    )
 
 
 def test_entry_when_it_needs_a_key_that_a_refused_entry_would_free_then_is_refused_too(load):
@@ -74,8 +77,11 @@ def test_entry_when_it_needs_a_key_that_a_refused_entry_would_free_then_is_refus
 
 def test_letter_when_bound_for_all_screens_then_text_fields_keep_their_own_key(load):
     keymap, _ = load('[keys]\nopen_editor = "i"\n')
-    assert keymap.translate("i", KeyContext.CHANGES) == "o"
-    assert [keymap.translate(key, KeyContext.PROMPT, in_text_field=True) for key in ("i", "ctrl+o")] == ["i", "ctrl+o"]
+    assert keymap.translate_to_default_key("i", KeyContext.CHANGES) == "o"
+    assert [keymap.translate_to_default_key(key, KeyContext.PROMPT, in_text_field=True) for key in ("i", "ctrl+o")] == [
+        "i",
+        "ctrl+o",
+    ]
 
 
 def test_every_action_when_rebound_then_the_new_key_stands_for_its_default(load):
@@ -83,5 +89,5 @@ def test_every_action_when_rebound_then_the_new_key_stands_for_its_default(load)
         keys = [f"alt+{digit}" for digit in range(len(action.keys) if action.takes_key else 1)]
         keymap, warnings = load(f"[keys.{get_section_name(action.where)}]\n{action.name} = {keys}\n")
         defaults = get_default_keys(action)
-        assert (warnings, keymap.translate(keys[0], action.where)) == ([], defaults[0]), action
-        assert keymap.translate(defaults[0], action.where) is None, action
+        assert (warnings, keymap.translate_to_default_key(keys[0], action.where)) == ([], defaults[0]), action
+        assert keymap.translate_to_default_key(defaults[0], action.where) is None, action

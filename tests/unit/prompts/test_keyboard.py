@@ -14,7 +14,7 @@ from sot_tui.engine.prompts import keyboard
 from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
 from sot_tui.engine.rows.row import NewTerminalSpec, TerminalPhase
 from sot_tui.wake import input_box
-from sot_tui.wake.prompt import screen_lines
+from sot_tui.wake.prompt import read_screen_lines
 from tests.rows.supervised import DEADLINE_S, scripted, supervised, until
 
 __all__ = ["supervised"]
@@ -54,11 +54,11 @@ class Terminal:
 
     async def shows(self, words):
         async with asyncio.timeout(DEADLINE_S):
-            while words not in "\n".join(screen_lines((await self.rows.screen(self.id)).screen)):  # noqa: ASYNC110
+            while words not in "\n".join(read_screen_lines((await self.rows.read_screen(self.id)).screen)):  # noqa: ASYNC110
                 await asyncio.sleep(0.02)
 
     async def press(self, keys):
-        await self.rows.type(self.id, keys, enter=False)
+        await self.rows.type_input(self.id, keys, enter=False)
 
     async def prompt(self, text, agent="claude"):
         return await keyboard.type_prompt(self.rows, self.id, agent, text)
@@ -123,7 +123,7 @@ async def test_nothing_is_typed_into_the_shell_below_a_box_that_an_agent_has_lef
     (terminal.folder / "box").write_text(BOX)
     await terminal.start("sh", "-c", "cat box; PS1= exec sh -i")
     async with asyncio.timeout(DEADLINE_S):
-        while not (await terminal.rows.screen(terminal.id)).signs.at_prompt:  # noqa: ASYNC110
+        while not (await terminal.rows.read_screen(terminal.id)).signs.at_prompt:  # noqa: ASYNC110
             await asyncio.sleep(0.02)
     assert await terminal.prompt("touch ran\nnow") == DeliveryResult(DeliveryStatus.NOT_NOW, keyboard.NOT_RUNNING)
 
@@ -136,7 +136,7 @@ async def test_nothing_is_typed_without_bracketed_paste(terminal):
 async def test_first_prompt_waits_for_a_dialog_that_replaces_the_box_of_a_starting_agent(terminal, monkeypatch):
     monkeypatch.setattr(keyboard, "START_SECS", DEADLINE_S)
     await terminal.start_agent()
-    screen, looks = terminal.rows.screen, []
+    screen, looks = terminal.rows.read_screen, []
 
     async def slow_start(key):
         looks.append(key)
@@ -144,7 +144,7 @@ async def test_first_prompt_waits_for_a_dialog_that_replaces_the_box_of_a_starti
             (terminal.folder / "orders").write_text("dialog\n")
         return await screen(key)
 
-    monkeypatch.setattr(terminal.rows, "screen", slow_start)
+    monkeypatch.setattr(terminal.rows, "read_screen", slow_start)
     assert await terminal.prompt("hello") == DeliveryResult(DeliveryStatus.NOT_NOW, input_box.DIALOG)
     assert not terminal.logged("got")
 

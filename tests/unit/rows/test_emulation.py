@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.rows.emulation import BATCH_BYTES, LAG_LIMIT, QueuedEmulator, input_modes
+from sot_tui.engine.rows.emulation import BATCH_BYTES, LAG_LIMIT, QueuedEmulator, extract_input_modes
 from sot_tui.wake.terminal import TerminalEmulator
 
 if TYPE_CHECKING:
@@ -62,17 +62,17 @@ def test_rows_when_a_reader_has_seen_some_then_only_the_changed_ones_are_new() -
     emulation.enqueue_output(b"one\r\ntwo\r\nthree")
     fed(emulation)
     first = emulation.screen(0)
-    assert [place for place, _ in emulation.changed_rows(first, -1)] == [0, 1, 2, 3, 4]
-    assert emulation.changed_rows(first, first.revision) == []
+    assert [place for place, _ in emulation.rows_changed_since(first, -1)] == [0, 1, 2, 3, 4]
+    assert emulation.rows_changed_since(first, first.revision) == []
     emulation.enqueue_output(b"\x1b[2;1HTWO")
     fed(emulation)
     second = emulation.screen(0)
     emulation.enqueue_output(b"\x1b[5;1HFIVE")
     fed(emulation)
     third = emulation.screen(0)
-    assert [place for place, _ in emulation.changed_rows(third, first.revision)] == [1, 4]
-    assert [place for place, _ in emulation.changed_rows(third, second.revision)] == [4]
-    assert len(emulation.changed_rows(third, third.revision + 5)) == 5, "a revision that never was knows nothing"
+    assert [place for place, _ in emulation.rows_changed_since(third, first.revision)] == [1, 4]
+    assert [place for place, _ in emulation.rows_changed_since(third, second.revision)] == [4]
+    assert len(emulation.rows_changed_since(third, third.revision + 5)) == 5, "a revision that never was knows nothing"
 
 
 def test_query_when_it_is_fed_then_the_answer_comes_with_it() -> None:
@@ -105,7 +105,7 @@ def test_model_when_it_fails_then_it_begins_anew_and_the_revisions_go_on() -> No
     assert text(screen) == ["after", "", "", ""]
     assert screen.revision > seen.revision
     assert emulation.revision() == screen.revision
-    assert len(emulation.changed_rows(screen, seen.revision)) == 4
+    assert len(emulation.rows_changed_since(screen, seen.revision)) == 4
     assert emulation.lag == 0
 
 
@@ -113,17 +113,17 @@ def test_history_when_rows_go_then_places_stay() -> None:
     emulation = QueuedEmulator(20, 3)
     emulation.enqueue_output(b"".join(b"%d\r\n" % number for number in range(3000)))
     fed(emulation)
-    first, total, rows, _ = emulation.history(2000, 3)
+    first, total, rows, _ = emulation.read_scrollback_page(2000, 3)
     assert total == 2998
     assert first == total - 2000
     assert ["".join(cell.data for cell in row).rstrip() for row in rows] == ["2000", "2001", "2002"]
-    assert emulation.history(0, 2)[2][0] == emulation.history(first, 1)[2][0]
-    assert emulation.history(10**9, 5)[2] == []
+    assert emulation.read_scrollback_page(0, 2)[2][0] == emulation.read_scrollback_page(first, 1)[2][0]
+    assert emulation.read_scrollback_page(10**9, 5)[2] == []
 
 
 def test_modes_when_a_program_asks_then_they_say_how_input_is_sent() -> None:
     emulation = QueuedEmulator(80, 24)
     emulation.enqueue_output(b"\x1b[?1h\x1b[?2004h\x1b[?1002h\x1b[?1006h\x1b[?1049h\x1b[20h")
     fed(emulation)
-    modes = input_modes(emulation.screen(0))
+    modes = extract_input_modes(emulation.screen(0))
     assert modes == (True, True, True, 1002, 1006, True)

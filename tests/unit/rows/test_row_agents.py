@@ -60,7 +60,7 @@ def test_claude_when_run_again_then_takes_up_its_own_conversation_and_no_other(p
 def test_conversation_when_what_is_reported_is_no_id_then_the_row_keeps_its_own(programs, reported):
     folder = paths.row_folder(programs, ROW.id)
     conversations.store_conversation_id(HOME, folder, "claude", MINE)
-    conversations.record_reported_conversation(HOME, folder, "claude", reported)
+    conversations.store_reported_conversation_id(HOME, folder, "claude", reported)
     assert conversations.read_conversation_id(HOME, folder, "claude") == MINE
 
 
@@ -91,7 +91,7 @@ def test_codex_when_started_then_joins_by_name_first(programs: dict[str, str]) -
     words = argv(row, programs, resumes=True)
     assert words[:2] == ("/bin/sh", "-c")
     path = launch.build_environment(row, catalog.DEFAULT, programs, HERE)["PATH"]
-    server = own_server.private_server_command_prefix(
+    server = own_server.build_private_server_argv_prefix(
         "codex", paths.answer_socket_path(paths.row_folder(programs, row.id))
     )
     codex = (*server, f"{programs['PATH'][9:]}/codex", "-c", f"shell_environment_policy.set.PATH={path}")

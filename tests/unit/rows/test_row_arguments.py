@@ -208,9 +208,9 @@ def test_arguments_when_they_cannot_be_stored_then_are_refused(word):
 def test_arguments_when_the_conversation_is_cleared_then_the_new_one_has_them_in_the_history(environ):
     launch.prepare_launch(HOME, row_of("claude", "--model opus hi"), environ, HERE, resumes=False)
     folder = paths.row_folder(environ, "ws-api-1")
-    conversations.record_reported_conversation(HOME, folder, "claude", ID)
+    conversations.store_reported_conversation_id(HOME, folder, "claude", ID)
     launch.prepare_launch(HOME, row_of("claude"), environ, HERE, resumes=False)
-    conversations.record_reported_conversation(HOME, folder, "claude", OTHER)
+    conversations.store_reported_conversation_id(HOME, folder, "claude", OTHER)
     assert conversations.read_last_extra_arguments(HOME, os.path.dirname(folder), "claude", ID) == ("--model", "opus")
     assert conversations.read_last_extra_arguments(HOME, os.path.dirname(folder), "claude", OTHER) == ()
 
@@ -219,8 +219,8 @@ def test_defaults_when_a_worktree_is_asked_then_they_are_its_projects_and_a_dama
     write(tmp_path / "tree/.git", f"gitdir: {tmp_path}/api/.git/worktrees/tree\n")
     start_defaults.save_defaults(HOME, environ, f"{tmp_path}/api", "claude", ["--model", "a", "-c", "hi"])
     start_defaults.save_defaults(HOME, environ, f"{tmp_path}/tree", "codex", None)
-    assert start_defaults.read(HOME, environ, f"{tmp_path}/tree") == ("codex", {"claude": ("--model", "a")})
-    assert start_defaults.read(HOME, environ, f"{tmp_path}/web") == ("", {})
+    assert start_defaults.read_defaults(HOME, environ, f"{tmp_path}/tree") == ("codex", {"claude": ("--model", "a")})
+    assert start_defaults.read_defaults(HOME, environ, f"{tmp_path}/web") == ("", {})
     path = write(Path(paths.tui_state_folder(environ), "start-defaults.json"), "{")
     with pytest.raises(SotError, match="damaged"):
         start_defaults.save_defaults(HOME, environ, "/api", "claude", [])

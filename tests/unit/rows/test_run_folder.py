@@ -79,7 +79,7 @@ def test_record_when_there_is_none_then_it_is_absent_and_not_unreadable(row: str
 )
 def test_record_when_it_is_damaged_then_it_is_unreadable_and_not_absent(row: str, text: str) -> None:
     made(row, RUNS[0])
-    Path(run_folder.run_path(row, RUNS[0]), "run.json").write_text(text)
+    Path(run_folder.run_folder_path(row, RUNS[0]), "run.json").write_text(text)
     with pytest.raises(UnreadableError):
         run_folder.read_record(Disk(), row, RUNS[0])
 
@@ -127,7 +127,7 @@ def test_end_when_any_step_fails_then_the_record_is_the_old_or_the_new_one(tmp_p
             found = run_folder.read_record(Disk(), row, RUNS[0])
             assert found is not None
             assert found.ended in {None, 5.0}
-        assert not os.path.exists(f"{run_folder.run_path(row, RUNS[0])}/run.json.draft") or step == count
+        assert not os.path.exists(f"{run_folder.run_folder_path(row, RUNS[0])}/run.json.draft") or step == count
 
 
 # -- the recording ---------------------------------------------------------------------------------------------------
@@ -137,13 +137,13 @@ def test_recording_when_read_then_it_is_what_was_written_with_its_times_and_size
     clock = JumpingClock()
     one = made(row, RUNS[0]).create_recorder(clock, 80, 24)
     one.record_output("pr\x1b[2mompt ❯ ".encode(), later=True)
-    assert not Path(run_folder.run_path(row, RUNS[0]), "run.cast").exists()
+    assert not Path(run_folder.run_folder_path(row, RUNS[0]), "run.cast").exists()
     clock.pass_(1.25)
     one.record_output("é".encode()[:1])
     one.record_output("é".encode()[1:] + b"\xff")
     one.record_resize(120, 40)
     one.close()
-    path = Path(run_folder.run_path(row, RUNS[0]), "run.cast")
+    path = Path(run_folder.run_folder_path(row, RUNS[0]), "run.cast")
     assert json.loads(path.read_text().splitlines()[0])["width"] == 80
     assert events(path) == [
         [0.0, "o", "pr\x1b[2mompt ❯ "],
@@ -155,7 +155,7 @@ def test_recording_when_read_then_it_is_what_was_written_with_its_times_and_size
 
 def test_recording_when_an_agent_writes_for_days_then_the_newest_is_kept_and_the_bound_holds(row: str) -> None:
     one = made(row, RUNS[0]).create_recorder(JumpingClock(), 80, 24)
-    folder = Path(run_folder.run_path(row, RUNS[0]))
+    folder = Path(run_folder.run_folder_path(row, RUNS[0]))
     most = 0
     for number in range(600):
         one.record_output(b"%06d" % number + b"\xff" * 65530)
@@ -189,14 +189,14 @@ def test_recording_when_the_disk_is_full_for_a_while_then_it_says_what_is_missin
     clock.pass_(run_folder.PAUSE_SECS)
     one.record_output(b"after")
     assert one.lost == 0
-    said = [event[1:] for event in events(Path(run_folder.run_path(row, RUNS[0]), "run.cast"))]
+    said = [event[1:] for event in events(Path(run_folder.run_folder_path(row, RUNS[0]), "run.cast"))]
     assert said == [["o", "before"], ["m", "12 characters could not be recorded here"], ["o", "after"]]
 
 
 def test_recording_when_no_file_can_be_made_at_first_then_it_begins_with_a_header_later(row: str) -> None:
     clock = JumpingClock()
     one = made(row, RUNS[0]).create_recorder(clock, 80, 24)
-    folder = Path(run_folder.run_path(row, RUNS[0]))
+    folder = Path(run_folder.run_folder_path(row, RUNS[0]))
     (folder / "run.cast").mkdir()
     one.record_output(b"lost")
     (folder / "run.cast").rmdir()
@@ -239,15 +239,15 @@ def test_prune_when_a_folder_is_not_ours_then_it_is_left_alone(row: str, tmp_pat
     elsewhere = tmp_path / "elsewhere"
     elsewhere.mkdir()
     (elsewhere / "run.json").write_text("precious")
-    Path(run_folder.run_path(row, RUNS[0]), "notes.txt").write_text("a person's")
-    os.unlink(f"{run_folder.run_path(row, RUNS[1])}/run.json")
-    os.symlink(elsewhere / "run.json", f"{run_folder.run_path(row, RUNS[1])}/run.json")
-    lock = os.open(f"{run_folder.run_path(row, RUNS[2])}/writer.lock", os.O_RDWR)
+    Path(run_folder.run_folder_path(row, RUNS[0]), "notes.txt").write_text("a person's")
+    os.unlink(f"{run_folder.run_folder_path(row, RUNS[1])}/run.json")
+    os.symlink(elsewhere / "run.json", f"{run_folder.run_folder_path(row, RUNS[1])}/run.json")
+    lock = os.open(f"{run_folder.run_folder_path(row, RUNS[2])}/writer.lock", os.O_RDWR)
     fcntl.flock(lock, fcntl.LOCK_EX)
-    os.symlink(elsewhere, run_folder.run_path(row, "0180aaaa-0000-7000-8000-000000000000"))
+    os.symlink(elsewhere, run_folder.run_folder_path(row, "0180aaaa-0000-7000-8000-000000000000"))
     Path(row, "voyages", "notes").mkdir()
     made(row, RUNS[7]).prune_old_runs()
     os.close(lock)
     assert kept(row) == ["0180aaaa-0000-7000-8000-000000000000", *RUNS[:8], "notes"]
     assert (elsewhere / "run.json").read_text() == "precious"
-    assert sorted(os.listdir(run_folder.run_path(row, RUNS[0]))) == ["notes.txt", "run.json", "writer.lock"]
+    assert sorted(os.listdir(run_folder.run_folder_path(row, RUNS[0]))) == ["notes.txt", "run.json", "writer.lock"]

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, cast
 import pytest
 
 from sot_tui.engine.client import EventLogEntry, EventLogPage, EventTopic
-from sot_tui.fleet.state import Need, NeedReason
+from sot_tui.fleet.state import AttentionItem, AttentionReason
 from sot_tui.fleet.values import RegistryReadStatus
 from sot_tui.screens import alerts
 from sot_tui.screens.event_reader import EventLogReader
@@ -26,56 +26,59 @@ def of(**states: str) -> Fleet:
     return fleet(agents=there, mail=MappingProxyType(dict.fromkeys(there, counted(0))), operator="")
 
 
-def names(found: tuple[Need, ...]) -> list[str]:
+def names(found: tuple[AttentionItem, ...]) -> list[str]:
     return [one.handle for one in found]
 
 
 def test_needs_when_they_stood_there_at_the_first_look_then_none_is_new() -> None:
     needs = alerts.WaitingAgentDetector()
-    assert needs.take_new_needs(of(a="blocked"), NOW) == ()
-    assert names(needs.take_new_needs(of(a="blocked", b="blocked"), NOW)) == ["b"]
-    assert needs.take_new_needs(of(a="blocked", b="blocked"), NOW) == ()
+    assert needs.take_newly_waiting_agents(of(a="blocked"), NOW) == ()
+    assert names(needs.take_newly_waiting_agents(of(a="blocked", b="blocked"), NOW)) == ["b"]
+    assert needs.take_newly_waiting_agents(of(a="blocked", b="blocked"), NOW) == ()
 
 
 def test_needs_when_one_goes_and_comes_again_then_it_is_new_again() -> None:
     needs = alerts.WaitingAgentDetector()
-    needs.take_new_needs(of(a="blocked"), NOW)
-    assert needs.take_new_needs(of(a="working"), NOW) == ()
-    assert names(needs.take_new_needs(of(a="blocked"), NOW)) == ["a"]
+    needs.take_newly_waiting_agents(of(a="blocked"), NOW)
+    assert needs.take_newly_waiting_agents(of(a="working"), NOW) == ()
+    assert names(needs.take_newly_waiting_agents(of(a="blocked"), NOW)) == ["a"]
 
 
 def test_needs_when_the_registry_cannot_be_read_meanwhile_then_what_stood_there_is_not_new() -> None:
     needs = alerts.WaitingAgentDetector()
     whole = of(a="blocked")
-    needs.take_new_needs(whole, NOW)
+    needs.take_newly_waiting_agents(whole, NOW)
     state = whole.registry._replace(reading=RegistryReadStatus.UNREADABLE)
-    assert needs.take_new_needs(whole._replace(registry=state, agents=MappingProxyType({})), NOW) == ()
-    assert needs.take_new_needs(whole, NOW) == ()
+    assert needs.take_newly_waiting_agents(whole._replace(registry=state, agents=MappingProxyType({})), NOW) == ()
+    assert needs.take_newly_waiting_agents(whole, NOW) == ()
 
 
 def test_needs_when_there_was_no_registry_at_first_then_the_first_one_is_new_and_told_once() -> None:
     needs, there = alerts.WaitingAgentDetector(), of(a="blocked")
     absent = there.registry._replace(reading=RegistryReadStatus.UNREADABLE, missing=True)
     none = there._replace(registry=absent, agents=MappingProxyType({}), mail=MappingProxyType({}))
-    assert needs.take_new_needs(none, NOW) == ()
-    assert names(needs.take_new_needs(there, NOW)) == ["a"]
-    assert needs.take_new_needs(none, NOW) == ()
-    assert needs.take_new_needs(there, NOW) == ()  # it was away for a while, as while a mount is
+    assert needs.take_newly_waiting_agents(none, NOW) == ()
+    assert names(needs.take_newly_waiting_agents(there, NOW)) == ["a"]
+    assert needs.take_newly_waiting_agents(none, NOW) == ()
+    assert needs.take_newly_waiting_agents(there, NOW) == ()  # it was away for a while, as while a mount is
 
 
 def test_needs_when_the_mail_is_not_counted_yet_then_no_look_counts() -> None:
     needs = alerts.WaitingAgentDetector()
     whole = of(a="blocked")
-    assert needs.take_new_needs(whole._replace(mail=MappingProxyType({})), NOW) == ()
-    assert needs.take_new_needs(whole, NOW) == ()
+    assert needs.take_newly_waiting_agents(whole._replace(mail=MappingProxyType({})), NOW) == ()
+    assert needs.take_newly_waiting_agents(whole, NOW) == ()
 
 
 def test_notice_when_words_are_hostile_or_long_then_are_inert_and_short() -> None:
     there = agents({"a": entry(state="blocked", summary="\x1b]0;x\x07" + "y" * 5000)})
-    words = alerts.format_notification(fleet(agents=there), Need("a", NeedReason.BLOCKED, None), NOW)
+    words = alerts.format_notification(fleet(agents=there), AttentionItem("a", AttentionReason.BLOCKED, None), NOW)
     assert words.startswith("a: it is waiting for your answer · ␛]0;x␇yy")
     assert len(words) == alerts.MAX_NOTIFICATION_CHARS
-    assert alerts.format_notification(fleet(), Need("", NeedReason.WEDGED, None), NOW) == "the address book is locked"
+    assert (
+        alerts.format_notification(fleet(), AttentionItem("", AttentionReason.WEDGED, None), NOW)
+        == "the address book is locked"
+    )
 
 
 @pytest.mark.parametrize(
@@ -88,7 +91,7 @@ def test_notice_when_words_are_hostile_or_long_then_are_inert_and_short() -> Non
     ],
 )
 def test_sequence_when_it_is_asked_for_then_these_bytes(osc: str, environ: dict[str, str], said: str) -> None:
-    assert alerts.notification_sequence(osc, "w", environ) == said
+    assert alerts.build_notification_escape_sequence(osc, "w", environ) == said
 
 
 def line(
@@ -102,20 +105,20 @@ def test_toasts_when_pushes_are_few_then_each_is_one() -> None:
 
 
 def test_pushes_when_lines_are_none_or_were_decided_before_the_window_opened_then_are_not_shown() -> None:
-    pushes = alerts.ShownPushes(10.0)
+    pushes = alerts.ShownPushTracker(10.0)
     others = [line("b", EventTopic.UNPUSHED, at=11), line("d", EventTopic.MAIL, at=11), line("of before", at=9.9)]
     assert pushes.take_new_pushes([line("a", at=10), *others]) == [line("a", at=10)]
 
 
 def test_pushes_when_they_come_again_then_are_shown_once_and_the_same_words_of_another_moment_are_news() -> None:
-    pushes = alerts.ShownPushes(0.0)
+    pushes = alerts.ShownPushTracker(0.0)
     assert len(pushes.take_new_pushes([line("a", at=1), line("a", at=2), line("a", at=2, number=7)])) == 2
     assert pushes.take_new_pushes([line("a", at=1), line("a", at=2)]) == []
     assert len(pushes.take_new_pushes([line("a", at=3)])) == 1
 
 
 def test_pushes_when_there_were_very_many_then_the_newest_are_remembered() -> None:
-    pushes = alerts.ShownPushes(0.0)
+    pushes = alerts.ShownPushTracker(0.0)
     pushes.take_new_pushes(line("a", at=at) for at in range(3 * alerts.SHOWN_LIMIT))
     assert len(pushes._shown) == alerts.SHOWN_LIMIT
     assert pushes.take_new_pushes([line("a", at=3 * alerts.SHOWN_LIMIT - 1)]) == []
@@ -147,7 +150,7 @@ async def test_log_when_it_grows_then_each_line_once() -> None:
 
 @pytest.mark.parametrize("count", [0, 1, 3, 9])
 async def test_log_when_it_is_another_engines_then_all_of_it_and_no_push_is_shown_again(count: int) -> None:
-    logs, pushes = Logs(), alerts.ShownPushes(0.0)
+    logs, pushes = Logs(), alerts.ShownPushTracker(0.0)
     log = EventLogReader(cast("EngineClient", logs))
     logs.lines = tuple(line(f"a{number}", at=float(number), number=number) for number in (1, 2, 3))
     assert len(pushes.take_new_pushes((await log.read_new_events()).lines)) == 3

@@ -70,25 +70,25 @@ def test_hostile_text_when_fitted_then_has_exactly_its_cells(text: str, cells: i
 
 @given(st.text(max_size=200), st.integers(14, 60), st.integers(1, 4))
 def test_text_when_hung_beside_its_label_then_stays_within_its_cells(text: str, cells: int, lines: int) -> None:
-    told = str(show.hanging_indent("why", text, cells, 12, lines)).split("\n")
+    told = str(show.format_with_hanging_indent("why", text, cells, 12, lines)).split("\n")
     assert len(told) <= lines
     assert all(cell_len(line) <= cells for line in told)
 
 
 def test_long_text_when_hung_then_is_broken_at_blanks_and_cut_with_an_ellipsis() -> None:
-    told = str(show.hanging_indent("why", "one two three four five six", 12, 4, 2)).split("\n")
+    told = str(show.format_with_hanging_indent("why", "one two three four five six", 12, 4, 2)).split("\n")
     assert told == ["why one two", "    three f…"]
 
 
 @pytest.mark.parametrize("text", HOSTILE)
 def test_text_when_made_content_then_no_markup_is_read(text: str) -> None:
     for content in (
-        show.safe_content(text),
-        show.safe_content(text, "b $error"),
+        show.make_sanitized_content(text),
+        show.make_sanitized_content(text, "b $error"),
         show.fill_markup_template("[b]$x[/] is", x=text),
     ):
         assert "@click" not in str(content.spans)
-    assert str(show.safe_content(text)) == show.sanitize(text)
+    assert str(show.make_sanitized_content(text)) == show.sanitize(text)
 
 
 def test_paragraph_when_it_is_long_then_is_not_cut_and_nothing_in_it_acts() -> None:

@@ -89,7 +89,7 @@ def test_walk_when_longer_than_64_ancestors_then_it_is_refused(deep: int) -> Non
 def test_walk_when_an_ancestor_cannot_be_read_then_it_is_refused(what: str, table: dict[int, Entry]) -> None:
     walk = walked(table)
     assert not walk.complete, what
-    refusal = ancestry.analyze_ancestry(walk, "").refusal_reason("")
+    refusal = ancestry.analyze_ancestry(walk, "").identity_refusal_reason("")
     assert refusal is not None
     assert "cannot be read in full" in refusal
 

@@ -152,7 +152,7 @@ def test_self_file_when_an_older_version_named_it_by_the_raw_host_then_it_is_rea
     session: Session,
 ) -> None:
     """REG-23: the raw host name serves only to derive handles and to find a valid legacy slot."""
-    older = Path(session.home.self_folder) / "Box-A__nopane.txt"
+    older = Path(session.home.identity_folder) / "Box-A__nopane.txt"
     session.claims("h\nrepo=alpha\nroot={root}\n", older).book({"h": None})
     here = session.who_am_i()
     assert (here.name, here.self_file.path, here.self_file.legacy_path) == ("h", str(session.slot), str(older))
@@ -163,7 +163,7 @@ def test_self_file_when_an_older_version_named_it_by_the_raw_host_then_it_is_rea
 
 
 def test_self_file_when_read_from_an_older_slot_then_a_join_moves_it(session: Session) -> None:
-    older = Path(session.home.self_folder) / "Box-A__nopane.txt"
+    older = Path(session.home.identity_folder) / "Box-A__nopane.txt"
     session.claims("h\nrepo=alpha\nroot={root}\n", older).book({"h": None})
     assert session.joined().handle == "h"
     assert session.slot.exists()
@@ -206,14 +206,14 @@ def test_self_file_when_written_then_it_is_private_and_leaves_nothing_beside_it(
     identity.write_self_file(session.home, str(session.slot), "h", identity.make_project("/p/alpha"))
     assert session.slot.read_text() == "h\nrepo=alpha\nroot=/p/alpha\n"
     assert stat.S_IMODE(session.slot.stat().st_mode) == 0o600
-    assert os.listdir(session.home.self_folder) == [session.slot.name]
+    assert os.listdir(session.home.identity_folder) == [session.slot.name]
 
 
 def test_self_file_when_a_dead_process_left_a_temp_file_of_the_same_name_then_it_is_no_hindrance(
     session: Session,
 ) -> None:
     session.who_am_i()
-    taken = session.home.procs.next_serial() + 1
+    taken = session.home.procs.next_temp_file_number() + 1
     left = Path(f"{session.slot}.tmp.{session.home.procs.pid()}.{taken}")
     left.write_text("x")
     identity.write_self_file(session.home, str(session.slot), "h", identity.make_project("/p/alpha"))
@@ -234,7 +234,7 @@ def test_self_file_when_a_step_of_its_writing_fails_then_the_old_one_stands_alon
     with pytest.raises(OSError, match="No space left"):
         identity.write_self_file(home, str(session.slot), "h", identity.make_project("/p/alpha"))
     assert session.slot.read_text() == "old\n"
-    assert os.listdir(session.home.self_folder) == [session.slot.name]
+    assert os.listdir(session.home.identity_folder) == [session.slot.name]
 
 
 # -- the handle and the rows ------------------------------------------------------------------------------------------
@@ -273,7 +273,9 @@ def test_process_when_refused_then_nothing_is_made(session: Session) -> None:
 
 def test_pin_when_the_program_states_its_own_identity_then_variables_do_not_count(session: Session) -> None:
     session.environ.update(SOT_COMM_SELF_FILE="/nowhere/box-a__ws-1.txt", SOT_WORKSPACE_ID="ws-1")
-    pin = PinnedIdentity(f"{session.home.self_folder}/operator-my__box.txt", identity.make_project(session.home.path))
+    pin = PinnedIdentity(
+        f"{session.home.identity_folder}/operator-my__box.txt", identity.make_project(session.home.path)
+    )
     outcome = session.joined("operator-box-a", pin=pin)
     assert outcome.handle == "operator-box-a"
     assert session.agents()["operator-box-a"]["workspace_id"] == ""
@@ -311,7 +313,7 @@ def test_join_when_nothing_is_there_then_entry_self_file_and_inbox(session: Sess
 
 def test_join_when_an_inbox_is_there_then_its_lines_stay(session: Session) -> None:
     session.who_am_i()
-    Path(session.home.inbox("alpha-Box-A")).write_text("{}\n")
+    Path(session.home.inbox_path("alpha-Box-A")).write_text("{}\n")
     assert Path(session.joined().inbox).read_text() == "{}\n"
 
 

@@ -52,7 +52,7 @@ def test_audit_when_slots_name_a_different_project_then_they_are_reported_with_e
     assert sorted(line.split("@h-")[1].split()[0] for line in shown[:-1]) == sorted(wrong)
     assert all(line.startswith("DIFFERS") for line in shown[:-1])
     for file in wrong:
-        Path(home.self_folder, file).unlink()
+        Path(home.identity_folder, file).unlink()
     assert cli.main(["self-audit"]) == 0
     assert capfd.readouterr().out.count("\n") == 1
 

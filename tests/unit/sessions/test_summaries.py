@@ -20,7 +20,7 @@ from sot_tui.agents.sessions.session import READ_BYTES, CachedFileReader
 from sot_tui.agents.transcripts.summaries import claude_log, codex_log, copilot_log, gemini_log, pi_log, wording
 from sot_tui.agents.transcripts.summaries.follower import TranscriptFollower, summarise_records
 from sot_tui.base.disk import Disk
-from sot_tui.comm.home import current_home
+from sot_tui.comm.home import get_current_comm_home
 
 RECORDED = Path(__file__).parents[2] / "data" / "conversations"
 LOGS = [claude_log, codex_log, copilot_log, gemini_log, pi_log]
@@ -240,6 +240,6 @@ def test_old_log_that_a_new_gemini_only_adds_notes_to_is_not_its_conversation(co
     assert [
         one.id
         for one in InferredSessionReader(
-            current_home(), CachedFileReader(Disk()), TranscriptFollower(Disk())
+            get_current_comm_home(), CachedFileReader(Disk()), TranscriptFollower(Disk())
         ).read_sessions([process])
     ] == listed

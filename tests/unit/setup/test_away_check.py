@@ -14,7 +14,7 @@ def test_doctor_when_away_and_no_daemon_runs_then_it_warns(capfd):
         return [item["level"] for item in json.loads(capfd.readouterr().out)["findings"] if item["what"] == "away"]
 
     assert away_levels() == []
-    marker = Path(paths.away_file(os.environ))
+    marker = Path(paths.away_marker_path(os.environ))
     marker.parent.mkdir(parents=True)
     marker.touch()
     assert away_levels() == ["warn"]

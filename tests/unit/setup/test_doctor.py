@@ -27,10 +27,10 @@ from sot_tui.setup.checks import (
 from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel, FreeSpace, PathInfo, PathReadError
 from sot_tui.setup.checks.hook_checks import HookInstallStatus
 from sot_tui.setup.checks.machine_checks import ObservedTimestamp
-from sot_tui.setup.checks.notifier_checks import MismatchedSender, NotificationFacts
+from sot_tui.setup.checks.notifier_checks import NotificationDiagnostics, SenderWithDifferentSettings
 from sot_tui.setup.checks.terminal_checks import TerminalCapabilities
-from sot_tui.setup.scripts import SCRIPTS, ScriptsState, ScriptsStatus
-from sot_tui.wire.links import ExpectedLinks, LinkStatus
+from sot_tui.setup.scripts import SCRIPTS, ScriptsInspectionResult, ScriptsState
+from sot_tui.wire.links import ExpectedHubLinks, LinkStatus
 from sot_tui.wire.topology import MachineConfig, NoRoute, Topology
 from tests.seams import Machine
 
@@ -254,7 +254,7 @@ def test_registry_when_it_merely_cannot_be_read_then_it_is_not_moved_aside(
 
 
 def test_registry_when_a_link_leads_nowhere_then_a_join_would_not_make_it() -> None:
-    found = home_checks.assess_registry(HOME, RegistryReadFailed(missing=True, why="x"), dangling=HOME.registry)
+    found = home_checks.assess_registry(HOME, RegistryReadFailed(missing=True, why="x"), dangling=HOME.registry_path)
     assert of(found) == (FAULT, "rm /c/registry.json")
 
 
@@ -332,8 +332,8 @@ def test_lock_when_held_so_then_this(look: LockSnapshot, here: bool, expected: t
 def test_holder_when_its_machine_is_named_then_that_decides_and_its_name_otherwise(
     holder: ProcessRecord, here: bool
 ) -> None:
-    assert home_checks.is_holder_local(HELD._replace(record=holder), ME) is here
-    assert not home_checks.is_holder_local(LockSnapshot(LockFileState.FREE), ME)
+    assert home_checks.is_lock_holder_on_this_machine(HELD._replace(record=holder), ME) is here
+    assert not home_checks.is_lock_holder_on_this_machine(LockSnapshot(LockFileState.FREE), ME)
 
 
 # -- mail -------------------------------------------------------------------------------------------------------------
@@ -379,7 +379,7 @@ def test_filing_when_the_system_is_not_linux_then_a_daemon_files() -> None:
 
 # -- links ------------------------------------------------------------------------------------------------------------
 
-LAB, HUB = ExpectedLinks("hub"), ExpectedLinks(others=("lab", "desk"))
+LAB, HUB = ExpectedHubLinks("hub"), ExpectedHubLinks(others=("lab", "desk"))
 UP = LinkStatus("hub", up=True, since_s=200)
 DOWN = LinkStatus("hub", since_s=7200, why="Permission denied (publickey).", next_try_s=30)
 BRIDGE = (
@@ -448,7 +448,7 @@ BRIDGE = (
     ],
 )
 def test_links_when_they_stand_so_then_so_bad_and_the_next_step(
-    concern: ExpectedLinks, standing: LinkStatus | None, fault: str, level: FindingLevel, fact: str, step: str
+    concern: ExpectedHubLinks, standing: LinkStatus | None, fault: str, level: FindingLevel, fact: str, step: str
 ) -> None:
     what = "link" if concern.hub else "links"
     found = daemon_checks.assess_machine_links(concern, standing, fault, "/s/events.log")
@@ -542,41 +542,48 @@ def test_set_aside_when_its_file_cannot_be_read_then_that_alone_is_worth_a_line(
 @pytest.mark.parametrize(
     ("found", "level", "words", "step"),
     [
-        (ScriptsStatus(ScriptsState.INSTALLED, "/c/bin", "2.0"), OK, f"all {len(SCRIPTS)} in /c/bin, of 2.0", ""),
         (
-            ScriptsStatus(ScriptsState.MISSING, "/c/bin"),
+            ScriptsInspectionResult(ScriptsState.INSTALLED, "/c/bin", "2.0"),
+            OK,
+            f"all {len(SCRIPTS)} in /c/bin, of 2.0",
+            "",
+        ),
+        (
+            ScriptsInspectionResult(ScriptsState.MISSING, "/c/bin"),
             WARN,
             "none in /c/bin, so agents in other terminals may fail to read their messages",
             "sot-tui install",
         ),
         (
-            ScriptsStatus(ScriptsState.INCOMPLETE, "/c/bin", "2.0", ("a", "b", "c")),
+            ScriptsInspectionResult(ScriptsState.INCOMPLETE, "/c/bin", "2.0", ("a", "b", "c")),
             WARN,
             "missing from /c/bin: a, b, c",
             "sot-tui install",
         ),
         (
-            ScriptsStatus(ScriptsState.INCOMPLETE, "/c/bin", "2.0", ("a", "b", "c", "d")),
+            ScriptsInspectionResult(ScriptsState.INCOMPLETE, "/c/bin", "2.0", ("a", "b", "c", "d")),
             WARN,
             "missing from /c/bin: a, b, c, …",
             "sot-tui install",
         ),
         (
-            ScriptsStatus(ScriptsState.OTHER_VERSION, "/c/bin", "1.0", ("a",)),
+            ScriptsInspectionResult(ScriptsState.OTHER_VERSION, "/c/bin", "1.0", ("a",)),
             WARN,
             "those in /c/bin are from another release: VERSION says '1.0'",
             "sot-tui install",
         ),
         (
-            ScriptsStatus(ScriptsState.FOREIGN, "/c/bin", "", ("a",)),
+            ScriptsInspectionResult(ScriptsState.FOREIGN, "/c/bin", "", ("a",)),
             WARN,
             "/c/bin has another program's scripts (a); there is no VERSION; --force replaces them",
             "sot-tui install --force",
         ),
-        (ScriptsStatus(ScriptsState.UNREAD, "/c/bin", error="no"), FAULT, "/c/bin: no", "ls -la /c/bin"),
+        (ScriptsInspectionResult(ScriptsState.UNREAD, "/c/bin", error="no"), FAULT, "/c/bin: no", "ls -la /c/bin"),
     ],
 )
-def test_scripts_when_they_stand_so_then_this(found: ScriptsStatus, level: FindingLevel, words: str, step: str) -> None:
+def test_scripts_when_they_stand_so_then_this(
+    found: ScriptsInspectionResult, level: FindingLevel, words: str, step: str
+) -> None:
     assert machine_checks.assess_scripts(found) == DoctorFinding(level, "scripts", words, step)
 
 
@@ -640,9 +647,9 @@ def test_daemon_and_relay_when_they_are_found_or_not_then_this() -> None:
 
 # -- the notifier -----------------------------------------------------------------------------------------------------
 
-PUSHES = NotificationFacts(True, False, "daemon, pid 7", "", False, 0, "delivered", False)
+PUSHES = NotificationDiagnostics(True, False, "daemon, pid 7", "", False, 0, "delivered", False)
 CONFIGURED = "on; sent by the daemon, pid 7; last one: "
-HELD_BACK = NotificationFacts(False, False, "", "22:00-07:00", True, 2, "", False)
+HELD_BACK = NotificationDiagnostics(False, False, "", "22:00-07:00", True, 2, "", False)
 NO_SENDER = DoctorFinding(OK, "pushes", "off: no topic is configured", quiet=True)
 
 
@@ -687,13 +694,13 @@ NO_SENDER = DoctorFinding(OK, "pushes", "off: no topic is configured", quiet=Tru
         ),
     ],
 )
-def test_notifier_when_pushes_stand_so_then_this(found: NotificationFacts, expected: list[DoctorFinding]) -> None:
+def test_notifier_when_pushes_stand_so_then_this(found: NotificationDiagnostics, expected: list[DoctorFinding]) -> None:
     assert list(notifier_checks.assess_notifications(found)) == expected
 
 
 KEEPS = "; it keeps the settings it started with"
 ANOTHER = "uses a different topic or token than this shell"
-BY_HAND = MismatchedSender(7, "daemon", managed=False, sends=True, same=False, settings="")
+BY_HAND = SenderWithDifferentSettings(7, "daemon", managed=False, sends=True, same=False, settings="")
 
 
 @pytest.mark.parametrize(
@@ -736,9 +743,11 @@ BY_HAND = MismatchedSender(7, "daemon", managed=False, sends=True, same=False, s
     ],
 )
 def test_process_when_it_began_with_another_environment_then_what_differs_and_how_it_begins_anew(
-    found: MismatchedSender, *, here: bool, level: FindingLevel, fact: str, step: str
+    found: SenderWithDifferentSettings, *, here: bool, level: FindingLevel, fact: str, step: str
 ) -> None:
-    assert notifier_checks.assess_mismatched_sender(found, here=here) == DoctorFinding(level, "pushes", fact, step)
+    assert notifier_checks.assess_sender_settings_mismatch(found, here=here) == DoctorFinding(
+        level, "pushes", fact, step
+    )
 
 
 # -- the agents -------------------------------------------------------------------------------------------------------

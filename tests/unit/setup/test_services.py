@@ -283,7 +283,7 @@ def test_linger_when_asked_then_by_the_name_of_the_account(tmp_path: Path) -> No
 
 def test_doctor_when_no_row_would_outlive_the_daemon_then_a_fault_with_the_very_next_step() -> None:
     def said(**more: Any) -> list[tuple[FindingLevel, str, str]]:
-        found = daemon_checks.ServiceFacts("/u/sotd.service", ServiceFileState.INSTALLED)._replace(**more)
+        found = daemon_checks.ServiceDiagnostics("/u/sotd.service", ServiceFileState.INSTALLED)._replace(**more)
         return [(one.level, one.fact, one.step) for one in daemon_checks.assess_service(found)]
 
     assert said() == [(FindingLevel.OK, "/u/sotd.service", "")]
@@ -313,13 +313,13 @@ def test_doctor_when_no_row_would_outlive_the_daemon_then_a_fault_with_the_very_
 def test_commands_when_said_for_each_manager_then_they_are_its_own() -> None:
     systemd, launchd = (services.build_service_file(environ(), SOTD, name) for name in ("linux", "darwin"))
     assert (
-        services.start_command(systemd)
+        services.format_start_command(systemd)
         == "systemctl --user daemon-reload && systemctl --user enable --now sotd.service"
     )
-    assert services.unload_command(systemd) == "systemctl --user daemon-reload"
-    assert services.start_command(launchd).startswith(f"launchctl bootstrap gui/{os.getuid()} ")
-    assert services.unload_command(launchd) == services.stop_command(launchd)
-    assert services.stop_command(launchd).startswith(f"launchctl bootout gui/{os.getuid()}/")
+    assert services.format_unload_command(systemd) == "systemctl --user daemon-reload"
+    assert services.format_start_command(launchd).startswith(f"launchctl bootstrap gui/{os.getuid()} ")
+    assert services.format_unload_command(launchd) == services.format_stop_command(launchd)
+    assert services.format_stop_command(launchd).startswith(f"launchctl bootout gui/{os.getuid()}/")
 
 
 def test_daemon_command_when_none_lies_beside_then_the_first_of_the_search_path_that_is_no_folder_of_here(
@@ -342,7 +342,7 @@ def test_daemon_command_when_none_lies_beside_then_the_first_of_the_search_path_
 
 
 def test_doctor_when_a_secret_cannot_stand_in_the_service_file_then_that_is_a_line_of_its_own() -> None:
-    found = daemon_checks.ServiceFacts(
+    found = daemon_checks.ServiceDiagnostics(
         "/u/sotd.service", ServiceFileState.INSTALLED, omitted_secrets="the token is not in it"
     )
     said = finding.DoctorFinding(FindingLevel.WARN, "service", "the token is not in it", "sot-tui service install")

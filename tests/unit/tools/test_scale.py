@@ -6,14 +6,14 @@ from itertools import chain, repeat
 
 import pytest
 
-from sot_tui.comm.registry_lock import POLL_S, RegistryTimeout
+from sot_tui.comm.registry_lock import POLL_S, RegistryLockTimeout
 from tools import scale
 
-NEVER = repeat((1e9, RegistryTimeout.RULED))
+NEVER = repeat((1e9, RegistryLockTimeout.RULED))
 
 
 def test_run_when_writes_never_meet_then_nobody_waits() -> None:
-    counts = scale.run(0.01, chain([(100.0 + n, RegistryTimeout.HEARTBEAT) for n in range(50)], NEVER))
+    counts = scale.run(0.01, chain([(100.0 + n, RegistryLockTimeout.HEARTBEAT) for n in range(50)], NEVER))
     assert counts.wait_p99 == 0
     assert counts.skipped == counts.missed == 0
     assert counts.busy == pytest.approx(50 * 0.01 / 540)
@@ -21,19 +21,23 @@ def test_run_when_writes_never_meet_then_nobody_waits() -> None:
 
 
 def test_run_when_two_meet_then_the_second_looks_again_after_the_pause() -> None:
-    counts = scale.run(0.01, chain([(100.0, RegistryTimeout.RULED), (100.001, RegistryTimeout.RULED)], NEVER))
+    counts = scale.run(0.01, chain([(100.0, RegistryLockTimeout.RULED), (100.001, RegistryLockTimeout.RULED)], NEVER))
     assert 0 < counts.wait_p99 <= POLL_S
     assert counts.missed == 0
 
 
 @pytest.mark.parametrize(
     ("wait", "missed", "skipped"),
-    [(RegistryTimeout.RULED, 0.5, 0.0), (RegistryTimeout.TOUCH, 0.0, 1.0), (RegistryTimeout.HEARTBEAT, 0.0, 1.0)],
+    [
+        (RegistryLockTimeout.RULED, 0.5, 0.0),
+        (RegistryLockTimeout.TOUCH, 0.0, 1.0),
+        (RegistryLockTimeout.HEARTBEAT, 0.0, 1.0),
+    ],
 )
 def test_run_when_the_lock_is_held_past_the_bound_then_who_waits_goes_without(
-    wait: RegistryTimeout, missed: float, skipped: float
+    wait: RegistryLockTimeout, missed: float, skipped: float
 ) -> None:
-    counts = scale.run(20.0, chain([(100.0, RegistryTimeout.RULED), (100.001, wait)], NEVER))
+    counts = scale.run(20.0, chain([(100.0, RegistryLockTimeout.RULED), (100.001, wait)], NEVER))
     assert (counts.missed, counts.skipped) == (missed, skipped)
 
 
@@ -42,7 +46,7 @@ def test_asked_when_the_same_seed_then_the_same_writers_in_order() -> None:
     assert first == again
     times = [at for _, (at, _) in first]
     assert times == sorted(times)
-    assert {wait for _, (_, wait) in first} == set(RegistryTimeout)
+    assert {wait for _, (_, wait) in first} == set(RegistryLockTimeout)
 
 
 def test_read_bytes_when_twice_the_handles_then_four_times_as_many() -> None:

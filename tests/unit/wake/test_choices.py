@@ -31,7 +31,7 @@ def end_of(name):
 @pytest.mark.parametrize("file", [one["file"] for one in INDEX if one["verdict"].startswith("dialog")])
 def test_dialog_when_recorded_then_it_can_be_answered_and_is_cut_only_where_the_screen_is_small(file):
     offer = choices.parse_dialog(end_of(f"recordings/{file}").screen)
-    assert len(offer.keys) >= 2
+    assert len(offer.option_number_keys) >= 2
     assert offer.is_truncated == ("40x15" in file)
 
 
@@ -56,7 +56,7 @@ def test_dialog_when_recorded_then_it_can_be_answered_and_is_cut_only_where_the_
 def test_answer_when_chosen_then_its_key_is_the_one_that_the_dialog_offers(file, choice, label, key):
     moment = end_of(f"{file}.cast")
     offer = choices.parse_dialog(moment.screen)
-    assert (offer.labels[choice], offer.next_key(choice), offer.is_truncated) == (label, key, False)
+    assert (offer.labels[choice], offer.next_key_to_select_option(choice), offer.is_truncated) == (label, key, False)
     assert moment.waiting is not None
 
 
@@ -79,7 +79,7 @@ def test_command_when_a_line_of_it_looks_like_a_frame_then_what_stands_above_it_
 
 def test_menu_when_it_has_no_frame_then_all_above_it_is_shown_and_a_full_screen_counts_as_cut():
     offer = offered("1. read", "2. change", "3. test", "", *PLAIN)
-    assert (offer.lines[-6:], offer.keys, offer.method, offer.is_truncated) == (
+    assert (offer.lines[-6:], offer.option_number_keys, offer.method, offer.is_truncated) == (
         PLAIN,
         ("1", "2"),
         SelectionMethod.NUMBER,
@@ -154,25 +154,25 @@ def test_question_when_it_has_boxes_to_tick_then_an_answer_is_known_not_to_end_i
 )
 def test_recorded_dialog_has_the_right_effects_and_refusal(file, effects, refusal):
     offer = choices.parse_dialog(end_of(f"{file}.cast").screen)
-    assert (offer.effects, offer.refusal_option_index) == (tuple(effects.split()), refusal)
+    assert (offer.option_effects, offer.refusal_option_index) == (tuple(effects.split()), refusal)
 
 
 def test_yes_with_unknown_conditions_needs_confirmation_and_a_remembered_no_is_not_the_refusal():
     options = ("❯ 1. Yes, and grant", "  2. Allow for this file", "  3. No, and don't ask again", "  4. No")
     offer = offered(RULE, "Allow it?", *options)
-    assert (offer.effects, offer.refusal_option_index) == (("lasting", "lasting", "deny", "deny"), 3)
+    assert (offer.option_effects, offer.refusal_option_index) == (("lasting", "lasting", "deny", "deny"), 3)
 
 
 def test_codex_plan_menu_is_a_plan_whose_yes_changes_the_mode():
     options = ("› 1. Yes, implement this plan  Switch to Default", "  2. No, stay in Plan mode     Continue planning")
     offer = offered("• Proposed Plan", "  Implement this plan?", "", *options, "", "  enter select · esc back")
-    assert (offer.kind, offer.effects, offer.refusal_option_index) == ("plan", ("mode", "deny"), 1)
+    assert (offer.kind, offer.option_effects, offer.refusal_option_index) == ("plan", ("mode", "deny"), 1)
 
 
 def test_multi_select_that_enter_would_submit_is_ticked_with_space():
     hints = " ↑/↓ select · space toggle · enter accept · ctrl+d decline · esc to cancel"
     offer = offered(RULE, " Which?", "", " ❯ • Red", "   • Blue", "", hints)
-    assert (offer.next_key(0), offer.option_keeps_dialog_open(0), offer.refusal_option_index) == (
+    assert (offer.next_key_to_select_option(0), offer.option_keeps_dialog_open(0), offer.refusal_option_index) == (
         ("space", True),
         True,
         None,

@@ -69,7 +69,7 @@ def test_looks_when_two_in_a_row_agree_then_and_only_then_it_has_changed() -> No
     looks = dialog.DialogDebouncer()
     settled = []
     for seen in (one, one, other, one, other, other, None, other, None, None):
-        looks = looks.with_detected_dialog(seen)
+        looks = looks.record_detected_dialog(seen)
         settled.append(looks.settled)
     assert settled == [None, one, one, one, one, other, other, other, other, None]
 

@@ -100,8 +100,11 @@ def test_box_that_names_no_model_yet_is_still_starting(agent, recorded):
 @screens("menu")
 def test_menu_names_the_command_that_enter_would_pick(agent, recorded):
     screen, blank = draw(recorded), TerminalEmulator(1, 1).snapshot(0)
-    assert input_box.selected_menu_entry(screen, STYLES[agent], blank) == {"gemini": "memory", "opencode": "new"}[agent]
-    assert input_box.selected_menu_entry(screen, STYLES[agent], screen) == ""
+    assert (
+        input_box.read_selected_menu_entry(screen, STYLES[agent], blank)
+        == {"gemini": "memory", "opencode": "new"}[agent]
+    )
+    assert input_box.read_selected_menu_entry(screen, STYLES[agent], screen) == ""
 
 
 @pytest.mark.parametrize(

@@ -57,7 +57,7 @@ def test_link_when_attributes_are_reset_inside_then_it_lasts_until_it_is_closed(
 
 def test_link_when_scrolled_off_then_history_keeps_it():
     terminal = fed("\r\n" * 3 + link(PULL, "a\r\nb\r\nc\r\nd") + "\r\n" * 4)
-    rows = terminal.history_rows(0, terminal.history_length)
+    rows = terminal.get_history_rows(0, terminal.history_length)
     assert [cell for row in rows for cell in linked(row)] == [(letter, PULL) for letter in "abcd"]
 
 

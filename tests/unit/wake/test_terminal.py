@@ -435,13 +435,13 @@ def test_full_reset_when_asked_for_then_all_is_as_at_the_start_but_title_and_his
 def test_history_when_rows_scroll_off_the_main_screen_then_the_last_of_them_are_kept() -> None:
     terminal = TerminalEmulator(COLUMNS, 3, history=3)
     terminal.feed(b"\r\n".join(b"row %d" % number for number in range(9)), now=0.0)
-    assert (terminal.history_length, terminal.history_total) == (3, 6)
-    kept = terminal.history_rows(-5, 99)
+    assert (terminal.history_length, terminal.total_rows_scrolled_off) == (3, 6)
+    kept = terminal.get_history_rows(-5, 99)
     assert ["".join([cell.data for cell in row]).rstrip() for row in kept] == ["row 3", "row 4", "row 5"]
     assert {len(row) for row in kept} == {COLUMNS}
-    assert terminal.history_rows(1, 2) == [kept[1]]
+    assert terminal.get_history_rows(1, 2) == [kept[1]]
     terminal.feed(b"\x1b[?1049h" + b"x\r\n" * 9 + b"\x1b[?1049l\x1b[2;3r\x1b[3;1H\n\n", now=0.0)
-    assert terminal.history_total == 6
+    assert terminal.total_rows_scrolled_off == 6
     terminal.feed(b"\x1b[3J", now=0.0)
     assert terminal.history_length == 0
 
@@ -450,7 +450,7 @@ def test_history_when_the_screen_has_another_width_then_its_rows_have_that_too()
     terminal = TerminalEmulator(4, 1)
     terminal.feed("ab日\r\nc\r\n".encode(), now=0.0)
     terminal.resize(3, 1)
-    assert ["".join([cell.data for cell in row]) for row in terminal.history_rows(0, 9)] == ["ab ", "c  "]
+    assert ["".join([cell.data for cell in row]) for row in terminal.get_history_rows(0, 9)] == ["ab ", "c  "]
 
 
 def test_resize_when_rows_go_then_the_cursor_stays_inside_and_rows_go_into_history() -> None:
@@ -564,7 +564,7 @@ def wrapped(*steps: bytes | tuple[int, int], columns: int = 4, lines: int = 4) -
             terminal.feed(step, now=0.0)
         else:
             terminal.resize(*step)
-    return terminal.snapshot(now=0.0).wrapped, terminal.history_wrap_counts(0, 99)
+    return terminal.snapshot(now=0.0).wrapped, terminal.count_wrapped_cells_per_history_row(0, 99)
 
 
 def test_wrapped_when_text_goes_past_the_edge_then_its_row_goes_on_and_no_other() -> None:
@@ -645,7 +645,7 @@ def test_resize_when_columns_come_then_the_new_ones_alone_have_stops_of_their_ow
 def test_history_when_a_row_was_mostly_blank_then_its_text_and_its_looks_come_back_whole(columns: int) -> None:
     terminal = TerminalEmulator(columns, 2)
     terminal.feed(b"ab\r\n\x1b[44m\x1b[K\x1b[m\r\n" + b"x" * columns + b"\r\n\r\n", 0.0)
-    kept = terminal.history_rows(0, 3)
+    kept = terminal.get_history_rows(0, 3)
     assert ["".join(cell.data for cell in row).rstrip() for row in kept] == ["ab", "", "x" * columns]
     assert [cell.bg for cell in kept[1]] == ["blue"] * columns
     assert len(kept[0]) == columns

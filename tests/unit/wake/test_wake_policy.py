@@ -251,10 +251,10 @@ def test_judge_when_only_seldom_looks_saw_rest_then_nothing_is_typed_yet() -> No
 
 def test_stretch_when_the_watched_part_changes_then_it_begins_anew_and_the_footer_is_not_watched() -> None:
     """WAK-03: changes in the footer under the input box are ignored."""
-    stretch = ScreenStillnessTracker().observe(free(below=AGENTS), 1.0)
-    assert stretch.observe(free(below=("  x", "  ● main", "  ◯ general-purpose 4s")), 2.0).since == 1.0
-    assert stretch.observe(free(above="─" * 70 + " label " + "─" * 3, below=AGENTS), 3.0).since == 3.0
-    assert stretch.observe(free(at=(0, 1), below=AGENTS), 4.0).since == 4.0
+    stretch = ScreenStillnessTracker().observe_screen(free(below=AGENTS), 1.0)
+    assert stretch.observe_screen(free(below=("  x", "  ● main", "  ◯ general-purpose 4s")), 2.0).since == 1.0
+    assert stretch.observe_screen(free(above="─" * 70 + " label " + "─" * 3, below=AGENTS), 3.0).since == 3.0
+    assert stretch.observe_screen(free(at=(0, 1), below=AGENTS), 4.0).since == 4.0
 
 
 # -- the mail -------------------------------------------------------------------------------------------------------
@@ -414,7 +414,7 @@ def test_judge_when_there_is_no_box_then_a_dialog_is_said_only_where_one_waits(
 @pytest.mark.parametrize(("width", "rows"), [(42, 1), (41, 2), (22, 2), (21, 3), (14, 3), (13, 4), (11, 4), (1, 4)])
 def test_room_when_a_box_is_just_wide_enough_then_the_line_takes_no_row_more(width: int, rows: int) -> None:
     """Its words as they are wrapped: `[sot-comm] you` has 14 signs, `mail: run comm-poll.sh` 22, the whole line 42."""
-    assert prompt.wake_line_height(width) == rows
+    assert prompt.count_wake_line_rows(width) == rows
 
 
 @pytest.mark.parametrize(("columns", "verdict"), [(18, InputBoxVerdict.FREE), (17, InputBoxVerdict.REFUSED)])
@@ -456,11 +456,11 @@ def test_prompt_when_the_cursor_is_at_the_screen_s_edge_then_no_box_is_there(row
 
 def test_told_when_a_moment_is_printed_then_why_it_is_refused_or_else_not_typed_into_and_what_is_dim() -> None:
     text = "\x1b[2mab\x1b[22mc\x1b[2md\x1b[22m\r"
-    (moment,) = replay.replay_snapshots(COLUMNS, LINES, [(0.5, "o", text)])
+    (moment,) = replay.iter_recording_snapshots(COLUMNS, LINES, [(0.5, "o", text)])
     said = replay.snapshot_as_json(moment)
     assert (said["at"], said["reason"], said["dim"]) == (0.5, prompt.NO_BOX, [[0, 2], [3, 4]])
     boxed = f"{RULE}\r\n{FREE}\x1b[2mdim\x1b[22m\r\n{RULE}\x1b[2;3H"
-    (moment,) = replay.replay_snapshots(COLUMNS, LINES, [(0.0, "o", boxed)])
+    (moment,) = replay.iter_recording_snapshots(COLUMNS, LINES, [(0.0, "o", boxed)])
     said = replay.snapshot_as_json(moment)
     assert (said["prompt"], said["reason"], said["dim"]) == ("free", policy.SCREEN_CHANGING, [[3, 6]])
 

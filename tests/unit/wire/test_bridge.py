@@ -41,7 +41,7 @@ class Bridged:
 
     def _run(self, path: str) -> None:
         source, target = self._theirs
-        self.said.append(bridge.run(CommHome("/nowhere"), path, source, target))
+        self.said.append(bridge.bridge_to_daemon_socket(CommHome("/nowhere"), path, source, target))
         os.close(source)
         os.close(target)
 
@@ -146,7 +146,7 @@ def test_bridge_when_it_is_over_then_its_connection_was_closed_and_not_left_to_b
         listener.listen()
         source, feed = os.pipe()
         os.close(feed)
-        assert bridge.run(CommHome("/nowhere"), path, source, source) == ""
+        assert bridge.bridge_to_daemon_socket(CommHome("/nowhere"), path, source, source) == ""
         os.close(source)
         with listener.accept()[0] as daemon:
             assert daemon.recv(1) == b""
@@ -155,7 +155,7 @@ def test_bridge_when_it_is_over_then_its_connection_was_closed_and_not_left_to_b
 
 def test_bridge_when_nobody_listens_or_a_side_breaks_then_says_so(comm_home: Path) -> None:
     path = str(comm_home.parent / "s")
-    assert bridge.run(CommHome("/nowhere"), path) == f"{path}: {NOT_LISTENING}"
+    assert bridge.bridge_to_daemon_socket(CommHome("/nowhere"), path) == f"{path}: {NOT_LISTENING}"
     with socket.socket(socket.AF_UNIX) as listener:
         listener.bind(path)
         listener.listen()
@@ -170,7 +170,7 @@ def test_bridge_when_nobody_listens_or_a_side_breaks_then_says_so(comm_home: Pat
 
         speaker = threading.Thread(target=speak)
         speaker.start()
-        assert bridge.run(CommHome("/nowhere"), path, source, closed) == f"{path}: Broken pipe"
+        assert bridge.bridge_to_daemon_socket(CommHome("/nowhere"), path, source, closed) == f"{path}: Broken pipe"
         speaker.join(60)
         for descriptor in (source, feed, closed):
             os.close(descriptor)

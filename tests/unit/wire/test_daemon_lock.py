@@ -15,11 +15,11 @@ from sot_tui.wire import daemon_lock
 from sot_tui.wire.daemon_lock import DaemonLockHolder, DaemonLockUnavailable, HeldDaemonLock
 from tests.seams import FRESH_MOUNT, MountedDisk
 
-BUILD = (about.version(), about.build_time())
+BUILD = (about.version(), about.read_commit_time())
 
 _HOLDER = (
-    "import os, sys; from sot_tui.wire import daemon_lock; from sot_tui.comm.home import current_home; "
-    "print(type(daemon_lock.try_acquire(current_home(), os.environ)).__name__, flush=True); sys.stdin.read()"
+    "import os, sys; from sot_tui.wire import daemon_lock; from sot_tui.comm.home import get_current_comm_home; "
+    "print(type(daemon_lock.try_acquire(get_current_comm_home(), os.environ)).__name__, flush=True); sys.stdin.read()"
 )
 
 
@@ -33,9 +33,9 @@ def test_lock_when_free_then_is_taken_and_says_who_has_it(home: CommHome) -> Non
     held = daemon_lock.try_acquire(home, os.environ)
     assert isinstance(held, HeldDaemonLock)
     assert daemon_lock.is_held(home, os.environ)
-    path = paths.daemon_lock(os.environ)
+    path = paths.daemon_lock_path(os.environ)
     assert os.stat(path).st_mode & 0o777 == 0o600
-    assert os.stat(paths.state_root(os.environ)).st_mode & 0o777 == 0o700
+    assert os.stat(paths.daemon_state_folder(os.environ)).st_mode & 0o777 == 0o700
     assert daemon_lock.try_acquire(home, os.environ) == DaemonLockHolder(
         str(os.getpid()), home.path, "dashboard", *BUILD
     )
@@ -64,7 +64,7 @@ def test_lock_when_its_process_was_killed_then_is_free_at_once(home: CommHome) -
 def test_lock_when_its_file_says_something_else_then_the_kernel_still_decides(home: CommHome, said: bytes) -> None:
     held = daemon_lock.try_acquire(home, os.environ)
     assert isinstance(held, HeldDaemonLock)
-    with open(paths.daemon_lock(os.environ), "wb") as file:
+    with open(paths.daemon_lock_path(os.environ), "wb") as file:
         file.write(said)
     assert daemon_lock.try_acquire(home, os.environ) == DaemonLockHolder("12" if said == b"12" else "", "")
     daemon_lock.release(home, held)
@@ -76,9 +76,9 @@ def test_lock_when_the_state_root_is_on_a_network_mount_then_is_refused_with_a_h
     shared = home._replace(disk=MountedDisk(f"27 1 0:40 / / rw - {kind} srv:/ rw\n".encode()))
     refused = daemon_lock.try_acquire(shared, os.environ)
     assert isinstance(refused, DaemonLockUnavailable)
-    assert refused.reason.startswith(f"{paths.state_root(os.environ)} is on {kind}, ")
+    assert refused.reason.startswith(f"{paths.daemon_state_folder(os.environ)} is on {kind}, ")
     assert refused.reason.endswith("set XDG_STATE_HOME to a folder on this machine's own disk")
-    assert not os.path.exists(paths.state_root(os.environ))
+    assert not os.path.exists(paths.daemon_state_folder(os.environ))
 
 
 def test_lock_when_the_mac_says_the_mount_is_no_own_disk_then_is_refused(
@@ -109,14 +109,14 @@ def test_lock_when_its_file_is_gone_or_another_one_then_it_counts_no_more(comm_h
     home = CommHome(str(comm_home))
     held = daemon_lock.try_acquire(home, os.environ, "daemon")
     assert isinstance(held, daemon_lock.HeldDaemonLock)
-    assert daemon_lock.is_still_valid(home, os.environ, held)
+    assert daemon_lock.is_lock_still_valid(home, os.environ, held)
     said = daemon_lock.read_last_lock_holder(home, os.environ)
     assert (said.pid, said.home, said.process_kind) == (str(os.getpid()), home.path, "daemon")
-    path = Path(paths.daemon_lock(os.environ))
+    path = Path(paths.daemon_lock_path(os.environ))
     path.rename(path.with_name("moved"))
-    assert not daemon_lock.is_still_valid(home, os.environ, held)
+    assert not daemon_lock.is_lock_still_valid(home, os.environ, held)
     path.touch()
-    assert not daemon_lock.is_still_valid(home, os.environ, held)
+    assert not daemon_lock.is_lock_still_valid(home, os.environ, held)
     assert daemon_lock.read_last_lock_holder(home, os.environ).pid == ""
     daemon_lock.release(home, held)
     path.unlink()
@@ -124,7 +124,7 @@ def test_lock_when_its_file_is_gone_or_another_one_then_it_counts_no_more(comm_h
 
 
 def test_lock_when_an_earlier_holder_said_more_then_nothing_of_it_stands(home: CommHome) -> None:
-    path = Path(paths.daemon_lock(os.environ))
+    path = Path(paths.daemon_lock_path(os.environ))
     path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
     path.write_text("7\n/a/much/longer/home/than/this/one\n" + "daemon\n" * 99)
     held = daemon_lock.try_acquire(home, os.environ)

@@ -26,12 +26,12 @@ BOXES = Topology(
 def test_to_hub_when_each_box_asks_then_only_a_frontend_other_than_the_hub_holds_a_link(
     host: str, where: SshEndpoint | None
 ) -> None:
-    assert links.hub_link_endpoint(BOXES, host) == where
+    assert links.find_hub_link_endpoint(BOXES, host) == where
 
 
 def test_to_hub_when_the_list_cannot_be_used_or_is_not_there_then_none() -> None:
-    assert links.hub_link_endpoint(None, "lab") is None
-    assert links.hub_link_endpoint(NoRoute("it names no hub"), "lab") is None
+    assert links.find_hub_link_endpoint(None, "lab") is None
+    assert links.find_hub_link_endpoint(NoRoute("it names no hub"), "lab") is None
 
 
 @pytest.mark.parametrize(
@@ -78,9 +78,9 @@ def test_answer_when_a_box_says_no_in_a_whole_frame_of_words_then_its_first_word
 
 @pytest.mark.parametrize(
     ("host", "said"),
-    [("lab", links.ExpectedLinks("hub")), ("hub", links.ExpectedLinks("", ("lab", "desk"))), ("wing", None)],
+    [("lab", links.ExpectedHubLinks("hub")), ("hub", links.ExpectedHubLinks("", ("lab", "desk"))), ("wing", None)],
 )
 def test_concern_when_a_box_asks_then_its_own_link_those_it_should_get_or_none(
-    host: str, said: links.ExpectedLinks | None
+    host: str, said: links.ExpectedHubLinks | None
 ) -> None:
-    assert links.expected_links(BOXES, host) == said
+    assert links.find_expected_hub_links(BOXES, host) == said

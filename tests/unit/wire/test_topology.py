@@ -37,7 +37,7 @@ def written(text: str | bytes | None) -> dict[str, str]:
 
 
 def test_topology_when_it_is_the_accepted_subset_then_the_boxes_and_one_warning() -> None:
-    assert topology.read(written(GOOD)) == Topology(
+    assert topology.read_topology(written(GOOD)) == Topology(
         "atlas",
         {
             "atlas": MachineConfig(daemon=True),
@@ -50,7 +50,7 @@ def test_topology_when_it_is_the_accepted_subset_then_the_boxes_and_one_warning(
 
 def test_topology_when_there_is_no_file_then_none_and_every_box_is_a_hub() -> None:
     environ = written(None)
-    assert topology.read(environ) is None
+    assert topology.read_topology(environ) is None
     assert topology.is_hub(environ, "any")
 
 
@@ -89,7 +89,7 @@ def test_topology_when_sot_hosts_names_it_then_that_file_counts(tmp_path: Path) 
 )
 def test_topology_when_one_rule_is_broken_then_the_whole_file_says_nothing(text: str | bytes, why: str) -> None:
     environ = written(text)
-    found = topology.read(environ)
+    found = topology.read_topology(environ)
     assert isinstance(found, NoRoute)
     assert found.reason.startswith(environ["XDG_CONFIG_HOME"])
     assert why in found.reason
@@ -99,7 +99,7 @@ def test_topology_when_one_rule_is_broken_then_the_whole_file_says_nothing(text:
 def test_topology_when_the_file_is_too_large_then_no_part_of_it_counts() -> None:
     """What stands behind the bound may break a rule, and one broken rule is a file that says nothing."""
     environ = written('hub = "a"\n' + HUB + "#" * MAX_FILE_BYTES + '\nhub = "b"\n')
-    found = topology.read(environ)
+    found = topology.read_topology(environ)
     assert isinstance(found, NoRoute)
     assert found.reason.endswith("hosts.toml: File too large")
     assert not topology.is_hub(environ, "a")
@@ -108,7 +108,7 @@ def test_topology_when_the_file_is_too_large_then_no_part_of_it_counts() -> None
 def test_topology_when_it_cannot_be_read_then_it_names_no_hub() -> None:
     environ = written(None)
     Path(environ["XDG_CONFIG_HOME"], "sot", "hosts.toml").mkdir()
-    assert isinstance(topology.read(environ), NoRoute)
+    assert isinstance(topology.read_topology(environ), NoRoute)
     assert not topology.is_hub(environ, "a")
 
 
@@ -122,9 +122,9 @@ def test_topology_when_it_cannot_be_read_then_it_names_no_hub() -> None:
     ],
 )
 def test_way_to_hub_when_each_kind_of_box_asks_then_its_own(host: str, way: object) -> None:
-    found = topology.read(written(GOOD))
+    found = topology.read_topology(written(GOOD))
     assert isinstance(found, Topology)
-    assert topology.route_to_hub(found, host, "/run/user/7") == way
+    assert topology.find_route_to_hub(found, host, "/run/user/7") == way
     assert topology.is_hub(written(GOOD), host) is (host == "atlas")
 
 
@@ -143,13 +143,13 @@ def test_way_to_hub_when_each_kind_of_box_asks_then_its_own(host: str, way: obje
     ],
 )
 def test_way_to_when_each_pair_of_boxes_then_as_the_plan_has_it(host: str, name: str, way: str | NoRoute) -> None:
-    found = topology.read(written(GOOD + "[host.quiet]\n".replace("[monitor]", "")))
+    found = topology.read_topology(written(GOOD + "[host.quiet]\n".replace("[monitor]", "")))
     assert isinstance(found, Topology)
-    assert topology.route_to_machine(found, host, name, "/run") == way
+    assert topology.find_route_to_machine(found, host, name, "/run") == way
 
 
 def test_plan_when_a_box_asks_then_each_box_that_it_reaches_and_an_unlisted_one_is_refused() -> None:
-    found = topology.read(written(GOOD))
+    found = topology.read_topology(written(GOOD))
     assert isinstance(found, Topology)
     assert topology.format_routes(found, "atlas", "/run", "unix:/own") == (
         "self atlas",
@@ -170,7 +170,7 @@ def test_plan_when_a_box_asks_then_each_box_that_it_reaches_and_an_unlisted_one_
 
 @pytest.mark.parametrize("text", ["hub = '{}'\n", "hub = 'a'\n[host.'{}']\ndaemon = true\n", "'{}' = 1\n"])
 def test_topology_when_a_name_is_endless_then_it_is_quoted_in_part(text: str) -> None:
-    found = topology.read(written(text.format("x" * 5000)))
+    found = topology.read_topology(written(text.format("x" * 5000)))
     assert isinstance(found, NoRoute)
     assert f"'{'x' * 80}…'" in found.reason
     assert "x" * 81 not in found.reason

@@ -58,7 +58,7 @@ def test_ask_when_answered_then_hello_and_request_left_in_one_burst_both_with_id
 
 
 def test_encode_when_the_text_is_no_text_then_it_is_replaced() -> None:
-    encoded = wire.encode(1, "req", "x", {"t": "a\ud800b\udcff"})
+    encoded = wire.encode_frame(1, "req", "x", {"t": "a\ud800b\udcff"})
     assert json.loads(encoded)["payload"]["t"].strip("ab\ufffd") == ""
 
 
@@ -106,7 +106,7 @@ def test_ask_when_the_daemon_refuses_then_its_words_and_its_code(peer: ScriptedD
     peer.answers["ping"] = {"error": "no box knows that handle: x", "code": "not_here"}
     found = ask(peer)
     assert isinstance(found, DaemonResponse)
-    assert (found.error, found.code) == ("no box knows that handle: x", "not_here")
+    assert (found.error, found.error_code) == ("no box knows that handle: x", "not_here")
 
 
 @pytest.mark.parametrize(
@@ -114,7 +114,7 @@ def test_ask_when_the_daemon_refuses_then_its_words_and_its_code(peer: ScriptedD
 )
 def test_error_when_it_is_of_another_kind_then_it_is_still_one(said: object, shown: str) -> None:
     assert DaemonResponse({"error": said, "code": 7}).error == shown
-    assert not DaemonResponse({"error": said, "code": 7}).code
+    assert not DaemonResponse({"error": said, "code": 7}).error_code
 
 
 @pytest.mark.parametrize("closes", [False, True])
@@ -163,7 +163,7 @@ def test_ask_when_the_request_is_longer_than_a_frame_then_it_never_leaves(peer: 
 
 
 def test_ask_when_the_request_is_as_long_as_a_frame_then_it_is_answered(peer: ScriptedDaemon) -> None:
-    room = wire.FRAME_LIMIT - len(wire.encode(1, "req", "ping", {"text": ""})) + 1
+    room = wire.FRAME_LIMIT - len(wire.encode_frame(1, "req", "ping", {"text": ""})) + 1
     assert wire.send_request(SystemClock(), peer.endpoint, ME, "ping", {"text": "x" * room}, 60.0) == DaemonResponse(OK)
     assert len(peer.burst[0].splitlines()[1]) == wire.FRAME_LIMIT
 
@@ -236,14 +236,14 @@ def test_ask_when_the_endpoint_cannot_be_dialled_then_nobody_is(endpoint: str) -
     [({}, 10.0), ({"SEND_TIMEOUT": "3"}, 3.0), ({"SOT_SEND_TIMEOUT": "4", "SEND_TIMEOUT": "3"}, 4.0)],
 )
 def test_window_when_a_variable_sets_it_then_so(said: dict[str, str], seconds: float) -> None:
-    assert wire.response_timeout(said) == seconds
+    assert wire.read_response_timeout(said) == seconds
     with pytest.raises(UsageError, match="SOT_SEND_TIMEOUT"):
-        wire.response_timeout({"SOT_SEND_TIMEOUT": "soon"})
+        wire.read_response_timeout({"SOT_SEND_TIMEOUT": "soon"})
 
 
 @pytest.mark.parametrize(("environ", "role"), [({}, "cli"), ({"SOT_WORKSPACE": "api"}, "agent")])
 def test_caller_when_in_a_row_then_an_agent(environ: dict[str, str], role: str) -> None:
-    assert wire.client_identity(environ, "atlas", "h") == ClientIdentity("atlas", "h", role)
+    assert wire.build_client_identity(environ, "atlas", "h") == ClientIdentity("atlas", "h", role)
 
 
 # -- over ssh ---------------------------------------------------------------------------------------------------------
@@ -338,22 +338,22 @@ def test_ask_when_there_is_no_ssh_then_it_says_so(monkeypatch: pytest.MonkeyPatc
 
 
 def test_encode_when_there_is_a_revision_then_it_is_said_and_else_not() -> None:
-    assert wire.encode(1, "evt", "x", {}, 0) == b'{"v":1,"id":1,"kind":"evt","op":"x","rev":0,"payload":{}}\n'
-    assert wire.encode(1, "evt", "x", {}) == b'{"v":1,"id":1,"kind":"evt","op":"x","payload":{}}\n'
+    assert wire.encode_frame(1, "evt", "x", {}, 0) == b'{"v":1,"id":1,"kind":"evt","op":"x","rev":0,"payload":{}}\n'
+    assert wire.encode_frame(1, "evt", "x", {}) == b'{"v":1,"id":1,"kind":"evt","op":"x","payload":{}}\n'
 
 
 @pytest.mark.parametrize(
     ("number", "read"), [("0", 0), (str(2**64 - 1), 2**64 - 1), (str(2**64), -1), ("-1", -1), ("true", -1), ("1.0", -1)]
 )
 def test_decode_when_a_request_has_a_number_then_only_one_of_64_bits_counts(number: str, read: int) -> None:
-    frame = wire.decode(f'{{"v":1,"id":{number},"kind":"req","op":"x","payload":{{}}}}'.encode())
+    frame = wire.decode_frame(f'{{"v":1,"id":{number},"kind":"req","op":"x","payload":{{}}}}'.encode())
     assert frame is not None
     assert frame.number == read
 
 
 @pytest.mark.parametrize(("length", "bytes_"), [(7, 7), (1, 1), (0, 0), (-1, 0), (True, 0), ("7", 0), (None, 0)])
 def test_frame_when_a_blob_follows_then_its_length_is_a_whole_number_of_bytes(length: object, bytes_: int) -> None:
-    assert wire.DaemonFrame("evt", "x", {"blob": {"len": length}}).blob_bytes == bytes_
+    assert wire.DaemonFrame("evt", "x", {"blob": {"len": length}}).blob_size == bytes_
 
 
 def test_hello_when_a_comm_home_is_known_then_only_this_box_s_daemon_is_told_of_it(peer: ScriptedDaemon) -> None:
@@ -387,8 +387,8 @@ def test_frames_when_a_line_is_as_long_as_a_frame_may_be_then_it_is_one_and_a_lo
     longer: int, frames: int
 ) -> None:
     """A frame may be up to 1 MiB long, excluding its newline (docs/reference/socket.md)."""
-    bare = len(wire.encode(1, "res", "x", {"t": ""})) - 1
-    long = wire.encode(1, "res", "x", {"t": "y" * (wire.FRAME_LIMIT - bare + longer)})
+    bare = len(wire.encode_frame(1, "res", "x", {"t": ""})) - 1
+    long = wire.encode_frame(1, "res", "x", {"t": "y" * (wire.FRAME_LIMIT - bare + longer)})
     got = wire._read_frames(SystemClock(), Given(long, line("res", "ping", OK)), SystemClock().monotonic() + 60)
     assert len(list(got)) == frames
 

@@ -15,7 +15,7 @@ from sot_tui.work.worktrees import (
     Worktree,
     WorktreeOrigin,
     WorktreeState,
-    count_uncommitted,
+    count_uncommitted_files,
     find_removal_blocker,
     is_valid_worktree_name,
     parse_worktree_list,
@@ -54,7 +54,7 @@ def test_shortname_when_it_could_name_no_branch_or_no_file_then_refused(name: st
 def test_worktree_when_named_then_lies_beside_its_repository_on_its_branch() -> None:
     """NAM-08: the worktree goes in `worktrees/` beside the repository, and its branch name starts with `wt/`."""
     assert worktrees.worktree_path("/srv/MyAnalysis", "rotation") == "/srv/worktrees/MyAnalysis-wt-rotation"
-    assert worktrees.branch_name("rotation") == "wt/rotation"
+    assert worktrees.branch_name_for_worktree("rotation") == "wt/rotation"
 
 
 @pytest.mark.parametrize(
@@ -89,8 +89,8 @@ def test_listing_when_read_then_says_of_each_what_git_said() -> None:
 
 def test_status_when_counted_then_each_path_counts_once_and_an_old_name_never() -> None:
     text = b" M a\0R  new\0?? old\0!! built/\0?? b\0UU c\0A  d\0"
-    assert count_uncommitted(text) == UncommittedCounts(changed=4, untracked=1, ignored=1)
-    assert count_uncommitted(b"") == UncommittedCounts()
+    assert count_uncommitted_files(text) == UncommittedCounts(changed=4, untracked=1, ignored=1)
+    assert count_uncommitted_files(b"") == UncommittedCounts()
 
 
 @pytest.mark.parametrize(
@@ -154,7 +154,7 @@ def test_worktree_when_this_session_stands_in_it_then_it_stays(cwd: str) -> None
 
 @pytest.mark.parametrize(("ahead", "merged"), [(None, None), (0, True), (1, False)])
 def test_merged_when_git_did_not_say_then_it_is_not_known(ahead: int | None, merged: bool | None) -> None:
-    assert FREE._replace(ahead=ahead).merged is merged
+    assert FREE._replace(ahead=ahead).is_merged is merged
 
 
 @pytest.mark.parametrize(
@@ -162,7 +162,7 @@ def test_merged_when_git_did_not_say_then_it_is_not_known(ahead: int | None, mer
     [([], ""), (["HEAD", "index"], ""), (["HEAD", "MERGE_HEAD"], "a merge"), (["rebase-merge"], "a rebase")],
 )
 def test_busy_when_git_has_left_a_file_of_it_then_that_goes_on(names: list[str], what: str) -> None:
-    assert worktrees.operation_in_progress(names) == what
+    assert worktrees.detect_git_operation_in_progress(names) == what
 
 
 def test_joined_when_entries_name_folders_then_those_of_this_very_one(tmp_path: Path) -> None:
@@ -174,10 +174,10 @@ def test_joined_when_entries_name_folders_then_those_of_this_very_one(tmp_path: 
         "d": [],
         "e": {"root": str(tmp_path)},
     }
-    book = registry.parse(json.dumps({"agents": entries}).encode())
+    book = registry.parse_registry(json.dumps({"agents": entries}).encode())
     assert book is not None
-    assert worktrees.handles_joined_from(book, str(tmp_path)) == ("a", "e")
-    assert worktrees.handles_joined_from(book, str(tmp_path / "link")) == ("a", "e")
+    assert worktrees.list_handles_registered_in_folder(book, str(tmp_path)) == ("a", "e")
+    assert worktrees.list_handles_registered_in_folder(book, str(tmp_path / "link")) == ("a", "e")
 
 
 def on(name: str, base: str) -> WorktreeState:
@@ -189,13 +189,13 @@ def test_worktrees_when_one_is_the_base_of_another_then_the_upper_one_can_go_fir
     low, middle, top, other = on("low", "main"), on("middle", "wt/low"), on("top", "wt/middle"), on("other", "main")
     assert worktrees.sort_for_removal([low, middle, other, top]) == [top, middle, low, other]
     every = [low, middle, top, other]
-    assert worktrees.reason_to_keep_as_base(low, every) == "/w/middle is based on it"
-    assert [worktrees.reason_to_keep_as_base(one, every) for one in (top, other)] == ["", ""]
+    assert worktrees.find_reason_to_keep_base_worktree(low, every) == "/w/middle is based on it"
+    assert [worktrees.find_reason_to_keep_base_worktree(one, every) for one in (top, other)] == ["", ""]
 
 
 def test_worktrees_when_two_are_each_others_base_then_each_keeps_the_other() -> None:
     one, two, alone = on("one", "wt/two"), on("two", "wt/one"), on("alone", "wt/alone")
     assert worktrees.sort_for_removal([one, two]) == [one, two]
-    assert worktrees.reason_to_keep_as_base(one, [one, two]) == "/w/two is based on it"
-    assert worktrees.reason_to_keep_as_base(two, [one, two]) == "/w/one is based on it"
-    assert worktrees.reason_to_keep_as_base(alone, [alone]) == ""
+    assert worktrees.find_reason_to_keep_base_worktree(one, [one, two]) == "/w/two is based on it"
+    assert worktrees.find_reason_to_keep_base_worktree(two, [one, two]) == "/w/one is based on it"
+    assert worktrees.find_reason_to_keep_base_worktree(alone, [alone]) == ""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import re
 
-from sot_tui.agents.transcripts.summaries.wording import extract_command, extract_question
+from sot_tui.agents.transcripts.summaries.wording import extract_question, extract_shell_command
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -63,23 +63,23 @@ class TranscriptReader:
     file_identity = ""
     """Identifies the file that was last read, so that its replacement is noticed. Empty if unknown."""
 
-    def page_before(self, position: int | None) -> TranscriptPage:
+    def read_page_before(self, position: int | None) -> TranscriptPage:
         """Return the page that ends at `position`, or the last page if it is None."""
         raise NotImplementedError
 
-    def page_after(self, position: int) -> TranscriptPage:
+    def read_page_after(self, position: int) -> TranscriptPage:
         """Return the page that starts at `position`."""
         raise NotImplementedError
 
-    def next_page_to_search(self, position: int | None, direction: int, query: str) -> TranscriptPage:
+    def read_next_page_for_search(self, position: int | None, direction: int, query: str) -> TranscriptPage:
         """Return the page after `position` or, if `direction` is -1, before it.
 
         A subclass may leave out the entries that do not contain `query`.
         """
         del query
-        return self.page_before(position) if direction < 0 or position is None else self.page_after(position)
+        return self.read_page_before(position) if direction < 0 or position is None else self.read_page_after(position)
 
-    def position_of_line(self, line: int) -> int:
+    def find_line_offset(self, line: int) -> int:
         """Return the position at which a line of the log starts, counting from 1.
 
         A transcript that is not stored as lines, such as a database, returns the position of its start.
@@ -102,11 +102,11 @@ class InMemoryTranscript(TranscriptReader):
     def __init__(self, entries: Iterable[TranscriptEntry]) -> None:
         self._entries = [entry._replace(key=(number, 0)) for number, entry in enumerate(entries)]
 
-    def page_before(self, position: int | None) -> TranscriptPage:
+    def read_page_before(self, position: int | None) -> TranscriptPage:
         entries = self._entries[:position]
         return TranscriptPage(entries, 0, len(entries), has_more=False)
 
-    def page_after(self, position: int) -> TranscriptPage:
+    def read_page_after(self, position: int) -> TranscriptPage:
         return TranscriptPage(self._entries[position:], position, len(self._entries), has_more=False)
 
 
@@ -131,7 +131,7 @@ def normalize_for_search(text: str) -> str:
     return " ".join(text.lower().translate(_STRIP_MARKDOWN).split())
 
 
-def entry_matches(entry: TranscriptEntry, query: str) -> bool:
+def entry_matches_query(entry: TranscriptEntry, query: str) -> bool:
     """Return whether a message or tool call contains a normalized query. Tool output is not searched."""
     return entry.kind != RESULT and query in normalize_for_search(f"{entry.verb} {entry.text}")
 
@@ -142,9 +142,9 @@ def _truncate_middle(text: str, limit: int) -> str:
     return f"{text[: limit // 2]}\n… {len(text) - limit:,} characters left out …\n{text[-limit // 2 :]}"
 
 
-def tool_call_entry(call_id: str, tool: str, arguments: object) -> TranscriptEntry:
+def build_tool_call_entry(call_id: str, tool: str, arguments: object) -> TranscriptEntry:
     """Build the entry for a tool call, with a verb such as "Ran" and a subject such as the command."""
-    verb, subject = _VERB_OF_TOOL.get(tool.lower(), USED), _tool_call_subject(arguments)
+    verb, subject = _VERB_OF_TOOL.get(tool.lower(), USED), _summarize_tool_arguments(arguments)
     if (tool == "apply_patch" or subject.startswith("apply_patch")) and (files := _PATCHED_FILE.findall(subject)):
         verb, subject = EDITED, "\n".join(files)
     return TranscriptEntry(CALL, f"{tool} {subject}".strip() if verb == USED else subject, id=call_id, verb=verb)
@@ -157,10 +157,14 @@ def mark_tool_call_outcome(call: TranscriptEntry, result: TranscriptEntry | None
     return call._replace(verb=TRIED) if result.failed else call
 
 
-def _tool_call_subject(arguments: object) -> str:
+def _summarize_tool_arguments(arguments: object) -> str:
     if not isinstance(arguments, dict):
         return arguments if isinstance(arguments, str) else ""
-    for value in (extract_command(arguments), extract_question(arguments), *map(arguments.get, _SUBJECT_KEYS.split())):
+    for value in (
+        extract_shell_command(arguments),
+        extract_question(arguments),
+        *map(arguments.get, _SUBJECT_KEYS.split()),
+    ):
         if value and isinstance(value, str):
             return value
     return json.dumps(arguments, ensure_ascii=False) if arguments else ""

@@ -63,7 +63,7 @@ def _open_regular_file(path: str) -> Iterator[tuple[int, os.stat_result]]:
         os.close(descriptor)
 
 
-def position_of_line(path: str, line: int) -> int:
+def find_line_offset(path: str, line: int) -> int:
     """Return the offset at which a line starts, counting from 1; the end of the file if it has fewer."""
     offset, to_skip = 0, line - 1
     with _open_regular_file(path) as (descriptor, _):
@@ -80,10 +80,10 @@ class JsonLinesTranscript(TranscriptReader):
     def __init__(self, path: str, parse: Parser) -> None:
         self._path, self._parse = path, parse
 
-    def position_of_line(self, line: int) -> int:
-        return position_of_line(self._path, line)
+    def find_line_offset(self, line: int) -> int:
+        return find_line_offset(self._path, line)
 
-    def page_before(self, position: int | None) -> TranscriptPage:
+    def read_page_before(self, position: int | None) -> TranscriptPage:
         with _open_regular_file(self._path) as (descriptor, status):
             self._raise_if_replaced(status, position)
             stop, size = status.st_size if position is None else position, PAGE_BYTES
@@ -98,7 +98,7 @@ class JsonLinesTranscript(TranscriptReader):
                     return TranscriptPage([], offset, offset + last if last else stop, has_more=True)
                 size *= 4
 
-    def page_after(self, position: int) -> TranscriptPage:
+    def read_page_after(self, position: int) -> TranscriptPage:
         with _open_regular_file(self._path) as (descriptor, status):
             self._raise_if_replaced(status, position)
             size = PAGE_BYTES
@@ -140,11 +140,11 @@ class OpencodeTranscript(TranscriptReader):
     def __init__(self, path: str, conversation: str) -> None:
         self._path, self._conversation = path, conversation
 
-    def page_before(self, position: int | None) -> TranscriptPage:
+    def read_page_before(self, position: int | None) -> TranscriptPage:
         entries, numbers, end = self._query_page("seq < ? ORDER BY seq DESC", 1 << 62 if position is None else position)
         return TranscriptPage(entries, min(numbers, default=0), end, len(numbers) == PAGE_ROWS)
 
-    def page_after(self, position: int) -> TranscriptPage:
+    def read_page_after(self, position: int) -> TranscriptPage:
         entries, numbers, end = self._query_page("seq >= ? ORDER BY seq", position)
         has_more = len(numbers) == PAGE_ROWS
         return TranscriptPage(entries, position, max(numbers) + 1 if has_more else max(end, position), has_more)

@@ -15,7 +15,7 @@ from sot_tui.agents.transcripts.reading.entries import (
     PROMPT,
     RESULT,
     TranscriptEntry,
-    tool_call_entry,
+    build_tool_call_entry,
 )
 from sot_tui.base.light_typing import TYPE_CHECKING
 
@@ -32,15 +32,15 @@ def _join_message_texts(content: object) -> str:
     return "\n\n".join(events.extract_message_texts(content))
 
 
-def _content_blocks(content: object) -> list[Record]:
+def _extract_content_blocks(content: object) -> list[Record]:
     return [block for block in content if isinstance(block, dict)] if isinstance(content, list) else []
 
 
-def _prompt_entry(content: object, entry_id: str = "") -> TranscriptEntry:
+def _build_prompt_entry(content: object, entry_id: str = "") -> TranscriptEntry:
     return TranscriptEntry(PROMPT, events.event_from_prompt(events.extract_message_texts(content))[1], id=entry_id)
 
 
-def _tool_result_entries(call_id: str, output: str, *, failed: bool) -> Iterator[TranscriptEntry]:
+def _build_tool_result_entries(call_id: str, output: str, *, failed: bool) -> Iterator[TranscriptEntry]:
     yield TranscriptEntry(RESULT, output, id=call_id, failed=failed)
     for _, message in events.mail_events_from_tool_output(output):
         yield TranscriptEntry(MAIL, message, id=call_id)
@@ -59,12 +59,14 @@ def parse_claude_record(record: Record) -> Iterator[TranscriptEntry]:
     for event, message in claude_records.FORMAT.events(record):
         if event in {events.USER, events.ASSISTANT}:
             yield TranscriptEntry(PROMPT if event == events.USER else ANSWER, message)
-    for block in _content_blocks(content) if kind in {"user", "assistant"} else ():
+    for block in _extract_content_blocks(content) if kind in {"user", "assistant"} else ():
         if block.get("type") == "tool_use":
-            yield tool_call_entry(get_nested_text(block, "id"), get_nested_text(block, "name"), block.get("input"))
+            yield build_tool_call_entry(
+                get_nested_text(block, "id"), get_nested_text(block, "name"), block.get("input")
+            )
         elif block.get("type") == "tool_result":
             output = _join_message_texts(block.get("content"))
-            yield from _tool_result_entries(
+            yield from _build_tool_result_entries(
                 get_nested_text(block, "tool_use_id"), output, failed=bool(block.get("is_error"))
             )
 
@@ -75,22 +77,22 @@ def parse_codex_record(record: Record) -> Iterator[TranscriptEntry]:
     if record.get("type") == "compacted":
         yield TranscriptEntry(NOTE, COMPACTED)
     elif role == "user":
-        yield _prompt_entry(get_nested_value(payload, "content"))
+        yield _build_prompt_entry(get_nested_value(payload, "content"))
     elif role == "assistant":
         yield TranscriptEntry(ANSWER, _join_message_texts(get_nested_value(payload, "content")))
     elif kind in {"function_call", "custom_tool_call"}:
         arguments = parse_json_object(
             _join_message_texts(get_nested_value(payload, "arguments")).encode("utf-8", "replace")
         )
-        yield tool_call_entry(
+        yield build_tool_call_entry(
             call_id, get_nested_text(payload, "name"), arguments or get_nested_value(payload, "input")
         )
     elif kind == "web_search_call":
-        yield tool_call_entry(call_id, "web_search", get_nested_value(payload, "action"))
+        yield build_tool_call_entry(call_id, "web_search", get_nested_value(payload, "action"))
     elif kind in {"function_call_output", "custom_tool_call_output"}:
         header, separator, output = _join_message_texts(get_nested_value(payload, "output")).partition("Output:")
         failed = bool(_EXIT_CODE.search(header) if separator else re.search("(?:aborted|rejected) by user", header))
-        yield from _tool_result_entries(call_id, output.strip() if separator else header, failed=failed)
+        yield from _build_tool_result_entries(call_id, output.strip() if separator else header, failed=failed)
     elif kind == "turn_aborted":
         yield TranscriptEntry(NOTE, INTERRUPTED)
     elif kind == "task_complete":
@@ -104,11 +106,11 @@ def parse_copilot_record(record: Record) -> Iterator[TranscriptEntry]:
     if record.get("agentId") or get_nested_value(data, "parentToolCallId"):  # a sub-agent's
         return
     if kind == "user.message":
-        yield _prompt_entry(get_nested_value(data, "content"))
+        yield _build_prompt_entry(get_nested_value(data, "content"))
     elif kind == "assistant.message":
         yield TranscriptEntry(ANSWER, _join_message_texts(get_nested_value(data, "content")))
-        for call in _content_blocks(get_nested_value(data, "toolRequests")):
-            yield tool_call_entry(
+        for call in _extract_content_blocks(get_nested_value(data, "toolRequests")):
+            yield build_tool_call_entry(
                 get_nested_text(call, "toolCallId"), get_nested_text(call, "name"), call.get("arguments")
             )
     elif kind == "tool.execution_complete":
@@ -116,7 +118,7 @@ def parse_copilot_record(record: Record) -> Iterator[TranscriptEntry]:
             data, "error", "message"
         )
         failed = not get_nested_value(data, "success") or bool(get_nested_value(data, "shellExecution", "exitCode"))
-        yield from _tool_result_entries(get_nested_text(data, "toolCallId"), output, failed=failed)
+        yield from _build_tool_result_entries(get_nested_text(data, "toolCallId"), output, failed=failed)
     elif kind == "session.error":
         yield TranscriptEntry(NOTE, get_nested_text(data, "message"), failed=True)
     elif kind == "abort":
@@ -127,14 +129,14 @@ def parse_gemini_record(record: Record) -> Iterator[TranscriptEntry]:
     """Parse a Gemini CLI message, which is logged again under the same id whenever it changes."""
     kind, message_id, content = get_nested_text(record, "type"), get_nested_text(record, "id"), record.get("content")
     if kind == "user" and not _join_message_texts(content).startswith("<session_context>"):
-        yield _prompt_entry(record.get("displayContent") or content, message_id)
+        yield _build_prompt_entry(record.get("displayContent") or content, message_id)
     elif kind == "error":
         yield TranscriptEntry(NOTE, _join_message_texts(content), id=message_id, failed=True)
     elif kind == "gemini":
         yield TranscriptEntry(ANSWER, _join_message_texts(content), id=message_id)
-        for call in _content_blocks(record.get("toolCalls")):
-            yield tool_call_entry(get_nested_text(call, "id"), get_nested_text(call, "name"), call.get("args"))
-            yield from _tool_result_entries(
+        for call in _extract_content_blocks(record.get("toolCalls")):
+            yield build_tool_call_entry(get_nested_text(call, "id"), get_nested_text(call, "name"), call.get("args"))
+            yield from _build_tool_result_entries(
                 get_nested_text(call, "id"),
                 _join_message_texts(call.get("resultDisplay")),
                 failed=call.get("status") == "error",
@@ -147,18 +149,18 @@ def parse_pi_record(record: Record) -> Iterator[TranscriptEntry]:
     if record.get("type") == "compaction":
         yield TranscriptEntry(NOTE, COMPACTED)
     elif role == "user":
-        yield _prompt_entry(content)
+        yield _build_prompt_entry(content)
     elif role == "toolResult":
-        yield from _tool_result_entries(
+        yield from _build_tool_result_entries(
             get_nested_text(message, "toolCallId"),
             _join_message_texts(content),
             failed=bool(get_nested_value(message, "isError")),
         )
     elif role == "assistant":
         yield TranscriptEntry(ANSWER, _join_message_texts(content))
-        for block in _content_blocks(content):
+        for block in _extract_content_blocks(content):
             if block.get("type") == "toolCall":
-                yield tool_call_entry(
+                yield build_tool_call_entry(
                     get_nested_text(block, "id"), get_nested_text(block, "name"), block.get("arguments")
                 )
         if get_nested_value(message, "stopReason") == "aborted":
@@ -170,11 +172,11 @@ def parse_pi_record(record: Record) -> Iterator[TranscriptEntry]:
 def parse_opencode_record(kind: str, data: Record) -> Iterator[TranscriptEntry]:
     """Parse a row of opencode's `session_message` table."""
     if kind == "user":
-        yield _prompt_entry(data.get("text"))
+        yield _build_prompt_entry(data.get("text"))
     elif kind == "compaction":
         yield TranscriptEntry(NOTE, COMPACTED)
     elif kind == "assistant":
-        for block in _content_blocks(data.get("content")):
+        for block in _extract_content_blocks(data.get("content")):
             if block.get("type") == "text":
                 yield TranscriptEntry(ANSWER, _join_message_texts(block.get("text")))
             elif block.get("type") == "tool":
@@ -182,11 +184,11 @@ def parse_opencode_record(kind: str, data: Record) -> Iterator[TranscriptEntry]:
                 output = _join_message_texts(get_nested_value(state, "content")) or get_nested_text(
                     state, "error", "message"
                 )
-                yield tool_call_entry(
+                yield build_tool_call_entry(
                     get_nested_text(block, "id"), get_nested_text(block, "name"), get_nested_value(state, "input")
                 )
                 failed = get_nested_value(state, "status") == "error" or bool(
                     get_nested_value(state, "metadata", "exit")
                 )
-                yield from _tool_result_entries(get_nested_text(block, "id"), output, failed=failed)
+                yield from _build_tool_result_entries(get_nested_text(block, "id"), output, failed=failed)
         yield TranscriptEntry(NOTE, get_nested_text(data, "error", "message"), failed=True)

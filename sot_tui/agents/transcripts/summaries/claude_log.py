@@ -5,7 +5,7 @@ from __future__ import annotations
 from sot_tui.agents.doors.request_form import list_or_empty
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value, parse_timestamp
 from sot_tui.agents.transcripts import events
-from sot_tui.agents.transcripts.summaries.summary import ConversationSummary, SummaryFormat, record_timestamp
+from sot_tui.agents.transcripts.summaries.summary import ConversationSummary, SummaryFormat, parse_record_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -24,7 +24,7 @@ def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any])
         case "assistant":
             return _apply_assistant_record(summary, record)
         case "system" if record.get("subtype") == "turn_duration":
-            return summary.finish_turn(record_timestamp(record))
+            return summary.finish_turn(parse_record_timestamp(record))
         case "custom-title":
             return summary.with_conversation_name(get_nested_text(record, "customTitle"))
         case "ai-title" if not summary.name:
@@ -34,7 +34,7 @@ def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any])
 
 
 def _apply_user_record(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
-    content, now = get_nested_value(record, "message", "content"), record_timestamp(record)
+    content, now = get_nested_value(record, "message", "content"), parse_record_timestamp(record)
     results = [
         get_nested_text(block, "tool_use_id")
         for block in list_or_empty(content)
@@ -51,7 +51,7 @@ def _apply_user_record(summary: ConversationSummary, record: dict[str, Any]) -> 
 
 
 def _apply_assistant_record(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
-    content, now = get_nested_value(record, "message", "content"), record_timestamp(record)
+    content, now = get_nested_value(record, "message", "content"), parse_record_timestamp(record)
     message = "\n".join(events.extract_message_texts(content))
     if record.get("isApiErrorMessage"):
         return summary.fail_turn(get_nested_text(message), now)._replace(
@@ -76,5 +76,5 @@ FORMAT = SummaryFormat(
     _add_record_to_summary,
     rb'\{"type": ?"(?!user"|assistant"|system"|custom-title"|ai-title")'
     rb'|\{"parentUuid":[^,]*+, ?"isSidechain": ?(?:true|false, ?"attachment")',
-    lambda summary: summary.has_outcome,  # Claude Code repeats the title near the end
+    lambda summary: summary.has_last_turn_outcome,  # Claude Code repeats the title near the end
 )

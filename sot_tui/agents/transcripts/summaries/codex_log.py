@@ -7,7 +7,7 @@ from sot_tui.agents.sessions.session import get_nested_text, get_nested_value, p
 from sot_tui.agents.sessions.usage import RateLimitWindow, SessionUsage, to_percent
 from sot_tui.agents.transcripts import events
 from sot_tui.agents.transcripts.summaries import wording
-from sot_tui.agents.transcripts.summaries.summary import ConversationSummary, SummaryFormat, record_timestamp
+from sot_tui.agents.transcripts.summaries.summary import ConversationSummary, SummaryFormat, parse_record_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
-    payload, now = record.get("payload"), record_timestamp(record)
+    payload, now = record.get("payload"), parse_record_timestamp(record)
     kind = get_nested_text(payload, "type")
     if record.get("type") == "turn_context" or kind == "token_count":
         return summary._replace(usage=_update_usage(summary.usage, record))
@@ -86,5 +86,5 @@ FORMAT = SummaryFormat(
     _add_record_to_summary,
     rb'\{"timestamp":[^,]*+, ?(?:"ordinal":[^,]*+, ?)?"type": ?"(?:(?!response_item"|event_msg"|turn_context")'
     rb'|event_msg", ?"payload": ?\{"type": ?"item_)',
-    lambda summary: summary.has_outcome and bool(summary.usage.model and summary.usage.windows),
+    lambda summary: summary.has_last_turn_outcome and bool(summary.usage.model and summary.usage.windows),
 )

@@ -8,7 +8,7 @@ from sot_tui.agents.transcripts.summaries.summary import (
     ConversationSummary,
     OpenToolCall,
     SummaryFormat,
-    record_timestamp,
+    parse_record_timestamp,
 )
 from sot_tui.base.light_typing import TYPE_CHECKING
 
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
-    data, now = record.get("data"), record_timestamp(record)
+    data, now = record.get("data"), parse_record_timestamp(record)
     if (
         get_nested_value(data, "parentToolCallId") and get_nested_text(record, "type") != "permission.requested"
     ):  # a sub-agent's

@@ -32,7 +32,7 @@ class TranscriptFollower:
         self._current: dict[str, _ReadPosition] = {}
         self._previous: dict[str, _ReadPosition] = {}
 
-    def start_scan(self) -> None:
+    def evict_logs_unused_in_last_scan(self) -> None:
         """Begin a new pass over the transcripts, forgetting those that the previous pass did not request."""
         self._previous, self._current = self._current, {}
 

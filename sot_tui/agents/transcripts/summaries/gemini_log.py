@@ -6,7 +6,7 @@ from sot_tui.agents.doors.request_form import list_or_empty
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value
 from sot_tui.agents.transcripts import events
 from sot_tui.agents.transcripts.summaries import wording
-from sot_tui.agents.transcripts.summaries.summary import ConversationSummary, SummaryFormat, record_timestamp
+from sot_tui.agents.transcripts.summaries.summary import ConversationSummary, SummaryFormat, parse_record_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -17,7 +17,7 @@ def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any])
     kind, message, now = (
         get_nested_text(record, "type"),
         "\n".join(events.extract_message_texts(record.get("content"))),
-        record_timestamp(record),
+        parse_record_timestamp(record),
     )
     if kind == "user" and message and not message.startswith(("<session_context>", "/")):
         return summary.begin_turn(now).with_prompt(message)
@@ -39,12 +39,12 @@ def _apply_assistant_message(
             get_nested_text(call, "id"),
             get_nested_text(call, "name"),
             get_nested_value(call, "args"),
-            record_timestamp(call) or now,
+            parse_record_timestamp(call) or now,
         )
         if get_nested_text(call, "status") in {"success", "error", "cancelled"}:
             summary = summary.with_tool_result(get_nested_text(call, "id"), now)
     if calls and all(get_nested_text(call, "status") == "cancelled" for call in calls):
-        return summary.interrupt_turn(record_timestamp(calls[-1]) or now)
+        return summary.interrupt_turn(parse_record_timestamp(calls[-1]) or now)
     return summary if calls else summary.finish_turn(now)
 
 

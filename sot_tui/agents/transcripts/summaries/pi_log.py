@@ -6,7 +6,7 @@ from sot_tui.agents.doors.request_form import list_or_empty
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value
 from sot_tui.agents.transcripts import events
 from sot_tui.agents.transcripts.summaries import wording
-from sot_tui.agents.transcripts.summaries.summary import ConversationSummary, SummaryFormat, record_timestamp
+from sot_tui.agents.transcripts.summaries.summary import ConversationSummary, SummaryFormat, parse_record_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
-    message, now = record.get("message"), record_timestamp(record)
+    message, now = record.get("message"), parse_record_timestamp(record)
     match get_nested_text(message, "role"):
         case "user":
             return summary.begin_turn(now).with_prompt(

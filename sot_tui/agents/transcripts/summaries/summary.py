@@ -60,7 +60,7 @@ class ConversationSummary(NamedTuple):
         return "" if self.turn != WORKING else self.calls[-1].activity if self.calls else self.last_step
 
     @property
-    def has_outcome(self) -> bool:
+    def has_last_turn_outcome(self) -> bool:
         """Whether the summary shows how the last turn ended."""
         return self.turn in {ERROR, INTERRUPTED} or (self.turn == DONE and bool(self.answer))
 
@@ -108,7 +108,7 @@ class ConversationSummary(NamedTuple):
     def with_tool_call(self, call_id: str, tool: str, arguments: object, now: float) -> ConversationSummary:
         """Record that the agent has called a tool."""
         activity = wording.describe_tool_call(tool, arguments)
-        subject = wording.to_one_line(wording.extract_command(arguments) or activity.removeprefix("Using "))
+        subject = wording.to_one_line(wording.extract_shell_command(arguments) or activity.removeprefix("Using "))
         return self.with_pending_tool_call(
             OpenToolCall(call_id, activity, subject, now, wording.extract_question(arguments))
         )
@@ -162,7 +162,7 @@ class SummaryFormat(NamedTuple):
     """Returns whether a summary built from a short tail is complete, so that no more needs to be read."""
 
 
-def record_timestamp(record: object) -> float:
+def parse_record_timestamp(record: object) -> float:
     """Return a record's timestamp including milliseconds, which are needed to distinguish two quick turns."""
     timestamp = get_nested_value(record, "timestamp")
     if not isinstance(timestamp, str):

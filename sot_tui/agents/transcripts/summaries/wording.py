@@ -65,7 +65,7 @@ def describe_tool_call(tool: str, arguments: object) -> str:
     """Describe a tool call, such as "Running pytest -q" or "Editing rank.py"."""
     if question := extract_question(arguments):
         return f"Asking: {question}"
-    command = extract_command(arguments)
+    command = extract_shell_command(arguments)
     if (tool == "apply_patch" or command.startswith("apply_patch")) and (
         patched := re.search(
             _PATCHED_FILE, command or get_nested_text(arguments, "input") or get_nested_text(arguments)
@@ -80,7 +80,7 @@ def describe_tool_call(tool: str, arguments: object) -> str:
     return to_one_line(f"Using {tool.removeprefix('mcp__').replace('__', ' ')}") if tool else ""
 
 
-def extract_command(arguments: object) -> str:
+def extract_shell_command(arguments: object) -> str:
     """Return the shell command in a tool's arguments, if there is one."""
     argv = get_nested_value(arguments, "command")
     if isinstance(argv, list):

@@ -39,18 +39,18 @@ class SuspendGuard:
         self._signal_times: list[float] = []
 
     @property
-    def next_check_time(self) -> float | None:
+    def next_sigcont_time(self) -> float | None:
         """The monotonic time of the next SIGCONT, or None."""
         return self._signal_times[0] if self._signal_times else None
 
-    def check_input(self, data: bytes, now: float) -> None:
+    def schedule_sigcont_on_ctrl_z(self, data: bytes, now: float) -> None:
         """Schedule SIGCONT if the input contains Ctrl+Z and the agent is in the foreground."""
         if _CTRL_Z.search(data):
             with suppress(OSError):
                 if os.tcgetpgrp(self._child.fd) == self._child.pid:
                     self._signal_times = [now + secs for secs in CONTINUE_AFTER_SECS]
 
-    def tick(self, now: float) -> None:
+    def send_sigcont_if_due(self, now: float) -> None:
         """Send SIGCONT if it is due."""
         if self._signal_times and now >= self._signal_times[0]:
             del self._signal_times[0]

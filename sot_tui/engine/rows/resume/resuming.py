@@ -33,12 +33,12 @@ def find_terminal_conversation(
     if table.farewell and (newest := _conversation_of_last_run(home, row, table, agent_env, row_folder)) is not None:
         return newest if table.resume else ""
     if stored_id is None:
-        return conversations.find_legacy_conversation(table, folder, row.root, row.created)
+        return conversations.find_conversation_for_legacy_row(table, folder, row.root, row.created)
     if conversations.can_resume_conversation(table, folder, stored_id):
         return stored_id
     if not conversations.can_resume_conversation(table, moved_folder, stored_id):
         return ""
-    conversations.set_config_folder(table, agent_env, moved_folder)
+    conversations.set_config_folder_variable(table, agent_env, moved_folder)
     return stored_id
 
 
@@ -62,7 +62,7 @@ def _conversation_of_last_run(
     with suppress(UnreadableError):  # fall back to the stored conversation id
         if run := run_folder.read_current_run_id(home.disk, row_folder):
             record = run_folder.read_record(home.disk, row_folder, run)
-            screen = last_screen.read_last_screen(home.disk, run_folder.run_path(row_folder, run))
+            screen = last_screen.read_last_screen(home.disk, run_folder.run_folder_path(row_folder, run))
     if record is None:
         return None
     lines = ["".join(cell.data for cell in cells) for cells in screen.rows] if screen else []
