@@ -76,7 +76,7 @@ else:
         return cls(*values)
 
     def _replace(self, /, **kwargs):
-        values, places = list(self), self._build_git_location_options
+        values, places = list(self), self._places
         for field, value in kwargs.items():
             if field not in places:
                 raise ValueError(f"Got unexpected field names: {[field]!r}")

@@ -295,14 +295,14 @@ def _sanitize_record_field(field: str) -> str:
 
 def _read_machine_id(path: str = "/etc/machine-id") -> str:
     if sys.platform == "darwin":
-        return _read_macos_uuid("host_uuid")
+        return _read_macos_uuid(of_boot=False)
     value = _read_first_line(path) if sys.platform == "linux" else UNREADABLE_FIELD
     return value if value != _PLACEHOLDER_ID else UNREADABLE_FIELD
 
 
 def _read_boot_id() -> str:
     if sys.platform == "darwin":
-        return _read_macos_uuid("boot_session")
+        return _read_macos_uuid(of_boot=True)
     return _read_first_line(procfs.BOOT_ID) if sys.platform == "linux" else UNREADABLE_FIELD
 
 
@@ -333,11 +333,12 @@ def _read_start_time(pid: int, proc: str = procfs.ROOT) -> str | None:
         return UNREADABLE_FIELD
 
 
-def _read_macos_uuid(function_name: str) -> str:
+def _read_macos_uuid(*, of_boot: bool) -> str:
+    """Return the UUID of the current boot, or else of the machine."""
     from sot_tui.base import darwin  # noqa: PLC0415  (as above)
 
     try:
-        return str(getattr(darwin, function_name)())
+        return darwin.read_boot_session_uuid() if of_boot else darwin.read_host_uuid()
     except OSError:
         return UNREADABLE_FIELD
 

@@ -1,8 +1,8 @@
 """Named points in the code at which tests can trigger race conditions.
 
-`reach_race_point("lock.settled")` normally does nothing. A test sets a listener that stops or kills the process at
-exactly that point, which reproduces a race without sleeping. Production code never sets a listener and must not depend
-on one.
+`notify_race_point_listener("lock.settled")` normally does nothing. A test sets a listener that stops or kills the
+process at exactly that point, which reproduces a race without sleeping. Production code never sets a listener and must
+not depend on one.
 """
 
 from __future__ import annotations

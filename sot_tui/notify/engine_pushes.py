@@ -187,9 +187,9 @@ def record_pushed_dialogs(
 ) -> PushQueueState:
     """Return the ledger with the keys of already pushed Codex dialogs added, so that none is pushed twice.
 
-    Each dialog has two deduplication keys (see `codex_dialog_push_keys`). Both are added if the ledger already has one
-    of them. With `has_buttons` they are also added once the dialog is due, because it then gets a separate push with
-    answer buttons.
+    Each dialog has two deduplication keys (see `iter_codex_dialog_dedup_keys`). Both are added if the ledger already
+    has one of them. With `has_buttons` they are also added once the dialog is due, because it then gets a separate push
+    with answer buttons.
     """
     known = ledger.needs
     for *keys, is_due in dialogs:

@@ -1,8 +1,8 @@
 """Base classes for all screens and dialogs: shared window state, key bindings and update hooks.
 
-`fleet_changed` tells a screen that there is a newer snapshot of all agents (the fleet), which the screen then reads.
-`time_passed` is called every second, or every five while the list is idle. A screen redraws only the parts that
-changed.
+`refresh_from_agent_snapshot` tells a screen that there is a newer snapshot of all agents (the fleet), which the screen
+then reads. `refresh_on_clock_tick` is called every second, or every five while the list is idle. A screen redraws only
+the parts that changed.
 """
 
 from __future__ import annotations

@@ -37,7 +37,9 @@ def explain_why_caller_is_not_user(home: CommHome, environ: Mapping[str, str], p
     ):
         if any(_is_agent_command(argv, table) for argv in chain):
             return f"it runs below {table.name}, an agent"
-    if variables := processes.read_env_vars(pid, AGENT_VARIABLES):  # `non_user_reason` refuses if it is unknown
+    if variables := processes.read_env_vars(
+        pid, AGENT_VARIABLES
+    ):  # `explain_why_process_is_not_user` refuses if it is unknown
         return f"it has {min(variables)} in its environment, as the commands of agents and their terminals do"
     # Checked last, so that a parent that exits in between is caught by one of the two checks.
     return ancestry.explain_why_process_is_not_user(home, pid) or (

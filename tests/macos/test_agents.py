@@ -109,9 +109,9 @@ from sot_tui.engine.rows.agent_process import AgentProcess
 agent = AgentProcess(["/bin/sleep", "600"], {}, 80, 24)
 agent.queue_input(b"unread\\n")
 deadline = time.monotonic() + 60
-while not agent.unread_bytes and time.monotonic() < deadline:
+while not agent.unread_input_byte_count and time.monotonic() < deadline:
     time.sleep(0.01)
-print(agent.unread_bytes)
+print(agent.unread_input_byte_count)
 """
     assert run(any_system, "python", "-c", program) == "7\n"
 

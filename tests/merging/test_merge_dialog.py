@@ -44,7 +44,7 @@ async def test_dialog_when_a_check_is_cancelled_fails_and_passes_then_only_the_l
         await closed()
 
         await opens(f"true{' x' * 400}; echo unseen")
-        assert "too long to show" in opened.app.screen.refusal_reason("confirm")
+        assert "too long to show" in opened.app.screen.explain_why_action_unavailable("confirm")
         await opened.pilot.press("escape")
         await closed()
 

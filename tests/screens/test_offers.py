@@ -181,5 +181,5 @@ async def test_key_line_when_a_screen_opens_then_its_first_frame_has_the_keys_th
         await pilot.pause()
         app.nav.action_wall()
         await pilot.pause()
-        app.screen.update_key_line()
+        app.screen.update_key_hint_line()
         assert first[0] == app.screen.query_one(KeyLine)._shown

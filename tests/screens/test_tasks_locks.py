@@ -161,7 +161,7 @@ async def test_locks_when_looked_at_again_then_the_disk_is_asked(way: str) -> No
         await pilot.press("l")
         await pilot.pause()
         await pilot.pause()
-        app.screen.time_passed = lambda: None  # else it looks by itself, once a second
+        app.screen.refresh_on_clock_tick = lambda: None  # else it looks by itself, once a second
         await pilot.pause()
         before = len(client.asked_for(InspectAllLocks))
         assert before

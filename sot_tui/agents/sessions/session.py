@@ -125,7 +125,8 @@ class CachedFileReader:
     def get_cached_mtime(self, path: str) -> float:
         """Return a file's modification time from the cache.
 
-        Returns 0 unless `read` was called for the file, without `end`, since the last `start_scan`.
+        Returns 0 unless `read` was called for the file, without `end`, since the last
+        `evict_files_unused_in_last_scan`.
         """
         cached = self._current.get((path, False))
         return parse_timestamp(cached[0][2], 10**9) if cached else 0.0

@@ -214,7 +214,7 @@ class DiffView(LineList):
     # -- layout --------------------------------------------------------------------------------------------------------
 
     def wrap_code(self, width: int) -> None:
-        """Wrap the code into screen rows for a width. Call `place_comments` afterwards."""
+        """Wrap the code into screen rows for a width. Call `insert_comments_under_lines` afterwards."""
         self._digits = len(str(max((max(r.old, r.new) for rows in self.rows.values() for r in rows[-2:]), default=0)))
         self._layout_width, self._partners, self._runs_cache = width, {}, {}
         self._code_rows = list(self._iter_screen_rows(self.code_width))
