@@ -209,7 +209,7 @@ class MergeQueue:
             if not (outcome := await self._run_command(EndRow(row, remove=True))).good:
                 raise RefusedError(outcome.sentence)
 
-        async def store_leftovers_tree(tree: str) -> None:
+        async def save_uncommitted_tree_hash(tree: str) -> None:
             self._update_job(job_id, leftovers_tree=tree)
             await self._save_jobs()
 
@@ -222,7 +222,7 @@ class MergeQueue:
             {"task": "merge", "home": self._core.home.path, "job": job},
             {
                 "progress": show_progress,
-                "leftovers": store_leftovers_tree,
+                "leftovers": save_uncommitted_tree_hash,
                 "end": end_agent,
                 "occupants": self.list_folder_occupants,
             },

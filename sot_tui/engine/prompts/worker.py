@@ -141,11 +141,11 @@ class PromptQueueWorker:
     async def _deliver_prompt(self, prompt_route: PromptRoute, prompt: StoredPrompt) -> float:
         begun = prompt._replace(attempt=prompt_route.route_id)
 
-        def begin(queue: StoredQueue) -> StoredQueue:
+        def mark_delivery_started(queue: StoredQueue) -> StoredQueue:
             is_next = queue.prompts[:1] == (prompt,) and (prompt.skips_pause or not queue.paused)
             return queue._replace(prompts=(begun, *queue.prompts[1:])) if is_next else queue
 
-        await self._queues.update_queue(self._key, begin)
+        await self._queues.update_queue(self._key, mark_delivery_started)
         if self._key not in self._queues.queues or self._queues.queues[self._key].prompts[0] != begun:
             return 0.0  # the user changed the queue in the meantime
         delivery = await prompt_route.deliver(begun)

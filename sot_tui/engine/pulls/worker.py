@@ -38,11 +38,11 @@ _MAX_SUBJECT_CHARS = 200
 def build_preview(plan: PullRequestPlan) -> PullRequestPreview:
     """Convert a pull request plan to its preview for the dialog. Raises RefusedError if it has too many commits."""
 
-    def describe(*, clean: bool) -> tuple[tuple[str, str], ...]:
+    def format_plan_details(*, clean: bool) -> tuple[tuple[str, str], ...]:
         details = wording.describe_plan(plan, clean=clean)
         return tuple((label, text if label else sanitize_line(text, _MAX_SUBJECT_CHARS)) for label, text in details)
 
-    if len(details := describe(clean=True)) > MAX_PLAN_LINES:
+    if len(details := format_plan_details(clean=True)) > MAX_PLAN_LINES:
         raise RefusedError("That is too many commits to show here. Use sot-tui merge --pr")
     merges = plan.step in {PullRequestStep.MERGE, PullRequestStep.AUTO_MERGE} and not plan.blocker
     can_keep = plan.step is PullRequestStep.MERGE and plan.removal and not plan.removal.keep_reason
@@ -53,7 +53,7 @@ def build_preview(plan: PullRequestPlan) -> PullRequestPreview:
         wording.format_plan_title(plan),
         wording.format_button_label(plan),
         details,
-        details_if_kept=describe(clean=False) if can_keep else (),
+        details_if_kept=format_plan_details(clean=False) if can_keep else (),
         opens=plan.step is PullRequestStep.OPEN and not plan.blocker,
         title=plan.text.title,
         body=plan.text.body,
