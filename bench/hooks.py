@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from bench.shared.measure import BARE_PYTHON, Figure
 from bench.verbs import COMMAND, prepare, run
-from sot_tui.agents.sessions.claude_files import usage_folder
+from sot_tui.agents.sessions.claude_files import usage_data_folder
 from sot_tui.hooks import status_line
 
 if TYPE_CHECKING:
@@ -56,7 +56,7 @@ def _status_line_figure(folder: Path) -> Figure:
             subprocess.run(["/bin/sh", "-c", command], input=given, stdout=subprocess.PIPE, check=True)
 
     environ, session = {"XDG_STATE_HOME": str(folder)}, str(uuid.uuid4())
-    Path(usage_folder(environ)).mkdir(parents=True)
+    Path(usage_data_folder(environ)).mkdir(parents=True)
     fields = {"session_id": session, "context_window": {"used_percentage": 42}}
     given = json.dumps(fields).ljust(_STATUS_LINE_BYTES).encode() + b"\n"
     ours = partial(run_repeatedly, status_line.with_status_line({}, environ, session)[status_line.KEY]["command"])

@@ -85,7 +85,7 @@ class JoinedSession(Session):
         self, turn: turn_end.TurnEndEvent, home: CommHome | None = None
     ) -> turn_end.TurnExtended | turn_end.TurnEndAllowed:
         """Run the end-of-turn check without recording its result."""
-        return turn_end.decide_turn_end(home or self.home, self.who_am_i(), turn)
+        return turn_end.decide_whether_turn_may_end(home or self.home, self.who_am_i(), turn)
 
     def held(self, **more: Any) -> str:
         """Assert that the check holds the turn open, and return the reason."""

@@ -136,7 +136,7 @@ class OtherMachine:
 
     def pids(self):
         home = {"HOME": self.env["HOME"]}
-        return [pid for pid in processes.list_all_pids() if processes.read_env_vars(pid, ["HOME"]) == home]
+        return [pid for pid in processes.list_all_pids() if processes.read_selected_env_vars(pid, ["HOME"]) == home]
 
 
 class OtherMachines:

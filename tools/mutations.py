@@ -225,7 +225,7 @@ MUTATIONS = (
     _typist("a missed line is owed", "self._stage, self._typed_at, self.enter_pending = _WakeStage.LOOKS, None, False",
             "self._stage = _WakeStage.TYPED"),
     _typist("Enter is believed",
-            "if prompt.read_claude_prompt(observation.screen).verdict is not InputBoxVerdict.HOLDS:",
+            "if prompt.read_claude_input_box_state(observation.screen).verdict is not InputBoxVerdict.HOLDS:",
           "if True:"),
     Mutation("no veto at all, recorded", "sot_tui/wake/policy.py",
              "    if work:\n        return refuse(", "    if False:\n        return refuse(",

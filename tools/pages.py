@@ -20,7 +20,7 @@ from pathlib import Path
 from sot_tui import cli, sotd
 from sot_tui.base.config import KEYS, SettingSpec, SettingType
 from sot_tui.engine.client import COMMANDS
-from sot_tui.keys.settings import get_section_name
+from sot_tui.keys.settings import get_section_name_for_key_context
 from sot_tui.screens import actions
 
 DOCS = Path(__file__).resolve().parents[1] / "docs" / "reference"
@@ -174,7 +174,7 @@ def _place(where: actions.KeyContext) -> str:
     lines = (
         f"| {_keys_of(action)} | `{action.name}` | {action.help} |\n" for action in actions.actions_for_context(where)
     )
-    heading = f"\n## {where.value.capitalize()}\n\n`[keys.{get_section_name(where)}]`\n\n"
+    heading = f"\n## {where.value.capitalize()}\n\n`[keys.{get_section_name_for_key_context(where)}]`\n\n"
     return f"{heading}| Key | Action | What it does |\n|---|---|---|\n{''.join(lines)}"
 
 

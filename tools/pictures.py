@@ -34,7 +34,7 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.comm import frames, inbox, registry, registry_lock
 from sot_tui.comm.home import CommHome, ensure_comm_home
-from sot_tui.engine.client import MergeChoices, MergeRequest, MessageKind, ShownMerge
+from sot_tui.engine.client import ConfirmedMergeDetails, MergeChoices, MergeToQueue, MessageKind
 from sot_tui.engine.merges.store import MergeJob, MergeJobFile
 from sot_tui.engine.service import Engine
 from sot_tui.fleet.merges import MergeProgress, MergeState
@@ -389,7 +389,9 @@ def store_merges(stage: Stage) -> None:
     jobs = []
     for number, name in enumerate(("docs", "parser", "billing", "mobile")):
         failed, branch = name == "billing", f"wt/{name}"
-        shown = ShownMerge(terminal_list_key(name), name, f"/src/{name}", "/src/shop", branch, "1" * 40, "main")
+        shown = ConfirmedMergeDetails(
+            terminal_list_key(name), name, f"/src/{name}", "/src/shop", branch, "1" * 40, "main"
+        )
         state, text = (
             (MergeState.FAILED, "The check failed (exit 2)")
             if failed
@@ -397,7 +399,7 @@ def store_merges(stage: Stage) -> None:
         )
         names = (shown.agent, name, branch, shown.target, shown.repository)
         progress = MergeProgress(name, *names, "batch", state, text, NOW - 200 + 50 * number, has_fix_prompt=failed)
-        job = MergeJob(progress, MergeRequest(shown, MergeChoices("merge")), "the user")
+        job = MergeJob(progress, MergeToQueue(shown, MergeChoices("merge")), "the user")
         jobs.append(job._replace(output=FAILING, fix_prompt=PROMPT.replace("wt/ledger", branch)) if failed else job)
     MergeJobFile(stage.home.disk, os.environ).save(jobs)
 

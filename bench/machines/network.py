@@ -68,7 +68,7 @@ class Server(Fleet):
         pids = processes.list_all_pids()
         assert isinstance(pids, list), "the processes cannot be listed"
         for pid in pids:
-            if processes.read_env_vars(pid, ["HOME"]) == home:
+            if processes.read_selected_env_vars(pid, ["HOME"]) == home:
                 with suppress(ProcessLookupError):
                     os.kill(pid, signal.SIGKILL)
 

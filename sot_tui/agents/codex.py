@@ -88,7 +88,7 @@ TABLE = AgentDefinition(
 )
 
 
-def socket_from_argv(argv: list[str] | tuple[str, ...]) -> str:
+def socket_path_from_argv(argv: list[str] | tuple[str, ...]) -> str:
     """Return the path of the Unix socket named in a Codex server's or client's command line, or "" if there is none.
 
     Codex's default server, which all ordinary sessions share, names no socket and so gives "".

@@ -60,11 +60,11 @@ def store_conversation_id(home: CommHome, row_folder: str, agent: str, conversat
     If the id has changed, the extra command-line arguments that the agent was started with are stored under it too.
     """
     if read_conversation_id(home, row_folder, agent) != conversation:
-        _write_terminal_state_file(home, row_folder, f"{FILE}.{agent}", f"{conversation}\n")
+        _write_file_in_row_folder(home, row_folder, f"{FILE}.{agent}", f"{conversation}\n")
         with suppress(FileNotFoundError):
             current = home.disk.read_up_to(f"{row_folder}/{_ARGUMENTS}.{agent}", _HEAD_BYTES)
             if conversation:
-                _write_terminal_state_file(
+                _write_file_in_row_folder(
                     home, row_folder, f"{_ARGUMENTS}.{agent}.{conversation}", os.fsdecode(current)
                 )
 
@@ -77,7 +77,7 @@ def store_extra_arguments(home: CommHome, row_folder: str, agent: str, conversat
     name = f"{_ARGUMENTS}.{agent}"
     if argv or os.path.lexists(f"{row_folder}/{name}"):
         for file in (name, f"{name}.{conversation}")[: 1 + bool(conversation)]:
-            _write_terminal_state_file(home, row_folder, file, "".join(f"{arg}\0" for arg in argv))
+            _write_file_in_row_folder(home, row_folder, file, "".join(f"{arg}\0" for arg in argv))
 
 
 def read_last_extra_arguments(home: CommHome, rows_folder: str, agent: str, conversation: str) -> tuple[str, ...]:
@@ -100,7 +100,7 @@ def read_config_folder(home: CommHome, row_folder: str, agent: str) -> str:
         return ""
 
 
-def _write_terminal_state_file(home: CommHome, row_folder: str, name: str, text: str) -> None:
+def _write_file_in_row_folder(home: CommHome, row_folder: str, name: str, text: str) -> None:
     paths.make_folder(home.disk, row_folder)
     temp_path = f"{row_folder}/.{FILE}.{home.procs.pid()}.{home.procs.next_temp_file_number()}"
     home.disk.replace(temp_path, f"{row_folder}/{name}", os.fsencode(text))
@@ -114,7 +114,7 @@ def store_reported_conversation_id(
         with suppress(OSError):
             store_conversation_id(home, row_folder, agent, reported)
             if folder and folder != read_config_folder(home, row_folder, agent):
-                _write_terminal_state_file(home, row_folder, f"{FILE}-folder.{agent}", folder)
+                _write_file_in_row_folder(home, row_folder, f"{FILE}-folder.{agent}", folder)
 
 
 def find_transcript_files(table: AgentDefinition, folder: str, conversation: str) -> list[str]:

@@ -70,12 +70,12 @@ def _find_agent_file_error(disk: Disk, path: str, key: str, fields: dict[str, An
     if not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9._-]{0,23}", key):
         return f"{path}: an agent's name has up to 24 letters, digits, dots, dashes and underscores; rename the file"
     if unknown := config.format_unknown_key_warnings(
-        path, fields, KEYS, lambda name: config.format_key_location(path, disk, name)
+        path, fields, KEYS, lambda name: config.format_toml_key_line_number(path, disk, name)
     ):
         return unknown[0]
     for field, value in fields.items():
         if error := _find_field_value_error(field, value):
-            return f"{path}: {field} {error}{config.format_key_location(path, disk, field)}"
+            return f"{path}: {field} {error}{config.format_toml_key_line_number(path, disk, field)}"
     return ""
 
 

@@ -97,11 +97,11 @@ def _read_transcript_mode(table: AgentDefinition, path: str) -> _ObservedPermiss
     """Return the last permission mode recorded in a transcript, with the file's modification time."""
     import mmap  # noqa: PLC0415  (capsules do not read transcripts)
 
-    from sot_tui.agents.sessions.session import get_nested_text, parse_records_containing  # noqa: PLC0415  (as above)
+    from sot_tui.agents.sessions.session import get_nested_text, iter_records_containing_bytes  # noqa: PLC0415  (as above)
 
     with suppress(OSError, ValueError), open(os.open(path, os.O_RDONLY | os.O_NONBLOCK), "rb") as file:
         with mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as data:
-            records = parse_records_containing(data, f'"{table.mode_key}"'.encode())  # type: ignore[arg-type]  # it acts as bytes
+            records = iter_records_containing_bytes(data, f'"{table.mode_key}"'.encode())  # type: ignore[arg-type]  # it acts as bytes
             mode = next(filter(None, (get_nested_text(record, table.mode_key) for record in records)), "")
         return _ObservedPermissionMode(mode, os.fstat(file.fileno()).st_mtime) if mode else None
     return None

@@ -73,9 +73,9 @@ def terminal_status_from_json(data: Any) -> TerminalStatus:
 def derive_report_from_terminal_status(signs: TerminalStatus, table: AgentDefinition = ANY_AGENT) -> StatusReport:
     """Derive the agent's state from its status report, or else its window title, or else its progress value."""
     status = _normalize_status_report(signs.report) if signs.report.source else NO_REPORT
-    if not status.state and (state := _find_state_by_pattern(table.titles, [signs.title])):
+    if not status.state and (state := _find_first_matching_state(table.titles, [signs.title])):
         status = status._replace(state=state, source=TITLE, since=signs.since)
-    if not status.state and (state := _find_state_by_pattern(table.progress, [signs.progress])):
+    if not status.state and (state := _find_first_matching_state(table.progress, [signs.progress])):
         status = status._replace(state=state, source=PROGRESS, since=signs.since)
     return status._replace(state=report.IDLE) if status.state == DONE and signs.viewed else status
 
@@ -90,7 +90,7 @@ def terminal_status_from_screen(status: str, title: str = "") -> TerminalStatus:
 
 def read_state_from_screen(lines: Sequence[str], table: AgentDefinition, now: float) -> StatusReport:
     """Derive a state from hints on the screen, for an agent that sends no status reports."""
-    state = _find_state_by_pattern(table.screen, [line for line in lines if line][-LAST_LINES:])
+    state = _find_first_matching_state(table.screen, [line for line in lines if line][-LAST_LINES:])
     return StatusReport(state, "", SCREEN, now) if state else NO_REPORT
 
 
@@ -108,7 +108,7 @@ def _normalize_status_report(status: StatusReport) -> StatusReport:
     return status._replace(state=DONE if is_turn_over else status.state, parts=parts, vague=status.says == table.vague)
 
 
-def _find_state_by_pattern(patterns: Pairs, texts: Sequence[str]) -> str:
+def _find_first_matching_state(patterns: Pairs, texts: Sequence[str]) -> str:
     return next((state for state, pattern in patterns if any(_matches_pattern(pattern, text) for text in texts)), "")
 
 

@@ -254,13 +254,16 @@ def load_config(environ: Mapping[str, str], disk: Disk | None = None) -> Config:
             value = _coerce_setting_value(key, table[key.name])
             if value is None:
                 warnings.append(
-                    f"{path}: {key.name!r} is not {key.expected_format}{format_key_location(path, disk, key.name)}"
+                    f"{path}: {key.name!r} is not "
+                    f"{key.expected_format}{format_toml_key_line_number(path, disk, key.name)}"
                 )
             else:
                 values[key.name], sources[key.name] = value, SettingSource.FILE
-    warnings += format_unknown_key_warnings(path, table, known, lambda name: format_key_location(path, disk, name))
+    warnings += format_unknown_key_warnings(
+        path, table, known, lambda name: format_toml_key_line_number(path, disk, name)
+    )
     if not isinstance(bindings := table.get("keys", {}), dict):
-        warnings.append(f"{path}: 'keys' is not a table like [keys]{format_key_location(path, disk, 'keys')}")
+        warnings.append(f"{path}: 'keys' is not a table like [keys]{format_toml_key_line_number(path, disk, 'keys')}")
         bindings = None
     return Config(path, values, sources, tuple(warnings), unreadable=bool(error), key_bindings=bindings)
 
@@ -339,7 +342,7 @@ def normalize_key_spelling(table: Mapping[str, Any], known: Sequence[str]) -> di
     return result
 
 
-def format_key_location(path: str, disk: Disk | None, *keys: str) -> str:
+def format_toml_key_line_number(path: str, disk: Disk | None, *keys: str) -> str:
     """Return ` (line N)` for a key in a TOML file; empty if not found. `keys` is the table names, then the key."""
     try:
         lines = (

@@ -39,7 +39,7 @@ class JsonFile(NamedTuple):
         """Read and parse the file. Raises OSError, including DamagedFileError and NewerFormatError."""
         try:
             fields = jsonline.decode_object(self.disk.read_up_to(self.path, self.max_bytes))
-            stored_format.check_format_version(fields)
+            stored_format.require_supported_format(fields)
             fields.pop(stored_format.KEY, None)
             return parse(fields)
         except (jsonline.StrictJsonError, LookupError, TypeError, ValueError, AttributeError, OverflowError) as error:

@@ -2,7 +2,7 @@
 
 Only an inbox line that is strict JSON counts as mail (FRM-14), and `decode` decides that. The protocol's shell scripts
 use jq, which also accepts NaN, out-of-range numbers, over 127 levels of nesting, a leading byte-order mark and invalid
-UTF-8. `decode_like_jq` is for display, so that no line that those scripts would show is hidden.
+UTF-8. `decode_leniently_like_jq` is for display, so that no line that those scripts would show is hidden.
 
 The strict decoder is built here because no JSON library rejects duplicate keys, and the standard one accepts a
 byte-order mark, NaN and lone surrogates. Our decoder must never accept input that another parser could read
@@ -67,7 +67,7 @@ def decode_object(data: bytes, *, unique_keys: bool = False) -> dict[str, Any]:
     return value
 
 
-def decode_like_jq(data: bytes) -> Any:
+def decode_leniently_like_jq(data: bytes) -> Any:
     """Decode JSON as leniently as jq does; None if jq would reject it.
 
     Invalid UTF-8 becomes U+FFFD, a byte-order mark is skipped, and NaN and out-of-range numbers are accepted. JSON null

@@ -19,31 +19,31 @@ from sot_tui.base.process_proof import UNREADABLE_FIELD
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.base.process_proof import ProcessInfo
+    from sot_tui.base.process_proof import ProcessInfoProvider
 
 
-def machine_file_path(environ: Mapping[str, str]) -> str:
+def machine_name_file_path(environ: Mapping[str, str]) -> str:
     return f"{paths.tui_state_folder(environ)}/machine.json"
 
 
-def short_host_name(procs: ProcessInfo) -> str:
+def short_host_name(procs: ProcessInfoProvider) -> str:
     """Return the first label of the current host name."""
     return procs.host_name().split(".", 1)[0].strip()
 
 
-def get_stable_machine_name(environ: Mapping[str, str], procs: ProcessInfo) -> str:
+def get_stable_machine_name(environ: Mapping[str, str], procs: ProcessInfoProvider) -> str:
     """Return the stored name of this machine, or its current host name if none is stored."""
     current = short_host_name(procs)
-    stored = JsonFile(Disk(), machine_file_path(environ), 4096).read_fields_or_empty()
+    stored = JsonFile(Disk(), machine_name_file_path(environ), 4096).read_fields_or_empty()
     stored_name = jsonline.get_str(stored, "name")
     usable = stored_name not in {"", current} and stored_name.isprintable() and "/" not in stored_name
     return stored_name if usable and stored.get("id") == procs.machine_id() != UNREADABLE_FIELD else current
 
 
-def store_machine_name(disk: Disk, environ: Mapping[str, str], procs: ProcessInfo) -> None:
+def store_machine_name(disk: Disk, environ: Mapping[str, str], procs: ProcessInfoProvider) -> None:
     """Store the machine's name and id. Raises OSError."""
     stored, fields = (
-        JsonFile(disk, machine_file_path(environ)),
+        JsonFile(disk, machine_name_file_path(environ)),
         {"id": procs.machine_id(), "name": get_stable_machine_name(environ, procs)},
     )
     with suppress(FileNotFoundError, DamagedFileError):

@@ -32,7 +32,7 @@ class ParsedArgs(NamedTuple):
         return dict(self.options)
 
     @property
-    def parse_or_positional_error(self) -> str:
+    def error_for_options_only_command(self) -> str:
         """The parse error, or else an error for the first positional argument. For commands that take only options."""
         return self.error or (f"unknown argument {self.positionals[0]}" if self.positionals else "")
 

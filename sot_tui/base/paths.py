@@ -68,12 +68,12 @@ def away_marker_path(environ: Mapping[str, str]) -> str:
     return f"{tui_state_folder(environ)}/away"
 
 
-def wake_status_file_path(environ: Mapping[str, str]) -> str:
+def mail_wake_status_path(environ: Mapping[str, str]) -> str:
     """Return the path of the file that records why an agent with unread mail has not been prompted to read it."""
     return f"{tui_state_folder(environ)}/wakes.json"
 
 
-def daemon_owner_lock_path(environ: Mapping[str, str]) -> str:
+def daemon_pid_lock_path(environ: Mapping[str, str]) -> str:
     """Return the path of the file that the engine locks so that other processes can verify its pid.
 
     Open it only through `posix_lock`, because closing any descriptor of the file drops a POSIX lock.

@@ -37,7 +37,7 @@ _PLACEHOLDER_ID = "uninitialized"
 """The contents of /etc/machine-id on any machine whose first boot has not finished (machine-id(5))."""
 
 
-class ProcessInfo(Protocol):
+class ProcessInfoProvider(Protocol):
     """Provides information about the machine and its processes. Tests pass a fake."""
 
     def host_name(self) -> str: ...
@@ -180,7 +180,7 @@ class LivenessVerdict(NamedTuple):
         return self.liveness in {ProcessLiveness.GONE, ProcessLiveness.REUSED, ProcessLiveness.REBOOTED}
 
 
-def current_process_record(procs: ProcessInfo, *, fresh_reads: bool) -> ProcessRecord:
+def current_process_record(procs: ProcessInfoProvider, *, fresh_reads: bool) -> ProcessRecord:
     """Return the record that identifies this process as a lock holder.
 
     Pass `fresh_reads=False` if reads from the message folder may be stale. Machine, boot, namespace and start time are

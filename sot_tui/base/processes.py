@@ -143,7 +143,7 @@ def read_environment(pid: int) -> dict[str, str] | UnknownResult:
     return _query_process_backend(pid, lambda backend: backend.read_environment(pid), dict[str, str]())
 
 
-def read_env_vars(pid: int, names: Collection[str]) -> dict[str, str] | UnknownResult:
+def read_selected_env_vars(pid: int, names: Collection[str]) -> dict[str, str] | UnknownResult:
     """Return only the named environment variables of a process, because the others may hold secrets."""
     environment = read_environment(pid)
     return UNKNOWN if environment is UNKNOWN else {name: environment[name] for name in names if name in environment}
@@ -181,7 +181,7 @@ def has_file_open(pid: int, path: str) -> bool | UnknownResult:
     return _query_process_backend(pid, lambda backend: backend.has_file_open(pid, path), False)
 
 
-def read_session_id(pid: int) -> int | UnknownResult:
+def read_session_leader_pid(pid: int) -> int | UnknownResult:
     """Return the pid of the leader of a process's session. That leader may have exited."""
     try:
         return os.getsid(pid)
@@ -238,7 +238,7 @@ def _is_inside_folder(path: str, folder: str) -> bool:
 
 
 def _is_system_service(pid: int) -> bool:
-    session, status = read_session_id(pid), read_status(pid)
+    session, status = read_session_leader_pid(pid), read_status(pid)
     return session in {0, _INIT_PID} or bool(session == pid and status and status.parent == _INIT_PID)
 
 
@@ -269,13 +269,13 @@ def iter_ancestors(pid: int) -> Iterator[int]:
         if not status or not status.parent:
             return
         parent, status = status.parent, read_status(status.parent)
-        if status and is_adopted_orphan(status.name, pid):
+        if status and is_orphan_adopted_by_capsule(status.name, pid):
             return
         yield parent
         pid = parent
 
 
-def is_adopted_orphan(name: str, child: int) -> bool:
+def is_orphan_adopted_by_capsule(name: str, child: int) -> bool:
     """Return whether `child` is an orphan that an agent terminal's host process (capsule) has adopted.
 
     `name` is the process name of the child's current parent.
@@ -306,7 +306,7 @@ def find_row_id_of_process(pid: int) -> str | UnknownResult:
 
     Returns "" only if the process is known to have started outside every agent terminal.
     """
-    variables = read_env_vars(pid, [ROW_VARIABLE])
+    variables = read_selected_env_vars(pid, [ROW_VARIABLE])
     for member in _list_pid_and_ancestors(pid) or (pid, *iter_ancestors(pid)):
         if is_capsule_command(argv := read_cmdline(member)):
             return os.path.basename(parse_capsule_folder(argv)) or UNKNOWN
@@ -344,11 +344,11 @@ def may_have_detached_from_agent(pid: int) -> bool:
     if len(lineage) < 2:
         return False
     top = lineage[-2]  # launchd either started or adopted this one
-    if belongs_to_other_account(top) or read_session_id(top) == _INIT_PID:
+    if belongs_to_other_account(top) or read_session_leader_pid(top) == _INIT_PID:
         return False
-    if any((read_env_vars(top, [ROW_VARIABLE]) or {}).values()):
+    if any((read_selected_env_vars(top, [ROW_VARIABLE]) or {}).values()):
         return True
-    if any(read_session_id(member) == member and read_controlling_terminal(member) for member in lineage):
+    if any(read_session_leader_pid(member) == member and read_controlling_terminal(member) for member in lineage):
         return False
     return not (_is_engine_process(top) or _is_older_than_all_capsules(top))
 
@@ -358,7 +358,7 @@ def _is_engine_process(pid: int) -> bool:
         from sot_tui.base import paths  # noqa: PLC0415  (Linux never needs this)
         from sot_tui.base.process_backends import posix_lock  # noqa: PLC0415
 
-        return posix_lock.find_lock_holder_pid(paths.daemon_owner_lock_path(os.environ)) == pid
+        return posix_lock.find_lock_holder_pid(paths.daemon_pid_lock_path(os.environ)) == pid
     except (OSError, ImportError):
         return False
 
@@ -371,7 +371,7 @@ def _is_older_than_all_capsules(pid: int) -> bool:
     for other in pids:
         if not is_capsule_command(read_arguments(other) or ()):
             continue
-        variables = read_env_vars(other, ["HOME"])
+        variables = read_selected_env_vars(other, ["HOME"])
         if belongs_to_other_account(other) or (variables and variables["HOME"] != os.environ.get("HOME")):
             continue
         # An age grows between two reads, so this order errs on the side of a younger process.

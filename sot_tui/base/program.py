@@ -99,7 +99,7 @@ def _find_enclosing_cache_dir(path: str, environ: Mapping[str, str]) -> str:
     return ""
 
 
-def qualify_command_if_not_on_path(command: str, environ: Mapping[str, str]) -> str:
+def use_full_path_if_not_on_path(command: str, environ: Mapping[str, str]) -> str:
     """Return a `sot-tui` or `sotd` command line, with the program's full path if its bare name would not work."""
     name, space, arguments = command.partition(" ")
     if name == "sotd" and not find_on_path(name, environ):

@@ -22,7 +22,7 @@ class NewerFormatError(OSError):
     """A file is in a format that this version does not know."""
 
 
-def check_format_version(fields: Mapping[str, object]) -> None:
+def require_supported_format(fields: Mapping[str, object]) -> None:
     """Raise NewerFormatError unless this version supports the format number in `fields`."""
     number = fields.get(KEY, 1)
     if type(number) is not int or not 1 <= number <= FORMAT:

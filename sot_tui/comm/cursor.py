@@ -11,7 +11,7 @@ line with a later `ts` (FRM-04).
 
 from __future__ import annotations
 
-from sot_tui.base.jsonline import decode_like_jq
+from sot_tui.base.jsonline import decode_leniently_like_jq
 from sot_tui.base.light_typing import NamedTuple
 
 _BIT_REVERSAL = bytes(int(f"{byte:08b}"[::-1], 2) for byte in range(256))
@@ -40,7 +40,9 @@ def compute_read_position(cursor: bytes, inbox: bytes) -> ReadPosition:
         before = _count_lines_until_time(_strip_nuls_and_newlines(cursor).partition(b" ")[0], inbox)
         return ReadPosition(before if before <= total else 0, total)
     count = parse_cursor_line_count(cursor)
-    return resolve_line_count_cursor(cursor, total, _read_line_at(inbox, count, total) if 0 < count <= total else b"")
+    return read_position_from_line_count(
+        cursor, total, _read_line_at(inbox, count, total) if 0 < count <= total else b""
+    )
 
 
 def parse_cursor_line_count(cursor: bytes) -> int:
@@ -52,7 +54,7 @@ def parse_cursor_line_count(cursor: bytes) -> int:
     return int(digits) if len(digits) <= _MAX_COUNT_DIGITS else 10**_MAX_COUNT_DIGITS
 
 
-def resolve_line_count_cursor(cursor: bytes, total: int, line: bytes) -> ReadPosition:
+def read_position_from_line_count(cursor: bytes, total: int, line: bytes) -> ReadPosition:
     """Return where to resume reading an inbox of `total` lines, given a cursor that holds a line count.
 
     `line` is the inbox line at that count, without its newline, and is checked against the cursor's checksum. It is
@@ -142,7 +144,7 @@ def _count_lines_until_time(timestamp: bytes, inbox: bytes) -> int:
 
 def _is_after_timestamp(segment: bytes, timestamp: bytes) -> bool:
     """Return whether a line's `ts` sorts after `timestamp` in jq's order, where arrays and objects come last."""
-    decoded = decode_like_jq(segment)
+    decoded = decode_leniently_like_jq(segment)
     if not isinstance(decoded, dict):
         return False
     ts = decoded.get("ts")

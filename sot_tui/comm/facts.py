@@ -123,10 +123,10 @@ def apply_status_to_registry_entry(
             _set_question_or_waiting_field(updated, "question", text)
         case StatusSubcommand.WAITING:
             _set_question_or_waiting_field(updated, "waiting", text)
-    return refresh_timestamps(updated, now)
+    return refresh_entry_timestamps(updated, now)
 
 
-def refresh_timestamps(entry: dict[str, Any], now: Timestamp) -> dict[str, Any]:
+def refresh_entry_timestamps(entry: dict[str, Any], now: Timestamp) -> dict[str, Any]:
     """Return a copy of an agent's registry entry with only its timestamps renewed, for a heartbeat."""
     updated = entry | {fact: truncate_text(text) for fact in FACTS if (text := get_str(entry, fact))}
     _clear_status_fields(updated, *_OBSOLETE_KEYS)

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import re
 
-from sot_tui.base.jsonline import StrictJsonError, decode_like_jq, decode_object, encode_compact
+from sot_tui.base.jsonline import StrictJsonError, decode_leniently_like_jq, decode_object, encode_compact
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -48,7 +48,7 @@ def parse_inbox_line(line: bytes) -> MessageFrame | None:
     Parsing is as lenient as jq's and drops NUL bytes, so every line that counts as unread can be shown. A missing, null
     or false field becomes "", and any other non-string field becomes compact JSON.
     """
-    fields = decode_like_jq(line.replace(b"\0", b""))
+    fields = decode_leniently_like_jq(line.replace(b"\0", b""))
     if not isinstance(fields, dict):
         return None
     to = fields.get("to")

@@ -16,7 +16,7 @@ from sot_tui.base import paths, user_input
 from sot_tui.base.clock import Clock, SystemClock
 from sot_tui.base.disk import FILE_MODE, FOLDER_MODE, Disk
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.base.process_proof import ProcessInfo, SystemProcessInfo
+from sot_tui.base.process_proof import ProcessInfoProvider, SystemProcessInfo
 
 PROTOCOL_VERSION = 1
 """The version that a new registry gets and a join checks (VER-01)."""
@@ -47,7 +47,7 @@ class CommHome(NamedTuple):
     """Absolute path of the folder."""
     disk: Disk = Disk()
     clock: Clock = SystemClock()
-    procs: ProcessInfo = SystemProcessInfo()
+    procs: ProcessInfoProvider = SystemProcessInfo()
 
     @property
     def registry_path(self) -> str:
@@ -123,7 +123,7 @@ def ensure_comm_home(home: CommHome) -> None:
         if is_folder_used_for_other_purpose(home):
             raise OSError(errno.ENOTEMPTY, NOT_A_COMM_HOME)
         # The top folder comes last, because its mode records that everything beneath it is private.
-        _make_entries_private(home)
+        _make_folder_contents_private(home)
         disk.chmod(home.path, FOLDER_MODE)
     for name in _FOLDERS:
         _make_private_folder(home, f"{home.path}/{name}")
@@ -149,7 +149,7 @@ def _make_private_folder(home: CommHome, path: str) -> None:
         home.disk.chmod(path, FOLDER_MODE)
 
 
-def _make_entries_private(home: CommHome) -> None:
+def _make_folder_contents_private(home: CommHome) -> None:
     """Remove group and world permissions that an older version left on the message folder's entries.
 
     Only the protocol's own entries change (LAY-20); the private top folder protects the rest. Symlinks are not

@@ -75,7 +75,7 @@ def append_lines(
         inbox_lock.release_inbox_lock(home, held)
 
 
-def format_partial_line_note(handle: str, outcome: MessagesAppended | AppendFailed) -> str:
+def format_removed_partial_line_note(handle: str, outcome: MessagesAppended | AppendFailed) -> str:
     """Return a note that a partial line left by a crashed writer was removed from the inbox, or "" if none was."""
     if not outcome.cut_bytes:
         return ""
@@ -377,7 +377,7 @@ def _scan_inbox(
                 else unread_cache.CachedUnreadCount()
             )
             unread_range = (
-                _find_appended_range(home, descriptor, cached)
+                _find_range_appended_since_cache(home, descriptor, cached)
                 if cached.end
                 else _find_unread_range(home, descriptor, cursor_data)
             )
@@ -429,13 +429,15 @@ def _find_unread_range(home: CommHome, descriptor: int, cursor_data: bytes, star
         total += newlines
         position += len(block)
     line = next(_read_lines(home, descriptor, last_start, end), b"") if 0 < count <= total else b""
-    read_position = cursor.resolve_line_count_cursor(cursor_data, total, line)
+    read_position = cursor.read_position_from_line_count(cursor_data, total, line)
     if not read_position.lines:
         return _UnreadRange(read_position, 0, end)
     return _UnreadRange(read_position, last_start + len(line) + 1 if read_position.lines == count else last_start, end)
 
 
-def _find_appended_range(home: CommHome, descriptor: int, cached: unread_cache.CachedUnreadCount) -> _UnreadRange:
+def _find_range_appended_since_cache(
+    home: CommHome, descriptor: int, cached: unread_cache.CachedUnreadCount
+) -> _UnreadRange:
     """Return the byte range of the inbox lines that were appended after its unread count was cached."""
     appended = _find_unread_range(home, descriptor, b"", cached.end)
     return _UnreadRange(

@@ -101,12 +101,12 @@ def create_lock_by_hard_link(home: CommHome, identity: LockHolderIdentity, targe
         disk.link(temp, target)
         return HardLinkResult(True, read_file_fingerprint(home, temp), False, "", False)
     except OSError as error:
-        return _interpret_link_error(home, temp, target, error)
+        return _hard_link_result_from_error(home, temp, target, error)
     finally:
         unlink_quietly(home, temp)
 
 
-def _interpret_link_error(home: CommHome, temp: str, target: str, error: OSError) -> HardLinkResult:
+def _hard_link_result_from_error(home: CommHome, temp: str, target: str, error: OSError) -> HardLinkResult:
     """Work out whether a `link` call that reported an error really failed, and whether a retry may help."""
     ours, theirs = read_file_fingerprint(home, temp), read_file_fingerprint(home, target)
     if ours is not None and theirs is not None and ours[:2] == theirs[:2]:

@@ -22,7 +22,7 @@ from sot_tui.comm.lock_messages import (
     format_lock_failure,
     format_lock_recovery_advice,
 )
-from sot_tui.comm.registry_lock import is_in_use_by_this_process
+from sot_tui.comm.registry_lock import is_lock_in_use_by_this_process
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
@@ -94,7 +94,7 @@ def inspect_lock(home: CommHome) -> LockSnapshot:
     if judgement.is_dead and read_lock_file(home, home.lock_path).record != content.record:
         return inspect_lock(home)  # the holder released the lock and exited after it was read
     blocked = LockFailure(LockFailureKind.HELD, judgement.reason, content.record, content.record, judgement.liveness)
-    leaked = is_current_process(content.record, own_record) and not is_in_use_by_this_process()
+    leaked = is_current_process(content.record, own_record) and not is_lock_in_use_by_this_process()
     return LockSnapshot(
         LockFileState.HELD,
         content.record,

@@ -253,7 +253,7 @@ def format_no_machine_id_error(home: CommHome) -> str:
     )
 
 
-def format_lock_manager_conflict(home: CommHome, record: LockManagerRecord, own_manager: str) -> str:
+def format_foreign_lock_manager_error(home: CommHome, record: LockManagerRecord, own_manager: str) -> str:
     """Return the error for a hub that cannot deliver messages because another machine wrote `inbox-lock-manager`."""
     writer = f"machine {record.writer}" if record.writer else "an unknown machine"
     return (
@@ -274,7 +274,7 @@ def format_lock_manager_mismatch(home: CommHome, record: LockManagerRecord | Non
             f"this hub's inbox lock is now {own_manager} but its record says {record.manager}: restart this daemon to "
             "re-record it after the remount"
         )
-    return format_lock_manager_conflict(home, record, own_manager)
+    return format_foreign_lock_manager_error(home, record, own_manager)
 
 
 def _ensure_lock_manager_file(home: CommHome, own_manager: str) -> str:
@@ -293,7 +293,7 @@ def _ensure_lock_manager_file(home: CommHome, own_manager: str) -> str:
             _write_lock_manager_file(home, own_manager, replace=True)  # this hub wrote it before a remount
             return ""
         else:
-            return format_lock_manager_conflict(home, record, own_manager)
+            return format_foreign_lock_manager_error(home, record, own_manager)
     return f"the inbox lock record at {home.lock_manager_file_path} comes and goes; restart this daemon"
 
 

@@ -16,7 +16,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.base.process_proof import ProcessInfo
+    from sot_tui.base.process_proof import ProcessInfoProvider
 
 BASE_LIMIT = 20
 """Maximum characters of a project or parent folder's name in a derived handle (NAM-04)."""
@@ -51,7 +51,7 @@ def format_invalid_handle_error(text: str) -> str:
     return f"not a handle: {json.dumps(text, ensure_ascii=False)}"
 
 
-def get_configured_host_name(environ: Mapping[str, str], procs: ProcessInfo) -> str:
+def get_configured_host_name(environ: Mapping[str, str], procs: ProcessInfoProvider) -> str:
     """Return this machine's declared host name: `$SOT_SELF_HOST` as written, or the stored machine name in lower case.
 
     Raises UsageError if the variable cannot be part of a file name, and RefusedError if the machine has no name.
@@ -67,12 +67,12 @@ def get_configured_host_name(environ: Mapping[str, str], procs: ProcessInfo) -> 
     return name
 
 
-def get_case_preserved_host_name(environ: Mapping[str, str], procs: ProcessInfo) -> str:
+def get_case_preserved_host_name(environ: Mapping[str, str], procs: ProcessInfoProvider) -> str:
     """Return the machine's short name, case preserved, for addresses (handles) and legacy identity file names."""
     return environ.get("SOT_COMM_TEST_HOST", "") or machine_name.get_stable_machine_name(environ, procs)
 
 
-def sanitize_name(name: str, limit: int) -> str:
+def sanitize_name_for_handle(name: str, limit: int) -> str:
     """Restrict `name` to the characters allowed in an address (handle), and truncate it to `limit`.
 
     Each run of other characters becomes one dash, except at the ends. An empty result becomes `x`.
@@ -94,7 +94,7 @@ def short_name_hash(text: str) -> str:
 
 def build_handle_host_suffix(host: str) -> str:
     """Return the host part of an agent's address: the sanitized host name, plus a hash if sanitizing changed it."""
-    sanitized = sanitize_name(host, HOST_LIMIT)
+    sanitized = sanitize_name_for_handle(host, HOST_LIMIT)
     return sanitized if sanitized == host else f"{sanitized}-{short_name_hash(host)}"
 
 
@@ -105,11 +105,13 @@ def derive_handle(root: str, host: str, tier: int) -> str:
     `<base>-<host>`, where `<base>` comes from the project folder's name. Tier 2 is `<base>-<parentdir>-<host>`. Tier 3
     is `<base>-<hash6>-<host>`, with a hash of the root's full path (NAM-06).
     """
-    base = sanitize_name(os.path.basename(root), BASE_LIMIT)
+    base = sanitize_name_for_handle(os.path.basename(root), BASE_LIMIT)
     if tier == 1:
         return f"{base}-{build_handle_host_suffix(host)}"
     qualifier = (
-        sanitize_name(os.path.basename(os.path.dirname(root)), BASE_LIMIT) if tier == 2 else short_name_hash(root)
+        sanitize_name_for_handle(os.path.basename(os.path.dirname(root)), BASE_LIMIT)
+        if tier == 2
+        else short_name_hash(root)
     )
     return f"{base}-{qualifier}-{build_handle_host_suffix(host)}"
 

@@ -53,7 +53,7 @@ def build_next_page(entries: Sequence[bytes], offset: int = 0, max_bytes: int = 
         notice = "1 more message remains" if remaining == 1 else f"{remaining} more messages remain"
         return MessageOutputPage(text + _format_footer(notice), count)
     message = entries[count]
-    end = _find_split_point(message, max_bytes)
+    end = _find_message_split_offset(message, max_bytes)
     notice = f"This message goes on for {len(message) - end:,} more bytes"
     notice += f", and {remaining - 1} more after it" if remaining > 1 else ""
     part = message[:end].removesuffix(b"\n") + b"\n"
@@ -64,7 +64,7 @@ def _format_footer(notice: str) -> bytes:
     return f"[sot-comm] {notice}. Run sot-tui poll again before you act.\n".encode()
 
 
-def _find_split_point(message: bytes, max_bytes: int) -> int:
+def _find_message_split_offset(message: bytes, max_bytes: int) -> int:
     """Return the byte offset at which to split a message that is too long for one page.
 
     The split is at a line end if that fills more than half of the page, and otherwise between two characters.

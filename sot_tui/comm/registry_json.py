@@ -32,14 +32,14 @@ _END = re.compile(r"[ \t\n\r]*\Z")
 _SURROGATE = re.compile("[\ud800-\udfff]")
 
 
-class ExactNumber(float):
+class NumberWithSourceText(float):
     """A JSON number that keeps its source text, so that values like `1e1000` are written back exactly."""
 
     __slots__ = ("literal",)
     literal: str
 
     @classmethod
-    def from_literal(cls, literal: str) -> ExactNumber:
+    def from_literal(cls, literal: str) -> NumberWithSourceText:
         number = cls(literal)
         number.literal = literal
         return number
@@ -134,7 +134,7 @@ class Registry(NamedTuple):
         return value if isinstance(value, dict) else None
 
 
-class _SplitRegistryJson(NamedTuple):
+class _RegistryJsonParts(NamedTuple):
     """A registry's bytes, split into the source text of each top-level value and each entry. Never modified."""
 
     data: bytes
@@ -144,7 +144,7 @@ class _SplitRegistryJson(NamedTuple):
     members: dict[str, str]
 
 
-_cached_parts = _SplitRegistryJson(b"", {}, {}, {})
+_cached_parts = _RegistryJsonParts(b"", {}, {}, {})
 """The registry last read or written, cached because the next read usually finds the same bytes."""
 
 
@@ -194,11 +194,11 @@ def serialize_registry(registry: Registry) -> bytes:
     if "agents" not in top:
         raise TypeError("a registry has agents")
     data = ("{\n  " + ",\n  ".join(lines) + "\n}\n").encode()
-    _cached_parts = _SplitRegistryJson(data, top, _select_top_level_scalars(registry.document), members)
+    _cached_parts = _RegistryJsonParts(data, top, _select_top_level_scalars(registry.document), members)
     return data
 
 
-def _split_registry_json(data: bytes, known: Mapping[str, str]) -> tuple[_SplitRegistryJson, dict[str, Any]]:
+def _split_registry_json(data: bytes, known: Mapping[str, str]) -> tuple[_RegistryJsonParts, dict[str, Any]]:
     """Split the registry's JSON into the source text of each top-level value and each agent's entry.
 
     `known` maps each address to its entry's text from an earlier read. The second result has the parsed values of the
@@ -227,7 +227,7 @@ def _split_registry_json(data: bytes, known: Mapping[str, str]) -> tuple[_SplitR
             raise ValueError("a comma before the end")
     if not text.startswith("}", offset) or not _END.match(text, offset + 1) or top.get("agents") != "":
         raise ValueError("not one document with an object .agents")
-    return _SplitRegistryJson(data, top, _select_top_level_scalars(others), members), values
+    return _RegistryJsonParts(data, top, _select_top_level_scalars(others), members), values
 
 
 def _select_top_level_scalars(document: Mapping[str, Any]) -> dict[str, Any]:
@@ -313,7 +313,7 @@ def _to_json(value: Any) -> str:
         return encode_basestring(value)
     if value is None or isinstance(value, bool):
         return {None: "null", True: "true", False: "false"}[value]
-    if isinstance(value, ExactNumber):
+    if isinstance(value, NumberWithSourceText):
         return value.literal
     if isinstance(value, int):
         return int.__repr__(value)
@@ -337,8 +337,8 @@ def _escape_surrogates(text: str) -> str:
     return text
 
 
-def _parse_integer(literal: str) -> int | ExactNumber:
-    return int(literal) if len(literal) <= _MAX_INTEGER_DIGITS else ExactNumber.from_literal(literal)
+def _parse_integer(literal: str) -> int | NumberWithSourceText:
+    return int(literal) if len(literal) <= _MAX_INTEGER_DIGITS else NumberWithSourceText.from_literal(literal)
 
 
 def _reject_nan_or_infinity(literal: str) -> NoReturn:
@@ -346,5 +346,5 @@ def _reject_nan_or_infinity(literal: str) -> NoReturn:
 
 
 _DECODER = JSONDecoder(
-    parse_float=ExactNumber.from_literal, parse_int=_parse_integer, parse_constant=_reject_nan_or_infinity
+    parse_float=NumberWithSourceText.from_literal, parse_int=_parse_integer, parse_constant=_reject_nan_or_infinity
 )

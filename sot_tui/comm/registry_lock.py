@@ -163,7 +163,7 @@ def acquire_registry_lock(home: CommHome, wait: RegistryLockTimeout) -> HeldRegi
     return outcome
 
 
-def pop_evicted_lock_holders(thread: int = 0) -> list[ProcessRecord]:
+def pop_reclaimed_dead_holders(thread: int = 0) -> list[ProcessRecord]:
     """Return and forget the dead processes whose registry locks `thread` has removed (0: any thread of this process).
 
     A registry update removes a dead holder's lock automatically. Callers use this list to tell the user that it did.
@@ -190,7 +190,7 @@ def release_registry_lock(home: CommHome, held: HeldRegistryLock) -> None:
     notify_race_point_listener("lock.released")
 
 
-def is_in_use_by_this_process() -> bool:
+def is_lock_in_use_by_this_process() -> bool:
     """Return whether a thread of this process is holding, acquiring or clearing the registry lock."""
     return _thread_mutex.locked()
 
@@ -274,7 +274,7 @@ class _LockAcquirer:
             notify_race_point_listener("lock.taken")
             return HeldRegistryLock(self.own_record, link.identity)
         if link.exists:
-            return self._build_new_holder_failure(read_lock_file(self.home, self.home.lock_path))
+            return self._build_lost_race_failure(read_lock_file(self.home, self.home.lock_path))
         return LockFailure(LockFailureKind.FAULT, link.error)
 
     def remove_lock_if_stale(self) -> _LockRemoved | LockFailure:
@@ -309,7 +309,7 @@ class _LockAcquirer:
                 why = f"{chain.stale_reason}, but the lock could not be removed ({format_os_error(error)})"
                 return LockFailure(LockFailureKind.HELD, why, holder, holder, None)
         elif content.state is not LockFileState.FREE:
-            return self._build_new_holder_failure(content)
+            return self._build_lost_race_failure(content)
         if chain.records == [self.own_record]:
             # This is the only marker that is ever removed (RCL-06). Remove it before acquiring the lock again, since a
             # holder that dies with a marker naming itself wedges the lock.
@@ -358,7 +358,7 @@ class _LockAcquirer:
                 why = f"{stale_reason}, but its reclaim chain was still being walked at the deadline"
                 return LockFailure(LockFailureKind.HELD, why, holder, content.record, judgement.liveness)
 
-    def _build_new_holder_failure(self, content: LockFileContent) -> LockFailure:
+    def _build_lost_race_failure(self, content: LockFileContent) -> LockFailure:
         if content.record is None:
             return build_invalid_lock_failure(content)
         return LockFailure(

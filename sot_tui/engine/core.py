@@ -15,7 +15,7 @@ from sot_tui.engine import event_log
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.event_log import EventLogBuffer
 from sot_tui.engine.executors import SingleThreadExecutor
-from sot_tui.engine.fleet_events import FleetEvent, FleetFieldsUpdated, LogEvent, ServiceRecovered, reduce_fleet
+from sot_tui.engine.fleet_events import FleetEvent, FleetFieldsUpdated, LogEvent, ServiceRecovered, apply_event_to_fleet
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -71,12 +71,12 @@ class EngineCore:
             isinstance(event, ServiceRecovered) and not self.fleet.faults
         ):  # every service reports this after every round
             return
-        before, after = self.fleet, reduce_fleet(self.fleet, event)
+        before, after = self.fleet, apply_event_to_fleet(self.fleet, event)
         line = event_log.describe_event(before, event, after)
         if line is not None:
             at = event.at if isinstance(event, LogEvent) else None
             self.event_buffer.add(line, self.home.clock.now() if at is None else at)
-            after = reduce_fleet(after, FleetFieldsUpdated({"events": self.event_buffer.last_number}))
+            after = apply_event_to_fleet(after, FleetFieldsUpdated({"events": self.event_buffer.last_number}))
             self.log_pending.set()
         self.fleet = after
         if after.revision != before.revision:
@@ -103,7 +103,7 @@ class EngineCore:
             try:
                 return function()
             finally:
-                cleared.extend(registry_lock.pop_evicted_lock_holders(get_ident()))
+                cleared.extend(registry_lock.pop_reclaimed_dead_holders(get_ident()))
 
         self._writing += 1
         try:
@@ -112,13 +112,13 @@ class EngineCore:
             self._writing -= 1
             self._log_reclaimed_locks(cleared, description)
 
-    def log_locks_reclaimed_elsewhere(self) -> None:
+    def log_unreported_lock_reclaims(self) -> None:
         """Log the dead processes' registry locks that this process cleared without going through `write_registry`.
 
         Does nothing while a `write_registry` call is running, because that call logs them.
         """
         if not self._writing:
-            self._log_reclaimed_locks(registry_lock.pop_evicted_lock_holders(), "a write of our own")
+            self._log_reclaimed_locks(registry_lock.pop_reclaimed_dead_holders(), "a write of our own")
 
     def _log_reclaimed_locks(self, holders: list[ProcessRecord], description: str) -> None:
         for holder in holders:

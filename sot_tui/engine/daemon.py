@@ -24,7 +24,7 @@ from sot_tui.engine.client import ReadEvents
 from sot_tui.engine.control import listener
 from sot_tui.engine.executors import SingleThreadExecutor
 from sot_tui.engine.hand_over import needs_daemon
-from sot_tui.engine.hosting import HostLock
+from sot_tui.engine.hosting import EngineWriteLock
 from sot_tui.engine.maintenance.restart import EXIT_TIMEOUT_SECS
 from sot_tui.engine.service import Engine
 from sot_tui.engine.service_supervisor import wait_for_any_event, wait_for_event
@@ -52,7 +52,7 @@ def main(home: CommHome, socket: str = "", *, while_rows: bool = False, replace:
     """Run the daemon and return its exit code. With `replace`, an older daemon is stopped once this one has loaded."""
     preload.import_reachable_modules(__name__)
     manager = SystemdNotifier(os.environ)
-    hosting = HostLock(home, os.environ, "", socket, what="daemon")
+    hosting = EngineWriteLock(home, os.environ, "", socket, what="daemon")
     if replace:
         _replace_older_daemon(home, hosting)
     error = _acquire_daemon_lock(home, hosting)
@@ -66,7 +66,7 @@ def main(home: CommHome, socket: str = "", *, while_rows: bool = False, replace:
     return 1 if error else 0
 
 
-def _replace_older_daemon(home: CommHome, hosting: HostLock) -> None:
+def _replace_older_daemon(home: CommHome, hosting: EngineWriteLock) -> None:
     """Stop an older daemon and take over the daemon lock.
 
     The lock is polled rapidly, so that an open dashboard of the older version does not take it first.
@@ -82,15 +82,15 @@ def _replace_older_daemon(home: CommHome, hosting: HostLock) -> None:
         with suppress(ProcessLookupError):
             os.kill(int(old.pid), signum)
         deadline = home.clock.monotonic() + EXIT_TIMEOUT_SECS
-        while hosting.try_to_become_host().role is not EngineRole.HOST and home.clock.monotonic() < deadline:
+        while hosting.try_lock_and_decide_role().role is not EngineRole.HOST and home.clock.monotonic() < deadline:
             home.clock.sleep(_TAKE_OVER_POLL_SECS)
 
 
-def _acquire_daemon_lock(home: CommHome, hosting: HostLock) -> str:
+def _acquire_daemon_lock(home: CommHome, hosting: EngineWriteLock) -> str:
     """Take the daemon lock, waiting for a previous engine to exit. Return the error, or "" on success."""
     deadline = home.clock.monotonic() + PREDECESSOR_SECS
     while True:
-        role = hosting.try_to_become_host()
+        role = hosting.try_lock_and_decide_role()
         if role.role is EngineRole.HOST:
             return ""
         if hosting.is_other_daemon_listening:
@@ -103,7 +103,7 @@ def _acquire_daemon_lock(home: CommHome, hosting: HostLock) -> str:
 
 
 async def _run_engine_until_signal(
-    home: CommHome, hosting: HostLock, manager: SystemdNotifier, *, while_rows: bool
+    home: CommHome, hosting: EngineWriteLock, manager: SystemdNotifier, *, while_rows: bool
 ) -> str:
     """Run the engine until a signal arrives. Return the error, or "" after a clean stop."""
     stop = asyncio.Event()
@@ -136,7 +136,7 @@ async def _run_engine_until_signal(
     return error
 
 
-async def _stop_when_lock_lost(hosting: HostLock, stop: asyncio.Event) -> None:
+async def _stop_when_lock_lost(hosting: EngineWriteLock, stop: asyncio.Event) -> None:
     """Set `stop` if the daemon lock's folder is removed or recreated, since a second daemon could then start."""
     disk = SingleThreadExecutor("sotd-lock")
     try:

@@ -52,7 +52,7 @@ def find_unrecorded_dialog_changes(fleet: Fleet, waited: set[str]) -> dict[Agent
     for agent in fleet.agents.values():
         if agent.fact not in {"floor", "dialog"}:
             continue
-        evidence, row = rules.collect_state_evidence(fleet, agent), rules.find_terminal(fleet, agent)
+        evidence, row = rules.collect_state_inputs(fleet, agent), rules.find_terminal(fleet, agent)
         report, is_screen_read = (
             evidence.best_status_report,
             row is not None and catalog.get_agent_definition(row.agent).woken,

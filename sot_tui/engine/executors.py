@@ -35,7 +35,7 @@ class SingleThreadExecutor:
         self.name = name
         self._work: queue.SimpleQueue[Callable[[], None] | None] = queue.SimpleQueue()
         # A daemon thread, so that waiting for a held lock does not keep a closed dashboard from exiting.
-        self._thread = threading.Thread(target=_run_worker, args=(self._work,), name=f"sot-{name}", daemon=True)
+        self._thread = threading.Thread(target=_run_queued_jobs, args=(self._work,), name=f"sot-{name}", daemon=True)
         self._thread.start()
 
     async def run(self, function: Callable[[], T]) -> T:
@@ -74,7 +74,7 @@ class GrowingThreadPool:
         if self._in_flight > self._thread_count and self._thread_count < self._limit:
             name = f"sot-{self.name}-{self._thread_count + 1}"
             try:
-                threading.Thread(target=_run_worker, args=(self._work,), name=name, daemon=True).start()
+                threading.Thread(target=_run_queued_jobs, args=(self._work,), name=name, daemon=True).start()
             except RuntimeError:  # the system cannot start another thread, so the existing ones do the work
                 if not self._thread_count:
                     self._in_flight -= 1
@@ -124,6 +124,6 @@ def _make_thread_job(
     return run_job, future
 
 
-def _run_worker(jobs: queue.SimpleQueue[Callable[[], None] | None]) -> None:
+def _run_queued_jobs(jobs: queue.SimpleQueue[Callable[[], None] | None]) -> None:
     while (work := jobs.get()) is not None:
         work()

@@ -55,7 +55,7 @@ class RegistryLoadFailed:
 
 
 @frozen
-class MailCounted:
+class UnreadCountsUpdated:
     """New unread counts for some inboxes; the others have not changed."""
 
     mail: Mapping[str, Mail]
@@ -65,8 +65,8 @@ class MailCounted:
 class LockInspected:
     """The registry lock was inspected.
 
-    `reduce_fleet` fills in how many inspections have found this same lock (`seen.looks`), and the time of the first
-    (`seen.first_mono`).
+    `apply_event_to_fleet` fills in how many inspections have found this same lock (`seen.looks`), and the time of the
+    first (`seen.first_mono`).
     """
 
     seen: LockState
@@ -109,7 +109,7 @@ FleetEvent: TypeAlias = (
     FleetFieldsUpdated
     | RegistryLoaded
     | RegistryLoadFailed
-    | MailCounted
+    | UnreadCountsUpdated
     | LockInspected
     | ServiceFailed
     | ServiceRecovered
@@ -118,7 +118,7 @@ FleetEvent: TypeAlias = (
 )
 
 
-def reduce_fleet(fleet: Fleet, event: FleetEvent) -> Fleet:
+def apply_event_to_fleet(fleet: Fleet, event: FleetEvent) -> Fleet:
     """Return the state of all agents (the fleet) after an event, with the next revision if the change is visible."""
     match event:
         case FleetFieldsUpdated(fields):
@@ -130,7 +130,7 @@ def reduce_fleet(fleet: Fleet, event: FleetEvent) -> Fleet:
                 reading=RegistryReadStatus.UNREADABLE, missing=missing, why=reason, no_home=no_home
             )
             after = fleet._replace(registry=state)
-        case MailCounted(mail):
+        case UnreadCountsUpdated(mail):
             after = _apply_mail_counts(fleet, mail)
         case LockInspected(seen, mono, cleared):
             after = fleet._replace(

@@ -41,7 +41,7 @@ _WATCHED_NAMES = frozenset({"registry.json", ".registry.lock"})
 _WATCHED_SUFFIXES = {"inbox": ".jsonl", "read": ".cursor"}
 
 
-def affects_fleet(home: CommHome, path: str) -> bool:
+def can_path_affect_dashboard(home: CommHome, path: str) -> bool:
     """Return whether a change to this path can affect the state that the dashboard shows."""
     folder, name = os.path.split(path)
     if folder == home.path:
@@ -100,11 +100,11 @@ async def watch_comm_home(
         False,
     )
     folder_ids, local = await disk.run(
-        lambda: (_get_folder_ids(folders), all(_is_on_local_disk(home, folder) for folder in folders))
+        lambda: (_read_folder_inodes(folders), all(_is_on_local_disk(home, folder) for folder in folders))
     )
     batches = folder_changes.watch_folders(
         folders,
-        lambda change, path: change is change.deleted if path in folders else affects_fleet(home, path),
+        lambda change, path: change is change.deleted if path in folders else can_path_affect_dashboard(home, path),
         secs=CHECK_SECS,
         step_ms=STEP_MS,
         debounce_ms=DEBOUNCE_MS,
@@ -120,11 +120,11 @@ async def watch_comm_home(
                     changed()
                     if paths != {home.lock_path}:
                         await asyncio.sleep(PAUSE_SECS)
-                if paths.intersection(folders) or await disk.run(lambda: _get_folder_ids(folders)) != folder_ids:
+                if paths.intersection(folders) or await disk.run(lambda: _read_folder_inodes(folders)) != folder_ids:
                     break
                 mark_healthy()
         await disk.run(
-            lambda: _get_folder_ids(folders)
+            lambda: _read_folder_inodes(folders)
         )  # raises if a folder is gone, which is an error, unlike a replaced one
     finally:
         mailboxes.reset(reliable=False)
@@ -136,6 +136,6 @@ def _is_on_local_disk(home: CommHome, folder: str) -> bool:
     return mount is not None and mount.fs_type in _LOCAL_KINDS
 
 
-def _get_folder_ids(folders: tuple[str, ...]) -> list[tuple[int, int]]:
+def _read_folder_inodes(folders: tuple[str, ...]) -> list[tuple[int, int]]:
     """Return the device and inode of each folder. Raises FileNotFoundError if one is gone."""
     return [(file_stat.st_dev, file_stat.st_ino) for file_stat in map(os.stat, folders)]

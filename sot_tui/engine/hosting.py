@@ -50,7 +50,7 @@ def get_read_only_reason(home: CommHome, *, requested: bool) -> str:
     return f"this dashboard is read-only: {reason}" if reason else ""
 
 
-class HostLock:
+class EngineWriteLock:
     """Acquires and holds the daemon lock, which entitles one engine to run the services that write."""
 
     def __init__(
@@ -80,7 +80,7 @@ class HostLock:
         """Return whether another daemon was found listening on the control socket without holding the daemon lock."""
         return bool(self._other_daemon)
 
-    def try_to_become_host(self) -> EngineRoleDecided:
+    def try_lock_and_decide_role(self) -> EngineRoleDecided:
         """Try once to take the daemon lock, and return the resulting role: host or read-only."""
         if self._read_only_reason:
             return EngineRoleDecided(EngineRole.READ_ONLY, self._read_only_reason)
@@ -91,7 +91,7 @@ class HostLock:
                 return EngineRoleDecided(EngineRole.READ_ONLY, f"{prefix}{lock.reason}")
             if isinstance(lock, daemon_lock.DaemonLockHolder):
                 return EngineRoleDecided(EngineRole.VIEWER, self._describe_lock_holder(lock))
-            other_daemon = self._check_for_other_daemon()
+            other_daemon = self._describe_daemon_without_lock()
             if other_daemon:
                 daemon_lock.release(self._home, lock)
                 return EngineRoleDecided(EngineRole.VIEWER, other_daemon)
@@ -107,7 +107,7 @@ class HostLock:
             self._held = lock
         return EngineRoleDecided(EngineRole.HOST)
 
-    def _check_for_other_daemon(self) -> str:
+    def _describe_daemon_without_lock(self) -> str:
         """Describe a daemon that serves the control socket without holding the daemon lock; empty if there is none.
 
         Such a daemon belongs to another program or uses another state directory. It started first and has its own agent
@@ -134,7 +134,7 @@ class HostLock:
             self._held = None
 
     def _describe_lock_holder(self, holder: daemon_lock.DaemonLockHolder) -> str:
-        if not holder.pid and (other_daemon := self._check_for_other_daemon()):
+        if not holder.pid and (other_daemon := self._describe_daemon_without_lock()):
             return other_daemon  # another program's daemon holds the lock
         what = "daemon" if holder.process_kind == "daemon" else "dashboard"
         who = f"the {what} of pid {holder.pid}" if holder.pid else "another dashboard"

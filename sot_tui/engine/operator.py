@@ -72,7 +72,7 @@ def remove_offline_address(
         contents.entry(handle), home.clock.now()
     ):
         return CommandOutcome(good=False, sentence=f"@{handle} is live again; nothing was removed")
-    outcome = joining.remove_entry(home, caller, handle, environ)
+    outcome = joining.remove_other_sessions_entry(home, caller, handle, environ)
     return CommandOutcome(good=isinstance(outcome, joining.LeaveSuccess), sentence=outcome.message)
 
 

@@ -147,7 +147,7 @@ class PushService:
         served = delivery.create_push_delivery_setup(
             self._home, self._environ, self._base, self.host, self._send, say=discard, warn=log
         )
-        channel = served.channel._replace(has_buttons=self._push_has_buttons)
+        channel = served.channel._replace(has_buttons=self._is_event_answerable_by_phone)
         serving = server.NotifyServer(channel, log, cancel=served.cancel, drain_secs=DRAIN_SECS)
         work = asyncio.ensure_future(self._server_thread.run(partial(serving.serve, listening.listener)))
         try:
@@ -195,16 +195,16 @@ class PushService:
     # -- answers from the phone ----------------------------------------------------------------------------------------
 
     @property
-    def _buttons_enabled(self) -> bool:
+    def _are_buttons_enabled(self) -> bool:
         return bool(self.switch) and not self.buttons_fail
 
-    def _push_has_buttons(self, event: events.NotifyEvent) -> bool:
-        return self._buttons_enabled and event.session_id in unhooked_needs.list_sessions_answerable_by_phone(
+    def _is_event_answerable_by_phone(self, event: events.NotifyEvent) -> bool:
+        return self._are_buttons_enabled and event.session_id in unhooked_needs.list_sessions_answerable_by_phone(
             self._fleet()
         )
 
     def _send_notification(self, notice: PushNotification) -> decision_log.SendResult:
-        return self.budget.send_or_queue(notice) if self._buttons_enabled else self.sender.send(notice)
+        return self.budget.send_or_queue(notice) if self._are_buttons_enabled else self.sender.send(notice)
 
     def is_in_quiet_hours(self) -> bool:
         """Return whether quiet hours currently delay pushes about agents waiting for the user. Reads the settings."""
@@ -240,7 +240,7 @@ class PushService:
             if (current_switch := await self._push_thread.run(self._reload_push_topic)) != self.switch:
                 self.switch = current_switch
                 self.switched.set()
-            for message in await self._push_thread.run(self._load_push_record):
+            for message in await self._push_thread.run(self._load_push_queue_state):
                 self._log_push(message, False)
             await self._push_thread.run(partial(self._queue_new_pushes, self._fleet()))
             while (warning := await self._send_without_cancellation(self._send_next_push)) is not None:
@@ -278,29 +278,31 @@ class PushService:
             self._stopped = True  # the push record now belongs to the next engine
             raise
 
-    def _load_push_record(self) -> list[str]:
+    def _load_push_queue_state(self) -> list[str]:
         """Load the file of queued and sent pushes, once. Return warnings to log about interrupted pushes."""
         if self._record is not None:
             return []
-        stored = self._read_push_record_file().get(self._get_comm_home_key())
+        stored = self._read_push_queue_file().get(self._get_comm_home_key())
         try:
             self._record, lost = engine_pushes.drop_interrupted_pushes(
                 engine_pushes.decode_push_queue_state(stored) if stored is not None else engine_pushes.PushQueueState()
             )
         except jsonline.StrictJsonError as error:
             raise UnreadableError(
-                f"{self._get_push_record_path()} cannot be used ({error.message}); move it aside"
+                f"{self._get_push_queue_path()} cannot be used ({error.message}); move it aside"
             ) from error
         return [f"{lost} of our own pushes were under way when the engine ended; none is sent twice"] if lost else []
 
     def _queue_new_pushes(self, fleet: Fleet) -> None:
         """Queue pushes for new engine events. The queue is saved to disk before any of them is sent."""
-        record, now = self._require_push_record(), self._home.clock.now()
+        record, now = self._require_push_queue_state(), self._home.clock.now()
         handle, mail = fleet.operator, fleet.get_mail(fleet.operator)
         counted = bool(handle) and mail.trust is MailCountStatus.COUNTED
         if counted and (handle, mail) != self._seen:
             new, marks = self._find_new_inbox_lines(record, handle, mail.total)
-            new = [line for line in new if not (self._buttons_enabled and questions.parse_question(line.line, handle))]
+            new = [
+                line for line in new if not (self._are_buttons_enabled and questions.parse_question(line.line, handle))
+            ]
             record = engine_pushes.queue_mail_pushes(record, handle, new, marks, self.host, now)
         record = engine_pushes.queue_stuck_lock_push(record, fleet.lock, self.host, now, self._wedged_s)
         read_marks = cache(MarksFile(self._home, self._environ).read)
@@ -309,23 +311,23 @@ class PushService:
             self.host,
             now,
             cache(self._is_pushed_by_hooks),
-            dialogs=not self._buttons_enabled,
+            dialogs=not self._are_buttons_enabled,
             read_marks=read_marks,
             started=self._started,
         )
         dialogs = list(unhooked_needs.iter_codex_dialog_dedup_keys(fleet, now))
-        record = engine_pushes.record_pushed_dialogs(record, dialogs, has_buttons=self._buttons_enabled)
-        record = engine_pushes.queue_attention_pushes(
+        record = engine_pushes.record_pushed_dialogs(record, dialogs, has_buttons=self._are_buttons_enabled)
+        record = engine_pushes.queue_pushes_for_waiting_agents(
             record, needs, unhooked_needs.find_dedup_keys_of_closed_dialogs(fleet)
         )
         record = engine_pushes.record_pushed_dialogs(
-            record, dialogs, has_buttons=self._buttons_enabled
+            record, dialogs, has_buttons=self._are_buttons_enabled
         )  # again, for the needs just added
         for key, _, title, body in state_changes.find_unreported_usage_limits(fleet, now, record.needs):
             push = engine_pushes.QueuedPush(key, engine_pushes.NEED, f"{title} · {self.host}", body, now)
-            record = engine_pushes.queue_attention_pushes(record, [push], set())
+            record = engine_pushes.queue_pushes_for_waiting_agents(record, [push], set())
         if record != self._record:
-            self._save_push_record(record)
+            self._save_push_queue_state(record)
         if counted:
             self._seen = (handle, mail)
 
@@ -334,7 +336,7 @@ class PushService:
         for _, folder in launch.list_accounts(self._environ):
             with suppress(RefusedError, UnreadableError):  # the agent cannot use such a file either
                 read = hook_settings.read_settings(self._home, f"{folder}/{catalog.DEFAULT.hooks_file}")
-                if hook_entries.has_push_hook(read.settings, event):
+                if hook_entries.has_push_notification_hook(read.settings, event):
                     return True
         return False
 
@@ -373,21 +375,21 @@ class PushService:
 
     def _send_next_push(self) -> str | None:
         """Send the next due push notification. Return None if none is due, "" on success, or else a warning to log."""
-        record = self._require_push_record()
+        record = self._require_push_queue_state()
         push = engine_pushes.find_next_due_push(record, self._home.clock.now())
         if push is None or self._stopped:
             return None
-        self._save_push_record(engine_pushes.mark_push_as_sending(record, push))
+        self._save_push_queue_state(engine_pushes.mark_push_as_sending(record, push))
         if (sent := self._send(push.push_notification)).delivered or sent.postponed:
-            after = engine_pushes.remove_push(self._require_push_record(), push)
+            after = engine_pushes.remove_push(self._require_push_queue_state(), push)
         else:
-            after = engine_pushes.schedule_retry(self._require_push_record(), push, self._home.clock.now())
+            after = engine_pushes.schedule_retry(self._require_push_queue_state(), push, self._home.clock.now())
         logged = decision_log.log_engine_push_result(
             self._home, self._base, push.about, push.push_notification, sent, push.key
         )
         self._record = after  # even if saving fails, so that a sent push is not sent again
         if not self._stopped:
-            self._save_push_record(after)
+            self._save_push_queue_state(after)
         reason = engine_pushes.REASONS[push.about] + sent.decision_log_suffix
         return "" if logged else f"{reason}: the decision log could not be written"
 
@@ -404,19 +406,19 @@ class PushService:
 
     # -- the push record -----------------------------------------------------------------------------------------------
 
-    def _require_push_record(self) -> PushQueueState:
+    def _require_push_queue_state(self) -> PushQueueState:
         if self._record is None:
             raise UnreadableError("the book of pushes is not read yet")
         return self._record
 
-    def _get_push_record_path(self) -> str:
+    def _get_push_queue_path(self) -> str:
         return f"{paths.tui_state_folder(self._environ)}/{RECORD_FILE}"
 
     def _get_comm_home_key(self) -> str:
         return self._home.disk.real_path(self._home.path)
 
-    def _read_push_record_file(self) -> dict[str, object]:
-        path = self._get_push_record_path()
+    def _read_push_queue_file(self) -> dict[str, object]:
+        path = self._get_push_queue_path()
         try:
             return JsonFile(self._home.disk, path, RECORD_BYTES).load(dict, {})
         except UnreadableError as error:
@@ -424,9 +426,9 @@ class PushService:
                 raise UnreadableError(f"{path} cannot be used (it is damaged); move it aside") from error
             raise
 
-    def _save_push_record(self, record: PushQueueState) -> None:
+    def _save_push_queue_state(self, record: PushQueueState) -> None:
         """Save the queued and sent pushes for this message folder, and use the new record once it is written."""
-        path, by_home = self._get_push_record_path(), self._read_push_record_file()
+        path, by_home = self._get_push_queue_path(), self._read_push_queue_file()
         by_home[self._get_comm_home_key()] = engine_pushes.encode_push_queue_state(record)
         JsonFile(self._home.disk, path).save(by_home)
         self._record = record

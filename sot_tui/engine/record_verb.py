@@ -83,7 +83,7 @@ def main(argv: list[str]) -> int:
     file = user_input.parse_path(arguments[-1], os.environ)
     if os.path.lexists(file):
         raise RecordingFailed(f"{file} is there already; nothing was recorded")
-    cast = _read_row_recording(home, arguments[0]) if is_row else _record_program(program)
+    cast = _read_agent_terminal_recording(home, arguments[0]) if is_row else _record_program(program)
     write_recording(
         file,
         cast.columns,
@@ -102,7 +102,7 @@ def anonymise_recording(events: Iterable[RecordedEvent], words: Iterable[str]) -
     scrubbed_data: dict[int, str] = {}
     for kind in ("o", "i"):
         of_kind = [(index, data) for index, (_, event_kind, data) in enumerate(originals) if event_kind == kind]
-        text = pattern.sub(lambda match: _make_placeholder(match[0]), "".join(data for _, data in of_kind))
+        text = pattern.sub(lambda match: _make_same_length_placeholder(match[0]), "".join(data for _, data in of_kind))
         start = 0
         for index, data in of_kind:
             scrubbed_data[index] = text[start : start + len(data)]
@@ -122,7 +122,7 @@ def write_recording(file: str, columns: int, lines: int, events: list[RecordedEv
         raise RecordingFailed(f"{file} could not be written: {error.strerror}") from error
 
 
-def _make_placeholder(word: str) -> str:
+def _make_same_length_placeholder(word: str) -> str:
     return (_FILLER * (len(word) // len(_FILLER) + 1))[: len(word)]
 
 
@@ -137,7 +137,7 @@ def _list_identifying_names(home: CommHome, environ: Mapping[str, str]) -> list[
     return [word for word in candidates if word and word not in {"home", "Users", "root", "tmp"}]
 
 
-def _read_row_recording(home: CommHome, handle: str) -> _TerminalRecording:
+def _read_agent_terminal_recording(home: CommHome, handle: str) -> _TerminalRecording:
     """Return the output that an agent terminal (row) has recorded since its process last started."""
     contents = registry.read_registry(home)
     handle = handle_spelling.resolve_handle_spelling(home, contents, handle)

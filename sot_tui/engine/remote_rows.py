@@ -54,8 +54,8 @@ class RemoteScreenClient:
         if not isinstance(lines, list) or not all(isinstance(line, str) for line in lines):
             return RemoteScreen(
                 fault=(
-                    f"{_format_host(agent)} sent something other than a screen: "
-                    f"{sanitize_line(wire.format_payload(answer.payload))}"
+                    f"{_format_machine_name(agent)} sent something other than a screen: "
+                    f"{sanitize_line(wire.format_payload_for_error(answer.payload))}"
                 )
             )
         if viewed and agent.done and fleet.stance is EngineRole.HOST:
@@ -68,8 +68,10 @@ class RemoteScreenClient:
         reply = await self._request_in_thread(fleet, agent, "workspace.activate", {"read": True})
         if not isinstance(reply, str):
             if reply.payload.get("workspace_id"):
-                return CommandOutcome(good=True, sentence=f"Asked {_format_host(agent)} to mark @{handle} as seen")
-            reply = f"{_format_host(agent)} runs no such agent"
+                return CommandOutcome(
+                    good=True, sentence=f"Asked {_format_machine_name(agent)} to mark @{handle} as seen"
+                )
+            reply = f"{_format_machine_name(agent)} runs no such agent"
         return CommandOutcome(good=False, sentence=f"@{handle}: {DONE_ON_OTHER_MACHINE}; {reply}")
 
     async def _request_in_thread(
@@ -83,19 +85,25 @@ def _send_request(
 ) -> wire.DaemonResponse | str:
     """Send a request about an agent's terminal to the daemon on its machine. Return the reply, or an error message."""
     if not agent.workspace_id:
-        return f"it was not started from a dashboard, so {_format_host(agent)} has nothing to show of it"
+        return f"it was not started from a dashboard, so {_format_machine_name(agent)} has nothing to show of it"
     endpoint = endpoints.read_route_to_machine(home, environ, host, agent.host)
     if isinstance(endpoint, NoRoute):
-        return f"{_format_host(agent)} cannot be reached: {sanitize_line(endpoint.reason)}"
+        return f"{_format_machine_name(agent)} cannot be reached: {sanitize_line(endpoint.reason)}"
     caller = wire.ClientIdentity(host, f"sotd-{host}", "cli", home.path)
     request = {"workspace_id": agent.workspace_id, **payload}
     answer = wire.send_request(
-        home.clock, endpoint, caller, op, request, REQUEST_SECS, daemon_name=f"the daemon on {_format_host(agent)}"
+        home.clock,
+        endpoint,
+        caller,
+        op,
+        request,
+        REQUEST_SECS,
+        daemon_name=f"the daemon on {_format_machine_name(agent)}",
     )
     if isinstance(answer, wire.NoResponse):
         return sanitize_line(answer.reason)
-    return sanitize_line(f"{_format_host(agent)}: {answer.error}") if answer.error else answer
+    return sanitize_line(f"{_format_machine_name(agent)}: {answer.error}") if answer.error else answer
 
 
-def _format_host(agent: Agent) -> str:
+def _format_machine_name(agent: Agent) -> str:
     return sanitize_line(agent.host) or "an unnamed machine"

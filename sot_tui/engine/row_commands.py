@@ -184,7 +184,7 @@ async def _list_folders(context: CommandContext, command: command_types.ListFold
 
     def scan() -> command_types.FolderSuggestions:
         # Some agents may be only on the caller's PATH.
-        callers_path = (login or processes.read_env_vars(command.asker, ["PATH"]) or {}).get("PATH", "")
+        callers_path = (login or processes.read_selected_env_vars(command.asker, ["PATH"]) or {}).get("PATH", "")
         path = f"{callers_path}:{environ.get('PATH', os.defpath)}"
         folders = new_row.list_folder_completions({**environ, "PATH": path}, fleet, command.prefix)
         return new_row.add_project_to_suggestions(home, environ, fleet, folders, command.prefix)

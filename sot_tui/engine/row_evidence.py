@@ -88,7 +88,7 @@ class TerminalStateTracker:
         for row_id in self._runs.keys() - {row.id for row in rows if not row.ended}:
             del self._runs[row_id]
         if self._rows.has_started:
-            self.turns.forget_other_terminals({row.id for row in rows})
+            self.turns.forget_all_terminals_except({row.id for row in rows})
         return tuple(
             self._build_terminal_state(row)._replace(
                 interrupted=self.turns.get_interrupted_turn_start(row), started=row.started_at
@@ -106,7 +106,7 @@ class TerminalStateTracker:
                 *identity, *ending, row.ended_at, folder=row.folder, beside=row.beside, is_agent=is_agent
             )
         if is_agent and run.id == row.run:
-            self.turns.record_state(row, run.report.state or run.screen.state)
+            self.turns.record_turn_start_or_end(row, run.report.state or run.screen.state)
         runs = "" if run.table is ANY_AGENT or run.running is not None else run.table.key
         state = RowSnapshot(*identity, *ending, run.since, run.running, run.report, run.screen, row.folder, row.beside)
         return state._replace(is_agent=is_agent, runs=runs)
@@ -127,7 +127,7 @@ class TerminalStateTracker:
         if row is None:
             return
         with suppress(CapsuleUnreachable):
-            sends_signals = await capsule.subscribe_to_status(partial(self._apply_terminal_signals, row, run))
+            sends_signals = await capsule.subscribe_to_status(partial(self._update_from_terminal_status, row, run))
             capsule.on_changed(run.needs_read.set)
             while not capsule.closed.is_set():
                 await run.needs_read.wait()
@@ -139,9 +139,9 @@ class TerminalStateTracker:
                 # An older capsule does not report the foreground program. In a shell, the sender may have exited long
                 # ago.
                 if not sends_signals and (row.command or row.agent != catalog.SHELL.key):
-                    self._apply_terminal_signals(row, run, snapshot.signs)
+                    self._update_from_terminal_status(row, run, snapshot.signs)
                 read_again_soon = (
-                    self._apply_snapshot(run, snapshot)
+                    self._update_from_screen(run, snapshot)
                     or run.screen.is_blocked
                     or run.report.is_blocked
                     or run.table.screen
@@ -150,7 +150,7 @@ class TerminalStateTracker:
                 if not read_again_soon:
                     await wait_for_event(run.urgent, READ_SECS - RECHECK_SECS)
 
-    def _apply_terminal_signals(self, row: Row, run: _TrackedAgentProcess, signs: TerminalStatus) -> None:
+    def _update_from_terminal_status(self, row: Row, run: _TrackedAgentProcess, signs: TerminalStatus) -> None:
         """Update an agent's tracked state from the signals that its terminal reported."""
         is_agent = row.agent != catalog.SHELL.key
         table = self._tables.get(row.agent) if is_agent else catalog.find_agent_by_program(signs.program, self._tables)
@@ -171,7 +171,7 @@ class TerminalStateTracker:
             run.report, run.running = report, running
             self._changed()
 
-    def _apply_snapshot(self, run: _TrackedAgentProcess, snapshot: TerminalSnapshot) -> bool:
+    def _update_from_screen(self, run: _TrackedAgentProcess, snapshot: TerminalSnapshot) -> bool:
         """Update an agent's tracked state from a screen snapshot. Return whether the screen must be read again soon."""
         if not (snapshot.lag or snapshot.synchronizing):
             open_dialog, now = dialog.detect_dialog(snapshot.screen), self._home.clock.now()

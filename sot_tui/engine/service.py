@@ -24,13 +24,13 @@ from sot_tui.engine.client import IN_PROCESS, Command, CommandChannel, CommandOr
 from sot_tui.engine.commands import CommandContext, RunningServices
 from sot_tui.engine.core import EngineCore
 from sot_tui.engine.executors import GrowingThreadPool
-from sot_tui.engine.fleet_events import LogEvent, MailCounted, ServiceFailed, ServiceRecovered
+from sot_tui.engine.fleet_events import LogEvent, ServiceFailed, ServiceRecovered, UnreadCountsUpdated
 from sot_tui.engine.git import commands as git_commands
 from sot_tui.engine.git.reviews import ReviewService
 from sot_tui.engine.git.status import GitStatusService
 from sot_tui.engine.history import commands as history_commands
 from sot_tui.engine.home_watch import MailboxChangeTracker, watch_comm_home
-from sot_tui.engine.hosting import HOST_TRY_SECS, HostLock
+from sot_tui.engine.hosting import HOST_TRY_SECS, EngineWriteLock
 from sot_tui.engine.limits import commands as limit_commands
 from sot_tui.engine.mail import commands as mail_commands
 from sot_tui.engine.mail.mail_service import MailService
@@ -122,7 +122,7 @@ class Engine:
         environ: Mapping[str, str],
         *,
         read_only_reason: str = "",
-        hosting: HostLock | None = None,
+        hosting: EngineWriteLock | None = None,
         last: Fleet | None = None,
         window: bool = True,
         reads_git: bool = False,
@@ -174,7 +174,7 @@ class Engine:
         self._services = ServiceSupervisor(self._group, home.clock, self.core.apply_event)
         self._mail_hint, self._mailboxes = asyncio.Event(), MailboxChangeTracker()
         self._home_ready, self._first_scan_done = asyncio.Event(), asyncio.Event()
-        self._hosting = hosting or HostLock(home, environ, read_only_reason)
+        self._hosting = hosting or EngineWriteLock(home, environ, read_only_reason)
         self._observer = RegistryObserver(home)
         self._store = WindowStateStore(home, paths.tui_state_folder(environ))
         self._mailroom = MailService(home, environ, self._store)
@@ -217,7 +217,7 @@ class Engine:
     async def __aenter__(self) -> Self:
         """Start all services, in dependency order."""
         await self._group.__aenter__()
-        registry_lock.pop_evicted_lock_holders()  # discard locks that this process reclaimed before this engine started
+        registry_lock.pop_reclaimed_dead_holders()  # discard those from before this engine started
         self._report_settings_warnings()
         marks = await self.core.run_in_thread("desk", lambda: snoozes.read_snoozes(self._home, self._environ))
         self.core.update_fleet(aside=marks.by_handle)
@@ -297,7 +297,7 @@ class Engine:
     async def _try_to_become_host(self) -> None:
         """Try to take the daemon lock. If that succeeds, start the services that write; otherwise run read-only."""
         await away.load_away_mode(self.core)
-        role = await self.core.run_in_thread("registry", self._hosting.try_to_become_host)
+        role = await self.core.run_in_thread("registry", self._hosting.try_lock_and_decide_role)
         if role.role is EngineRole.HOST:  # before a window learns of the role and loads the drafts
             for event in await self.core.run_in_thread("desk", self._keeper.recover_after_folder_move):
                 self.core.apply_event(event)
@@ -314,7 +314,7 @@ class Engine:
             self._services.start("doors", self._serve_hook_requests)
             self._services.start("prompts", self._deliver_prompts)
             self._services.start("merges", self._run_merge_queue)
-            self._services.start("notices", self._announce_mail)
+            self._services.start("notices", self._notify_agents_of_new_mail)
             self._start_on_change_service_if_set()
             if sys.platform == "darwin":
                 self._services.start("stay awake", partial(stay_awake.prevent_sleep_while_away, self.core))
@@ -325,17 +325,17 @@ class Engine:
             self._services.start("answers", self._notifying.receive_phone_answers)
             if self._reads_git:
                 self._services.start("reviews", self._reviews.end_reviews_of_removed_worktrees)
-            self._set_window_count(0)
+            self._set_open_dashboard_count(0)
             self._services.start("operator", self._stamps.send_user_heartbeats)
         if not (hosts and self._window):
-            self._stamps.publish_absent_user_handle()
+            self._stamps.publish_unregistered_user_address()
         if not hosts:
             self._home_ready.set()
         if not hosts and not self._polls_daemon_rows:
             self._polls_daemon_rows = True
             self._services.start("rows elsewhere", self._poll_daemon_terminals)
 
-    def _set_window_count(self, count: int) -> None:
+    def _set_open_dashboard_count(self, count: int) -> None:
         """Record how many dashboards other processes have open. The user is present while any dashboard is open."""
         self.windows = count
         self._stamps.set_window_open(bool(self._window or count))
@@ -418,7 +418,7 @@ class Engine:
         while True:
             self.core.rescan_requested.clear()
             self.core.apply_event(await self.core.run_in_thread("look", self._observer.read_registry))
-            self.core.log_locks_reclaimed_elsewhere()
+            self.core.log_unreported_lock_reclaims()
             self.core.apply_event(await self.core.run_in_thread("look", self._observer.inspect_registry_lock))
             if not self._first_scan_done.is_set():
                 await asyncio.sleep(HEAD_START_SECS)
@@ -438,14 +438,14 @@ class Engine:
             self._mail_hint.clear()
             handles, operator = self.fleet.agents, self.fleet.operator
             count = partial(
-                self._mailroom.count_changed_inboxes,
+                self._mailroom.count_mail_in_changed_inboxes,
                 handles,
                 self._mailboxes.take_mailboxes_to_check(handles),
                 operator,
             )
             counted = await self.core.run_in_thread("count", count)
             if counted:
-                self.core.apply_event(MailCounted(counted))
+                self.core.apply_event(UnreadCountsUpdated(counted))
                 self._wake_hint.set()
             mark_healthy()
 
@@ -555,7 +555,7 @@ class Engine:
         await self._rows_loaded.wait()
         from sot_tui.engine.maintenance import container_conversations  # noqa: PLC0415  (as above)
 
-        await container_conversations.track_conversations(self.core, mark_healthy)
+        await container_conversations.record_conversation_switches(self.core, mark_healthy)
 
     async def _run_on_change_commands(self, mark_healthy: Callable[[], None]) -> None:
         """Run the user's configured commands when an agent's state changes."""
@@ -617,7 +617,7 @@ class Engine:
             self._evidence.turns.forget_interrupted_turn(self.rows.find(row) if self.rows else None)
             self._publish_terminal_states(self._evidence.get_terminal_states())
 
-    async def _announce_mail(self, mark_healthy: Callable[[], None]) -> None:
+    async def _notify_agents_of_new_mail(self, mark_healthy: Callable[[], None]) -> None:
         """Announce new mail to the agents that cannot be woken by typing into their terminal."""
         await self._rows_loaded.wait()
         from sot_tui.engine.answers.mail_notices import MailNoticeService  # noqa: PLC0415  (as above)
@@ -638,7 +638,7 @@ class Engine:
             self,
             lambda message, good: self.core.apply_event(LogEvent(EventTopic.WIRE, message, good)),
             why_not_user=self._why_not_user,
-            on_window_count=self._set_window_count,
+            on_window_count=self._set_open_dashboard_count,
             link=lambda: LinkStatus() if self._link is None else self._link.status(),
             own_window=about.format_dashboard_client_name(self._home.procs.pid()) if self._window else "",
             show_notice=lambda message: self.core.apply_event(LogEvent(EventTopic.NOTICE, message)),
@@ -652,7 +652,7 @@ class Engine:
         try:
             await server.serve(on_listening)
         finally:
-            self._set_window_count(0)
+            self._set_open_dashboard_count(0)
             self.serving.clear()
             self.server = None
             server.close()

@@ -134,7 +134,7 @@ class SessionWatcher:
                 if has_changed or linked != core.fleet.links:
                     core.update_fleet(sessions=by_line, links=linked)
                 self._server_channel.sync_with_open_requests(requests)
-                await self._update_codex_plan_approvals(sessions)
+                await self._sync_codex_plans_awaiting_approval(sessions)
                 if self._machine.error:
                     core.apply_event(ServiceFailed(SESSION_FILES_SERVICE, self._machine.error, core.home.clock.now()))
                 elif core.fleet.faults:
@@ -154,7 +154,7 @@ class SessionWatcher:
             await _cancel_folder_watcher(watcher)
             self._machine.close()
 
-    async def _update_codex_plan_approvals(self, sessions: list[Session]) -> None:
+    async def _sync_codex_plans_awaiting_approval(self, sessions: list[Session]) -> None:
         core = self._core
         may_have_one = core.fleet.stance is EngineRole.HOST and any(session.finished for session in sessions)
         plans = (
@@ -183,10 +183,13 @@ class SessionWatcher:
 
     def _scan_sessions(
         self, fleet: Fleet
-    ) -> tuple[list[Session], dict[str, handle_links.HandleLink], list[tuple[CodexClient, CodexRequest]]]:
+    ) -> tuple[list[Session], dict[str, handle_links.HandleSessionLink], list[tuple[CodexClient, CodexRequest]]]:
         home, environ = self._core.home, self._core.environ
         self._machine.track_requests = fleet.stance is EngineRole.HOST
-        sessions = [missing_steps.add_missing_step(home, environ, item) for item in self._machine.scan_sessions()]
+        sessions = [
+            missing_steps.annotate_with_missing_setup_step(home, environ, item)
+            for item in self._machine.scan_sessions()
+        ]
         self._watched = self._turns.mark_seen(sessions, away=fleet.away) if fleet.stance is EngineRole.HOST else []
         sessions = [item._replace(unseen=False) if item in self._watched else item for item in sessions]
         if fleet.stance is EngineRole.HOST:
@@ -243,7 +246,7 @@ class SessionWatcher:
         pids = {session.pid for session in sessions} | {
             link.pid for link in self._core.fleet.links.values() if not link.gone
         }
-        is_watching_exits = self._exits.watch_only(pids - {0})
+        is_watching_exits = self._exits.set_watched_pids(pids - {0})
         previous_pauses, self._idle_pauses = self._idle_pauses, 1
         all_idle = all(session.report.state == IDLE for session in sessions)
         if has_changed or not (all_idle and is_watching_files and folder_changes.REPORTS_OPEN_FILES):
@@ -290,7 +293,7 @@ class SessionWatcher:
 def _get_conversation_folder(session: Session) -> str:
     """Return the folder in which a session's process stores its conversations; empty if unknown."""
     table = catalog.get_agent_definition(session.agent)
-    variables = processes.read_env_vars(session.pid, ("HOME", table.folder_variable))
+    variables = processes.read_selected_env_vars(session.pid, ("HOME", table.folder_variable))
     return os.path.join(session.folder, table.config_folder(variables)) if variables else ""
 
 

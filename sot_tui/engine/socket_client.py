@@ -77,7 +77,7 @@ async def connect(
             client = EngineSocketClient(home, environ, reader, writer, blocking)
             try:
                 peers.require_peer_is_same_user(socket := writer.get_extra_info("socket"))
-                client.why_stopped = partial(wire.advise_if_engine_is_suspended, peers.get_peer_pid(socket))
+                client.why_stopped = partial(wire.format_advice_if_engine_suspended, peers.get_peer_pid(socket))
                 refusal = await client.handshake(host)
             except BaseException:
                 await client.close()

@@ -41,7 +41,7 @@ class UnfinishedTurns:
         if self._saving:
             await self._saving
 
-    def record_state(self, row: Row, state: str) -> None:
+    def record_turn_start_or_end(self, row: Row, state: str) -> None:
         """Record the start or end of a turn, based on the state that an agent reports."""
         if row.phase is not TerminalPhase.READY:
             return
@@ -49,14 +49,14 @@ class UnfinishedTurns:
         if state == WORKING and not in_this_run:
             self._set_and_save_turns({**self._turns, row.id: (row.run, self._home.clock.now())})
         elif state == DONE or (state in {IDLE, ERROR} and in_this_run):  # a quick turn may never show as working
-            self.forget_other_terminals(self._turns.keys() - {row.id})
+            self.forget_all_terminals_except(self._turns.keys() - {row.id})
 
     def forget_interrupted_turn(self, row: Row | None) -> None:
         """Forget an agent's interrupted turn. A turn that is still running is kept."""
         if row and self.get_interrupted_turn_start(row):
-            self.forget_other_terminals(self._turns.keys() - {row.id})
+            self.forget_all_terminals_except(self._turns.keys() - {row.id})
 
-    def forget_other_terminals(self, row_ids: Collection[str]) -> None:
+    def forget_all_terminals_except(self, row_ids: Collection[str]) -> None:
         """Forget the recorded turns of every agent terminal (row) whose id is not among the given ones."""
         self._set_and_save_turns({row: turn for row, turn in self._turns.items() if row in row_ids})
 

@@ -30,7 +30,7 @@ from sot_tui.fleet.values import WakeFailure
 from sot_tui.session import announced_mail as marks
 from sot_tui.wake import policy, prompt
 from sot_tui.wake.attempt import PressEnterStep, StopStep, TypeWakeLineStep, WaitStep, WakeAttempt, WakeAttemptGoal
-from sot_tui.wake.policy import UNSEEN, LastWake, ScheduledWakeAction, TerminalObservation, TerminalWakeContext
+from sot_tui.wake.policy import UNSEEN, LastWakeRecord, ScheduledWakeAction, TerminalObservation, TerminalWakeContext
 from sot_tui.wake.prompt import WAKE_LINE
 
 if TYPE_CHECKING:
@@ -100,7 +100,7 @@ class WakeService:
         self._get_notifiable = get_notifiable
         self._home, self._environ, self._rows = home, environ, rows
         self._blocking, self._log, self._on_reasons = blocking, log, on_reasons
-        self._last_wakes: dict[str, LastWake] = {}
+        self._last_wakes: dict[str, LastWakeRecord] = {}
         self._spans: dict[str, list[AnnouncedInboxRange]] = {}
         self._idle_periods: dict[str, ScreenStillnessTracker] = {}
         self._first_check_deadlines: dict[str, float] = {}
@@ -123,7 +123,7 @@ class WakeService:
         try:
             while True:
                 self.check_all_terminals_for_mail(
-                    await self._blocking(partial(self._read_mailbox_signatures, tuple(self._empty)))
+                    await self._blocking(partial(self._read_mailbox_fingerprints, tuple(self._empty)))
                     if self._empty
                     else {}
                 )
@@ -138,7 +138,7 @@ class WakeService:
         """Cancel the wake attempts in progress."""
         await cancel_and_wait(*self._tasks.values())
 
-    def _read_mailbox_signatures(self, handles: tuple[str, ...]) -> dict[str, object]:
+    def _read_mailbox_fingerprints(self, handles: tuple[str, ...]) -> dict[str, object]:
         return {handle: inbox.read_inbox_and_cursor_fingerprint(self._home, handle) for handle in handles}
 
     def check_all_terminals_for_mail(self, signatures: Mapping[str, object]) -> None:
@@ -208,7 +208,7 @@ class WakeService:
         self._empty.pop(handle, None)
         if not counted.unread:
             self._empty[handle] = signature
-        blocker = self._why_not_wakeable(claimants) if counted.unread else ""
+        blocker = self._explain_why_agent_cannot_be_woken(claimants) if counted.unread else ""
         if (
             blocker
             or row.phase is not TerminalPhase.READY
@@ -218,8 +218,10 @@ class WakeService:
             self._set_reason_for_not_waking(handle, blocker)
             return
         session = self._find_notifiable_session(handle, counted)
-        if session and not await self._blocking(partial(marks.has_unannounced_mail, self._home, session, counted)):
-            self._last_wakes[handle] = LastWake(
+        if session and not await self._blocking(
+            partial(marks.has_mail_since_last_notice, self._home, session, counted)
+        ):
+            self._last_wakes[handle] = LastWakeRecord(
                 counted.newest, self._monotonic_now()
             )  # already notified: only the reminder is left
         due = policy.next_wake_action(
@@ -249,7 +251,7 @@ class WakeService:
         session = self._get_notifiable().get(handle) if is_new else None
         return session.id if session else ""
 
-    def _why_not_wakeable(self, claimants: list[Row]) -> str:
+    def _explain_why_agent_cannot_be_woken(self, claimants: list[Row]) -> str:
         """Return why an agent with unread mail cannot be woken at all; empty if it can."""
         if len(claimants) > 1:
             return HANDLE_CONFLICT
@@ -263,7 +265,7 @@ class WakeService:
 
         Return why the attempt stopped early, or "" if everything was sent.
         """
-        facts = await self._blocking(partial(self._read_wake_context, row, handle))
+        facts = await self._blocking(partial(self._read_wake_policy_inputs, row, handle))
         if isinstance(facts, str):
             return facts
         typist = WakeAttempt(goal, facts, self._monotonic_now(), self._idle_periods.get(handle, UNSEEN))
@@ -271,20 +273,20 @@ class WakeService:
             snapshot = await self._rows.read_screen(row.id)
             if isinstance(snapshot, TerminalRequestRefused):
                 return self._finish_wake_attempt(handle, typist, snapshot.sentence)
-            if prompt.read_claude_prompt(snapshot.screen).vim:
+            if prompt.read_claude_input_box_state(snapshot.screen).vim:
                 self._vim.add(row.run)
             match typist.next_step(_snapshot_to_observation(snapshot), self._monotonic_now()):
                 case WaitStep():
                     await asyncio.sleep(SCREEN_POLL_SECS)
                 case TypeWakeLineStep():
-                    if await self._type_wake_line(row, handle, typist, snapshot, counted) is None:
+                    if await self._type_wake_up_prompt(row, handle, typist, snapshot, counted) is None:
                         return READ_MEANWHILE
                 case PressEnterStep():
                     await self._press_enter(row, handle, typist, snapshot, counted)
                 case StopStep(reason):
                     return self._finish_wake_attempt(handle, typist, reason)
 
-    async def _type_wake_line(
+    async def _type_wake_up_prompt(
         self, row: Row, handle: str, typist: WakeAttempt, snapshot: TerminalSnapshot, counted: UnreadCount
     ) -> AnnouncedInboxRange | None:
         """Type the line that wakes an agent, if its mail is still unread.
@@ -292,23 +294,25 @@ class WakeService:
         Return the range of inbox lines that the agent is woken for, or None if nothing was typed.
         """
         recounted = await self._blocking(partial(inbox.count_unread, self._home, handle))
-        facts = await self._blocking(partial(self._read_wake_context, row, handle))
+        facts = await self._blocking(partial(self._read_wake_policy_inputs, row, handle))
         if not isinstance(recounted, inbox.UnreadCount) or not recounted.unread or isinstance(facts, str):
             return None
         if policy.why_typing_is_forbidden(facts):
             return None
         session = self._find_notifiable_session(handle, recounted)
-        if session and not await self._blocking(partial(marks.claim_mail_notice, self._home, session, recounted)):
+        if session and not await self._blocking(
+            partial(marks.claim_right_to_send_notice, self._home, session, recounted)
+        ):
             return None
         span = AnnouncedInboxRange(recounted.newest - recounted.unread + 1, max(recounted.newest, counted.newest))
         # Record the wake before typing, so that the line is never typed twice, whatever happens meanwhile.
         previous = self._last_wakes.get(handle)
-        self._last_wakes[handle] = LastWake(span.last, self._monotonic_now(), enter_pending=True)
-        error = await self._rows.type_if_unchanged(row.id, WAKE_LINE.encode(), snapshot)
+        self._last_wakes[handle] = LastWakeRecord(span.last, self._monotonic_now(), enter_pending=True)
+        error = await self._rows.type_if_screen_unchanged(row.id, WAKE_LINE.encode(), snapshot)
         if error:
-            typist.undo_step()
+            typist.roll_back_unperformed_step()
             if session:
-                await self._blocking(partial(marks.release_mail_notice, self._home, session))
+                await self._blocking(partial(marks.forget_last_mail_notice, self._home, session))
             if previous is None:
                 del self._last_wakes[handle]
             else:
@@ -320,16 +324,16 @@ class WakeService:
     async def _press_enter(
         self, row: Row, handle: str, typist: WakeAttempt, snapshot: TerminalSnapshot, counted: UnreadCount
     ) -> None:
-        error = await self._rows.type_if_unchanged(row.id, b"\r", snapshot)
+        error = await self._rows.type_if_screen_unchanged(row.id, b"\r", snapshot)
         if error:
-            typist.undo_step()
+            typist.roll_back_unperformed_step()
             return
         now = self._monotonic_now()
         previous = self._last_wakes.get(handle)
         if previous is not None:
             self._last_wakes[handle] = previous._replace(enter_pending=False, not_before=now + policy.ENTER_AGAIN_SECS)
         elif counted.unread:
-            self._last_wakes[handle] = LastWake(counted.newest, now, not_before=now + policy.ENTER_AGAIN_SECS)
+            self._last_wakes[handle] = LastWakeRecord(counted.newest, now, not_before=now + policy.ENTER_AGAIN_SECS)
         self._log(f"agent '{row.slug}': woke @{handle}, {counted.unread} unread", True)
 
     def _finish_wake_attempt(self, handle: str, typist: WakeAttempt, reason: str) -> str:
@@ -346,7 +350,7 @@ class WakeService:
 
     # -- facts about a row ---------------------------------------------------------------------------------------------
 
-    def _read_wake_context(self, row: Row, handle: str) -> TerminalWakeContext | str:
+    def _read_wake_policy_inputs(self, row: Row, handle: str) -> TerminalWakeContext | str:
         """Read what the wake policy needs from the registry and the agent's settings, or return an error message."""
         contents = registry.read_registry(self._home)
         if not isinstance(contents, Registry):

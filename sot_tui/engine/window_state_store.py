@@ -83,15 +83,15 @@ class WindowStateStore:
 
     # -- opened messages -----------------------------------------------------------------------------------------------
 
-    def is_opened(self, inbox: str, line: int, mark: str) -> bool:
+    def is_message_opened(self, inbox: str, line: int, mark: str) -> bool:
         with self._lock:
-            return (inbox, line, mark) in self._load_opened_marks()
+            return (inbox, line, mark) in self._load_opened_message_keys()
 
-    def mark_opened(self, message: InboxMessage) -> str:
+    def mark_message_opened(self, message: InboxMessage) -> str:
         """Mark a message as opened; return the error, if any. The mark is kept in memory even if saving fails."""
         key = (message.inbox, message.line, message.mark)
         with self._lock:
-            marks = self._load_opened_marks()
+            marks = self._load_opened_message_keys()
             if key in marks:
                 return ""
             marks[key] = None
@@ -100,9 +100,9 @@ class WindowStateStore:
             )
             try:
                 self._make_folder(self.folder)
-                self._append_to_file(f"{self.folder}/opened", _format_opened_mark(key))
+                self._append_to_file(f"{self.folder}/opened", _format_opened_message_key(key))
                 if len(marks) > 2 * MARKS_LIMIT:
-                    self._write_opened_marks(marks)
+                    self._write_opened_message_keys(marks)
             except OSError as error:
                 return f"that this message was opened could not be kept: {error.strerror}"
         return ""
@@ -125,7 +125,7 @@ class WindowStateStore:
         Messages that are not addressed to the user, or that were opened before, are skipped.
         """
         with self._lock:
-            marks = self._load_opened_marks()
+            marks = self._load_opened_message_keys()
             added = [
                 UnopenedMessage(message.line, message.mark, message.at)
                 for message in messages
@@ -179,21 +179,23 @@ class WindowStateStore:
             return ()
         return (file_stat.st_ino, file_stat.st_size, file_stat.st_mtime_ns)
 
-    def _load_opened_marks(self) -> dict[tuple[str, int, str], None]:
+    def _load_opened_message_keys(self) -> dict[tuple[str, int, str], None]:
         if self._marks is None:
             data = self._read_file_or_empty(f"{self.folder}/opened")
-            keys = [key for line in data.decode("utf-8", "replace").split("\n") if (key := _parse_opened_mark(line))]
+            keys = [
+                key for line in data.decode("utf-8", "replace").split("\n") if (key := _parse_opened_message_key(line))
+            ]
             self._marks = dict.fromkeys(keys)
             needs_rewrite = len(keys) > MARKS_LIMIT or (data and not data.endswith(b"\n"))
             if needs_rewrite and not self.read_only:
                 with suppress(OSError):  # too many marks, or an incomplete last line: retried at the next start
-                    self._write_opened_marks(self._marks)
+                    self._write_opened_message_keys(self._marks)
         return self._marks
 
-    def _write_opened_marks(self, marks: dict[tuple[str, int, str], None]) -> None:
+    def _write_opened_message_keys(self, marks: dict[tuple[str, int, str], None]) -> None:
         for old in list(marks)[: max(0, len(marks) - MARKS_LIMIT)]:
             del marks[old]
-        self._replace_file(f"{self.folder}/opened", "".join(_format_opened_mark(key) for key in marks).encode())
+        self._replace_file(f"{self.folder}/opened", "".join(_format_opened_message_key(key) for key in marks).encode())
 
     # -- drafts --------------------------------------------------------------------------------------------------------
 
@@ -366,11 +368,11 @@ def _short_hash(text: str) -> str:
     return hashlib.sha256(text.encode("utf-8", "surrogateescape")).hexdigest()[:16]
 
 
-def _format_opened_mark(key: tuple[str, int, str]) -> str:
+def _format_opened_message_key(key: tuple[str, int, str]) -> str:
     return f"{key[0]} {key[1]} {key[2]}\n"
 
 
-def _parse_opened_mark(line: str) -> tuple[str, int, str] | None:
+def _parse_opened_message_key(line: str) -> tuple[str, int, str] | None:
     inbox, _, rest = line.partition(" ")
     number, _, mark = rest.partition(" ")
     return (inbox, int(number), mark) if inbox and mark and number.isdecimal() and len(number) < 19 else None

@@ -125,7 +125,7 @@ def _serialize_session(session: Session) -> dict[str, Any]:
         "pid": session.pid or None,
         "terminal": session.terminal or None,
         "tmux_pane": session.pane or None,
-        "where": explanation.describe_location(session),
+        "where": explanation.describe_where_session_runs(session),
         "activity": session.activity or None,
         "answer": session.answer or None,
         "attach": session.attach or None,

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from sot_tui.agents import limit_messages
 from sot_tui.agents.report import BLOCKED, DONE, ERROR, IDLE, NO_REPORT, REPORT, WORKING, BackgroundTask, StatusReport
-from sot_tui.agents.sessions.handle_links import QUESTION_CHARS, HandleLink
+from sot_tui.agents.sessions.handle_links import QUESTION_CHARS, HandleSessionLink
 from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.sessions.usage import NO_USAGE, SessionUsage
 from sot_tui.base.clock import parse_timestamp
@@ -28,17 +28,17 @@ NO_STATUS = "no status reported yet"
 NO_REASON = "its turn failed; its terminal says why"
 SESSION_ENDED = "its session has ended"
 CUT_OFF = "its turn was cut off when its terminal ended"
-NO_LINK, NO_SESSION = HandleLink(), Session("", "")
+NO_LINK, NO_SESSION = HandleSessionLink(), Session("", "")
 
 _DIALOG_SUMMARIES = {"permission": "asks for a permission", "question": "asks a question"}
 
 
-class StateEvidence(NamedTuple):
+class StateInputs(NamedTuple):
     """All inputs from which one agent's state is derived."""
 
     entry: Agent = Agent("")
     """The registry entry. It has no facts if its state is None."""
-    link: HandleLink = NO_LINK
+    link: HandleSessionLink = NO_LINK
     session_report: StatusReport = NO_REPORT
     """The status from the agent's session file or server."""
     report: StatusReport = NO_REPORT
@@ -69,7 +69,7 @@ class StateEvidence(NamedTuple):
         return self.session_report if self.session_report.state else self.screen
 
 
-class StateVerdict(NamedTuple):
+class DerivedState(NamedTuple):
     """An agent's derived state, with its summary and the source of the evidence."""
 
     state: State
@@ -84,12 +84,12 @@ class StateVerdict(NamedTuple):
     until: float = 0.0
     """When the usage limit resets; 0 if unknown."""
 
-    def has_limit_reset(self, now: float) -> bool:
+    def has_usage_limit_reset(self, now: float) -> bool:
         """Return whether the usage limit that stopped the agent is known to have reset."""
         return 0 < self.until <= now
 
 
-def derive_agent_state(evidence: StateEvidence, now: float) -> StateVerdict:
+def derive_agent_state(evidence: StateInputs, now: float) -> DerivedState:
     """Derive an agent's state from the evidence, including whether it has hit a usage limit."""
     verdict, session_report = _derive_state_ignoring_limits(evidence, now), evidence.session_report
     if (
@@ -98,7 +98,7 @@ def derive_agent_state(evidence: StateEvidence, now: float) -> StateVerdict:
         and session_report.state == ERROR
         and evidence.usage.refused_until
     ):
-        verdict = StateVerdict(
+        verdict = DerivedState(
             State.ERROR, session_report.says, session_report.source, session_report.since
         )  # the limit caused the dialog
     if verdict.state is State.ERROR or verdict.fact == "question":  # a hook can only record a failure as a question
@@ -120,17 +120,17 @@ def derive_agent_state(evidence: StateEvidence, now: float) -> StateVerdict:
     return verdict._replace(state=State.LIMITED, until=until, fact="")
 
 
-def _derive_state_ignoring_limits(evidence: StateEvidence, now: float) -> StateVerdict:
+def _derive_state_ignoring_limits(evidence: StateInputs, now: float) -> DerivedState:
     entry, report = evidence.entry, evidence.best_status_report
     if evidence.ended:
         summary = f"{evidence.ended}, in the middle of a turn" if evidence.interrupted else evidence.ended
-        return StateVerdict(State.ENDED, summary, PROCESS, evidence.since or None)
+        return DerivedState(State.ENDED, summary, PROCESS, evidence.since or None)
     if report.is_blocked or evidence.screen.is_blocked:
         return _derive_blocked_state(report, evidence.screen, entry)
     if report.state == IDLE and report.source != REPORT and evidence.session_report.state == ERROR:
         report = evidence.session_report  # a window title or progress bar does not show how a turn ended
     if report.state == ERROR:
-        return StateVerdict(
+        return DerivedState(
             State.ERROR,
             report.says or _failure_reason(evidence.session_report),
             report.source,
@@ -142,13 +142,13 @@ def _derive_state_ignoring_limits(evidence: StateEvidence, now: float) -> StateV
     if (report.state == WORKING and not (report.unsure and entry.fact == "dialog")) or busy:
         return _derive_working_state(evidence, report, busy)
     if evidence.interrupted:
-        return StateVerdict(State.INTERRUPTED, CUT_OFF, PROCESS, evidence.interrupted)
+        return DerivedState(State.INTERRUPTED, CUT_OFF, PROCESS, evidence.interrupted)
     if report.state and report.state != WORKING:
         return _derive_state_after_turn(evidence, report)
     if evidence.link.gone:
         return _derive_state_after_exit(evidence)
     if entry.state is not None:
-        return StateVerdict(
+        return DerivedState(
             entry.state, entry.summary, REGISTRY, parse_timestamp(entry.status_at), "", entry.fact, False
         )
     return _derive_state_without_status(evidence)
@@ -159,7 +159,7 @@ def derive_main_turn_state(report: StatusReport) -> State:
 
     Mail notifications use this, because they do not wait for background tasks.
     """
-    return _derive_state_ignoring_limits(StateEvidence(report=report._replace(parts=())), report.since).state
+    return _derive_state_ignoring_limits(StateInputs(report=report._replace(parts=())), report.since).state
 
 
 def active_background_tasks(report: StatusReport, now: float) -> list[BackgroundTask]:
@@ -181,21 +181,21 @@ def _copy_listening_ports(report: StatusReport, session_report: StatusReport) ->
     return report._replace(parts=tuple(part._replace(port=port_by_id.get(part.id, 0)) for part in report.parts))
 
 
-def _derive_blocked_state(report: StatusReport, screen: StatusReport, entry: Agent) -> StateVerdict:
+def _derive_blocked_state(report: StatusReport, screen: StatusReport, entry: Agent) -> DerivedState:
     if not report.is_blocked:
         report = screen
     asker = report if report.state == BLOCKED else next(part for part in report.parts if part.state == BLOCKED)
     fallback = screen.says if screen.is_blocked else entry.summary if entry.state is State.BLOCKED else ""
     summary = (fallback or asker.says) if asker is report and report.vague else (asker.says or fallback)
     summary = summary or _DIALOG_SUMMARIES.get(report.kind, "waits for your answer")
-    return StateVerdict(State.BLOCKED, summary, report.source, asker.since or None, asker.says)
+    return DerivedState(State.BLOCKED, summary, report.source, asker.since or None, asker.says)
 
 
 def _failure_reason(session_report: StatusReport) -> str:
     return (session_report.says if session_report.state == ERROR else "") or NO_REASON
 
 
-def _derive_working_state(evidence: StateEvidence, report: StatusReport, busy: list[BackgroundTask]) -> StateVerdict:
+def _derive_working_state(evidence: StateInputs, report: StatusReport, busy: list[BackgroundTask]) -> DerivedState:
     if report.unsure:
         summary = f"running, or asking to run: {report.says}"
     elif report.state == WORKING:
@@ -203,10 +203,10 @@ def _derive_working_state(evidence: StateEvidence, report: StatusReport, busy: l
     else:
         summary = ": ".join(filter(None, (report.says, _describe_background_tasks(busy))))
     since = report.since if report.state == WORKING else min(part.since for part in busy)
-    return StateVerdict(State.WORKING, summary, report.source, since or None, report.says, unsure=report.unsure)
+    return DerivedState(State.WORKING, summary, report.source, since or None, report.says, unsure=report.unsure)
 
 
-def _derive_state_after_turn(evidence: StateEvidence, report: StatusReport) -> StateVerdict:
+def _derive_state_after_turn(evidence: StateInputs, report: StatusReport) -> DerivedState:
     """Derive an agent's state after its turn has ended.
 
     If its hooks have recorded the turn, its registry entry decides. Otherwise the state is DONE if the agent reports
@@ -216,7 +216,7 @@ def _derive_state_after_turn(evidence: StateEvidence, report: StatusReport) -> S
     state = State.DONE if (report.state == DONE or session.unseen) and not _is_turn_recorded(evidence) else State.IDLE
     summary = session.answer or ("" if report.parts else report.says) or evidence.status_note
     since = session.finished if session.unseen else report.since
-    verdict = _derive_state_from_registry(evidence, report.source) or StateVerdict(
+    verdict = _derive_state_from_registry(evidence, report.source) or DerivedState(
         state, summary, report.source, since or None, report.says
     )
     servers = [f"serving on port {part.port}" for part in report.parts if part.port]
@@ -225,7 +225,7 @@ def _derive_state_after_turn(evidence: StateEvidence, report: StatusReport) -> S
     return verdict._replace(summary=" · ".join(filter(None, (verdict.summary, *servers, *rest))))
 
 
-def _is_turn_recorded(evidence: StateEvidence) -> bool:
+def _is_turn_recorded(evidence: StateInputs) -> bool:
     """Return whether the agent's registry entry is up to date with its last turn, which needs working hooks."""
     entry = evidence.entry
     if entry.state is not State.IDLE:
@@ -234,7 +234,7 @@ def _is_turn_recorded(evidence: StateEvidence) -> bool:
     return written is None or written >= int(evidence.session.turn_started)  # timestamps have whole seconds
 
 
-def _derive_state_from_registry(evidence: StateEvidence, source: str) -> StateVerdict | None:
+def _derive_state_from_registry(evidence: StateInputs, source: str) -> DerivedState | None:
     """Derive an agent's state from the registry fields that outlast a turn, such as an open question.
 
     Returns None if none is set. A question that was asked in a dialog is ignored once the dialog has closed, answered
@@ -244,33 +244,33 @@ def _derive_state_from_registry(evidence: StateEvidence, source: str) -> StateVe
     if entry.question is not None and (
         not evidence.link.asked or entry.question[:QUESTION_CHARS] != evidence.link.asked
     ):
-        return StateVerdict(State.BLOCKED, entry.question, source, since, fact="question")
+        return DerivedState(State.BLOCKED, entry.question, source, since, fact="question")
     if entry.waiting is not None:
-        return StateVerdict(State.WAITING, entry.waiting, source, since, fact="waiting")
+        return DerivedState(State.WAITING, entry.waiting, source, since, fact="waiting")
     return (
-        StateVerdict(State.DONE, evidence.session.answer or evidence.status_note, source, since, fact="done")
+        DerivedState(State.DONE, evidence.session.answer or evidence.status_note, source, since, fact="done")
         if entry.done
         else None
     )
 
 
-def _derive_state_after_exit(evidence: StateEvidence) -> StateVerdict:
+def _derive_state_after_exit(evidence: StateInputs) -> DerivedState:
     """Derive the state of a registered agent whose process has exited.
 
     A state in its registry entry wins. Otherwise the agent is ENDED, unless it ran in a sot-tui terminal that is still
     open, in which case the terminal's state is used.
     """
-    ended = StateVerdict(State.ENDED, SESSION_ENDED, PROCESS, parse_timestamp(evidence.entry.last_seen))
+    ended = DerivedState(State.ENDED, SESSION_ENDED, PROCESS, parse_timestamp(evidence.entry.last_seen))
     return _derive_state_from_registry(evidence, REGISTRY) or (
         _derive_state_without_status(evidence) if evidence.in_row else ended
     )
 
 
-def _derive_state_without_status(evidence: StateEvidence) -> StateVerdict:
+def _derive_state_without_status(evidence: StateInputs) -> DerivedState:
     if evidence.running is None:
-        return StateVerdict(State.SILENT, NO_STATUS, NONE, parse_timestamp(evidence.entry.joined))
+        return DerivedState(State.SILENT, NO_STATUS, NONE, parse_timestamp(evidence.entry.joined))
     summary = f"running {evidence.running}" if evidence.running else "at its prompt"
-    return StateVerdict(State.SHELL, summary, PROCESS, evidence.since or None)
+    return DerivedState(State.SHELL, summary, PROCESS, evidence.since or None)
 
 
 def _describe_background_tasks(parts: list[BackgroundTask] | tuple[BackgroundTask, ...]) -> str:

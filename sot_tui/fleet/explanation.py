@@ -9,7 +9,7 @@ from sot_tui.base.clock import CLOCK_SLACK_SECS, format_age, parse_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import facts
 from sot_tui.fleet import notice_policy, usage
-from sot_tui.fleet.evidence import NONE, PROCESS, REGISTRY, StateVerdict
+from sot_tui.fleet.evidence import NONE, PROCESS, REGISTRY, DerivedState
 from sot_tui.fleet.state import (
     DONE_ON_OTHER_MACHINE,
     describe_how_program_ended,
@@ -90,13 +90,13 @@ def explain_agent_state(fleet: Fleet, agent: Agent, now: float) -> tuple[Explana
     session = find_session(fleet, agent)
     reasons += map(ExplanationLine._make, usage.describe_usage(session.usage, now) if session else ())
     if agent.handle in fleet.unwoken and (
-        notice_policy.is_notified_by_typing(fleet, agent) or not (session and session.door)
+        notice_policy.is_notified_by_typed_prompt(fleet, agent) or not (session and session.door)
     ):
         reasons.append(ExplanationLine("wake", _describe_wake_failure(fleet.unwoken[agent.handle], now)))
     if agent.workspace_id or find_terminal(fleet, agent) is not None:
         reasons.append(ExplanationLine("row", _describe_agent_terminal(fleet, agent)))
     elif session is not None:
-        reasons.append(ExplanationLine("runs", describe_location(session)))
+        reasons.append(ExplanationLine("runs", describe_where_session_runs(session)))
     reasons.append(ExplanationLine("root", agent.root or "unknown"))
     if (
         not agent.label
@@ -120,7 +120,7 @@ def has_session_ended(fleet: Fleet, handle: str, now: float) -> bool:
     return handle in fleet.agents and get_state_with_source(fleet, fleet.agents[handle], now).state is State.ENDED
 
 
-def describe_location(session: Session) -> str:
+def describe_where_session_runs(session: Session) -> str:
     """Describe where a session runs, so that the user can find its terminal."""
     name = catalog.BUILT_IN[session.agent].name if session.agent in catalog.BUILT_IN else session.agent
     if session.elsewhere:
@@ -148,7 +148,7 @@ def _explain_state(fleet: Fleet, agent: Agent, now: float) -> str:
         return "it was just started, and has not reported a status yet"
     if derived.source == NONE:
         return "no status has come from its terminal, its session file or a hook"
-    evidence, since = _describe_state_evidence(agent, derived), derived.since
+    evidence, since = _describe_reason_for_state(agent, derived), derived.since
     if get_state(fleet, agent, now) is State.STALE:
         return f"it was not seen for ten minutes or more; before that: {evidence}"
     source = f"{derived.source} and {REGISTRY}" if derived.fact and derived.source != REGISTRY else derived.source
@@ -171,7 +171,7 @@ def _explain_state(fleet: Fleet, agent: Agent, now: float) -> str:
     return f"{evidence}, {when}{caveat}"
 
 
-def _describe_state_evidence(agent: Agent, derived: StateVerdict) -> str:
+def _describe_reason_for_state(agent: Agent, derived: DerivedState) -> str:
     if derived.source == PROCESS:
         return "its process is gone" if derived.state is State.ENDED else "no agent runs in its terminal"
     if derived.source in _SOURCE_PHRASES and not derived.fact:

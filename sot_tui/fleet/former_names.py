@@ -28,7 +28,7 @@ HOME_FILE = "comm-home"
 _PATH_BYTES = 1 << 13
 
 
-def find_orphaned_data(home: CommHome, environ: Mapping[str, str], host: str) -> Iterator[tuple[str, str]]:
+def find_data_left_under_old_names(home: CommHome, environ: Mapping[str, str], host: str) -> Iterator[tuple[str, str]]:
     """Yield each kind of data left under an old host name or path, with the shell command that recovers it."""
     for old in _find_previous_host_names(home, environ, host):
         problem = f"the agents from when this machine was called {old} are not shown, and may still run"
@@ -44,7 +44,9 @@ def find_orphaned_data(home: CommHome, environ: Mapping[str, str], host: str) ->
         yield problem, f"sotd moved {shell_quote(old)}"
     state = paths.tui_state_folder(environ)
     marked = [
-        old for path in _comm_home_key_by_state_file(home, environ) for old in _read_entries_by_comm_home(home, path)
+        old
+        for path in _map_state_files_to_comm_home_key(home, environ)
+        for old in _read_entries_by_comm_home(home, path)
     ]
     for old in sorted({*find_window_state_folders(home, state).values(), *marked}):
         if any(old.startswith(f"{old_home}/") for old_home in homes):
@@ -86,7 +88,7 @@ def migrate_snoozes_and_unopened_mail(home: CommHome, environ: Mapping[str, str]
     Returns whether any were migrated. Raises OSError.
     """
     migrated = False
-    for path, current_key in _comm_home_key_by_state_file(home, environ).items():
+    for path, current_key in _map_state_files_to_comm_home_key(home, environ).items():
         by_home = _read_entries_by_comm_home(home, path)
         earlier = [
             old
@@ -153,7 +155,7 @@ def _find_previous_home_folders(home: CommHome, environ: Mapping[str, str], host
                     break
 
 
-def _comm_home_key_by_state_file(home: CommHome, environ: Mapping[str, str]) -> dict[str, str]:
+def _map_state_files_to_comm_home_key(home: CommHome, environ: Mapping[str, str]) -> dict[str, str]:
     """Map the snooze file and the unopened-mail file to the key that each uses for this mail folder (comm home)."""
     unopened = f"{paths.tui_state_folder(environ)}/{unopened_mail.FILE}"
     return {paths.snooze_file(environ): home.path, unopened: home.disk.real_path(home.path)}

@@ -70,7 +70,7 @@ def build_label(fleet: Fleet, agent: Agent, marks: UserMarks | None = None) -> A
     A name that the user assigned is only used if `marks` is given.
     """
     row, session = rules.find_terminal(fleet, agent), rules.find_session(fleet, agent)
-    own_name = marks.for_agent(find_marks_key(fleet, agent, marks)).name if marks else ""
+    own_name = marks.for_agent(find_user_marks_key(fleet, agent, marks)).name if marks else ""
     kind = session.agent if session else (row.runs or row.agent * row.is_agent) if row else ""
     return AgentLabel(
         display_name(fleet, agent),
@@ -87,7 +87,7 @@ def stable_agent_key(fleet: Fleet, agent: Agent) -> str:
     return rules.terminal_list_key(row.id) if row else agent.handle
 
 
-def find_marks_key(fleet: Fleet, agent: Agent, marks: UserMarks, machine: str = "") -> str:
+def find_user_marks_key(fleet: Fleet, agent: Agent, marks: UserMarks, machine: str = "") -> str:
     """Return the key under which the user's name, note and pin for an agent (its marks) are stored.
 
     Outside sot-tui's terminals, marks follow the conversation, because a resumed conversation may get another address.
@@ -96,13 +96,13 @@ def find_marks_key(fleet: Fleet, agent: Agent, marks: UserMarks, machine: str = 
     """
     own_key = prefix_key_with_machine(machine, stable_agent_key(fleet, agent))
     conversation = (
-        prefix_key_with_machine(machine, rules.outside_conversation_key(fleet, agent)) if marks.by_key else ""
+        prefix_key_with_machine(machine, rules.get_external_conversation_key(fleet, agent)) if marks.by_key else ""
     )
     if not conversation:
         return own_key
     if key := marks.find_key_for_conversation(conversation):
         return key
-    owner = marks.get_string(CONVERSATION, own_key)
+    owner = marks.get_saved_preference(CONVERSATION, own_key)
     return conversation if owner and rules.find_agent(fleet, split_machine_and_key(owner)[1]) else own_key
 
 
@@ -164,7 +164,7 @@ def _strip_host_suffix(handle: str, hosts: tuple[str, ...]) -> str:
     A long or unusual host name appears there truncated and followed by a hash.
     """
     spellings = {name for host in hosts if host for name in (host, host.partition(".")[0])}
-    spellings |= {names.sanitize_name(name, names.HOST_LIMIT) for name in spellings}
+    spellings |= {names.sanitize_name_for_handle(name, names.HOST_LIMIT) for name in spellings}
     endings = "|".join(map(re.escape, sorted(spellings)))
     match = re.fullmatch(rf"(.+?)-(?:{endings})(?:-[0-9a-f]{{6}})?", handle, re.IGNORECASE) if spellings else None
     return match[1] if match else handle
@@ -175,7 +175,8 @@ def _is_generated_handle(handle: str, hosts: tuple[str, ...], root: str) -> bool
     """Return whether an agent's address (handle) was generated from its folder name rather than chosen by the user."""
     stem = _strip_host_suffix(handle, hosts)
     parent, base = (
-        names.sanitize_name(os.path.basename(path), names.BASE_LIMIT) for path in (os.path.dirname(root), root)
+        names.sanitize_name_for_handle(os.path.basename(path), names.BASE_LIMIT)
+        for path in (os.path.dirname(root), root)
     )
     if stem == handle or not os.path.basename(root) or not f"{stem}-".startswith(f"{base}-"):
         return False
@@ -195,7 +196,9 @@ def _short_host_name(agent: Agent) -> str:
 
 def _disambiguate_agent_names(fleet: Fleet, project: str, group: list[Agent]) -> dict[str, str]:
     """Assign unique names to agents that share a project name."""
-    folders = {agent.handle: _folder_in_name(fleet, agent) for agent in group if rules.is_local(fleet, agent)}
+    folders = {
+        agent.handle: _get_folder_agent_is_named_after(fleet, agent) for agent in group if rules.is_local(fleet, agent)
+    }
     local_roots = set(folders.values()) - {""}
     by_name: dict[str, list[Agent]] = {}
     for agent in group:
@@ -221,7 +224,7 @@ def _disambiguate_agent_names(fleet: Fleet, project: str, group: list[Agent]) ->
     return unique_names
 
 
-def _folder_in_name(fleet: Fleet, agent: Agent) -> str:
+def _get_folder_agent_is_named_after(fleet: Fleet, agent: Agent) -> str:
     """Return the folder that an agent is named after.
 
     The session's own folder comes before the registered project root, so that getting an address does not rename a

@@ -9,7 +9,7 @@ import os
 import re
 from hashlib import sha256
 
-from sot_tui.agents.doors.effects import CHOICE, classify_option_label
+from sot_tui.agents.doors.effects import CHOICE, classify_effect_by_label
 from sot_tui.agents.doors.request_form import QUESTION
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -111,7 +111,7 @@ def _serialize_request(fleet: Fleet, agent: Agent | None, request: Request, *, i
     where = (
         f"terminal '{row.label}'"
         if row
-        else explanation.describe_location(session)
+        else explanation.describe_where_session_runs(session)
         if session
         else agent and agent.host
     )
@@ -138,7 +138,7 @@ def _serialize_request(fleet: Fleet, agent: Agent | None, request: Request, *, i
 
 def _serialize_answers(request: Request) -> list[dict[str, Any]]:
     effects = request.effects or [
-        CHOICE if request.kind == QUESTION else classify_option_label(option) for option in request.options
+        CHOICE if request.kind == QUESTION else classify_effect_by_label(option) for option in request.options
     ]
     numbered = enumerate(zip(request.options, effects, strict=False), 1)
     return [{"number": number, "label": label, "effect": effect} for number, (label, effect) in numbered]

@@ -22,7 +22,7 @@ FALLBACK_AFTER_SECS = 60.0
 _CHANNEL_LABELS = {BY_SIGNAL_FILE: "a hook", BY_SERVER: "its server", BY_QUEUE: "codex queue"}
 
 
-def is_notified_by_typing(fleet: Fleet, agent: Agent) -> bool:
+def is_notified_by_typed_prompt(fleet: Fleet, agent: Agent) -> bool:
     """Return whether the agent is notified of mail primarily by typing a line into its terminal."""
     row = rules.find_terminal(fleet, agent)
     return catalog.get_agent_definition(row.agent).woken if row else False
@@ -50,7 +50,7 @@ def describe_notification_method(fleet: Fleet, entry: Agent) -> str:
     """Describe how an agent is notified of mail. Returns "" if nothing is known about its session."""
     session, row = rules.find_session(fleet, entry), rules.find_terminal(fleet, entry)
     channel = _CHANNEL_LABELS.get(session.door, "") if session else ""
-    if is_notified_by_typing(fleet, entry):
+    if is_notified_by_typed_prompt(fleet, entry):
         return (
             f"a line typed into its terminal; {channel} if its input box stays in use for a minute"
             if channel

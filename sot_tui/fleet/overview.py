@@ -123,7 +123,7 @@ def build_overview(fleet: Fleet, marks: UserMarks, now: float, machine: str = ""
     entries = []
     for agent in rules.list_agents(fleet):
         stable_key = prefix_key_with_machine(machine, identity(fleet, agent))
-        mark = marks.for_agent(labels.find_marks_key(fleet, agent, marks, machine))
+        mark = marks.for_agent(labels.find_user_marks_key(fleet, agent, marks, machine))
         state, need = rules.get_state(fleet, agent, now), rules.get_attention_item(fleet, agent, now)
         why = need.why if need else None
         if mark.unseen and why is None and state not in _BUSY and not rules.is_snoozed(fleet, agent):

@@ -47,7 +47,7 @@ def session_queue_key(session: Session) -> str:
     return f"thread:{session.agent}:{session.id}" if route == SERVER else ""
 
 
-def is_process_queue_key(key: str) -> bool:
+def is_queue_tied_to_process(key: str) -> bool:
     """Return whether a prompt queue is tied to one process, so that it does not survive a restart of the agent."""
     return key.startswith(_PROCESS_KEY)
 

@@ -16,7 +16,7 @@ from sot_tui.fleet import prompts, state as rules
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
-    from sot_tui.agents.sessions.handle_links import HandleLink
+    from sot_tui.agents.sessions.handle_links import HandleSessionLink
     from sot_tui.agents.sessions.session import Session
     from sot_tui.fleet.values import Fleet, RowSnapshot
 
@@ -25,7 +25,7 @@ _SKEW_SECS = 10.0
 
 
 def match_sessions_to_agents(
-    fleet: Fleet, sessions: Iterable[Session], links: Mapping[str, HandleLink], now: float
+    fleet: Fleet, sessions: Iterable[Session], links: Mapping[str, HandleSessionLink], now: float
 ) -> dict[str, Session]:
     """Return the sessions keyed by the list entry that each belongs to."""
     newest = sorted(sessions, key=lambda item: (item.elsewhere, -item.report.since))

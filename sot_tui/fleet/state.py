@@ -18,7 +18,7 @@ from sot_tui.agents.report import ASKED, BLOCKED, ERROR, FILE, NO_REPORT, REPORT
 from sot_tui.agents.sessions.usage import NO_USAGE
 from sot_tui.base.clock import CLOCK_SLACK_SECS, format_age, is_last_seen_recent, parse_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.fleet.evidence import NO_LINK, NO_SESSION, NONE, REGISTRY, StateEvidence, StateVerdict, derive_agent_state
+from sot_tui.fleet.evidence import NO_LINK, NO_SESSION, NONE, REGISTRY, DerivedState, StateInputs, derive_agent_state
 from sot_tui.fleet.usage import UsagePlan, format_usage_limit_summary
 from sot_tui.fleet.values import MAIL, Agent, Fleet, LockPhase, Request, RowSnapshot, Snooze, State
 from sot_tui.github import status_text
@@ -174,7 +174,7 @@ def session_key(session: Session) -> str:
     return f"{_SESSION_KEY}{session.agent}:{session.id}"
 
 
-def outside_conversation_key(fleet: Fleet, agent: Agent) -> str:
+def get_external_conversation_key(fleet: Fleet, agent: Agent) -> str:
     """Return a key by which `find_agent` finds an agent's conversation, even after it is resumed in a new process.
 
     Empty if the agent has no known session. Also empty if it runs in a sot-tui terminal, where its usual key already
@@ -236,7 +236,7 @@ def describe_pull_request_news(fleet: Fleet, agent: Agent, state: State) -> str:
     return f"PR #{status.pull.number} merged" if status.pull.state == MERGED else ""
 
 
-def pending_requests_without_dialogs(fleet: Fleet, agent: Agent) -> list[Request]:
+def list_pending_non_dialog_requests(fleet: Fleet, agent: Agent) -> list[Request]:
     """Return an agent's unanswered requests, oldest first.
 
     This omits the permission requests that sot-tui answers by pressing keys in the agent's terminal.
@@ -277,7 +277,7 @@ def list_answerable_requests(fleet: Fleet, agent: Agent, now: float) -> list[Req
     return (
         list_questions_mailed_to_user(fleet, agent)
         if get_state_with_source(fleet, agent, now).source == MAIL
-        else pending_requests_without_dialogs(fleet, agent)
+        else list_pending_non_dialog_requests(fleet, agent)
     )
 
 
@@ -378,13 +378,13 @@ def is_done_on_other_machine(fleet: Fleet, handle: str) -> bool:
     return agent is not None and agent.done and not is_local(fleet, agent)
 
 
-def collect_state_evidence(fleet: Fleet, agent: Agent) -> StateEvidence:
+def collect_state_inputs(fleet: Fleet, agent: Agent) -> StateInputs:
     """Collect the evidence about an agent's state from its registry entry, terminal, session and pending requests."""
     row, session = find_terminal(fleet, agent), find_session(fleet, agent)
     link = fleet.links.get(agent.handle, NO_LINK) if is_local(fleet, agent) else NO_LINK
     session_report, usage = (NO_REPORT, NO_USAGE) if session is None else (session.report, session.usage)
     report = NO_REPORT if row is None else row.report
-    for request in pending_requests_without_dialogs(fleet, agent)[
+    for request in list_pending_non_dialog_requests(fleet, agent)[
         :1
     ]:  # the request has the text, and is the only evidence if a hook hides the dialog
         source = session_report.source if session_report.is_blocked else ASKED
@@ -398,13 +398,13 @@ def collect_state_evidence(fleet: Fleet, agent: Agent) -> StateEvidence:
         hidden = request.asker or (session and catalog.get_agent_definition(session.agent).hook_hides_dialog)
         report = NO_REPORT if hidden and not report.is_blocked else report
     if row is None:
-        return StateEvidence(
+        return StateInputs(
             agent, link, session_report, NO_REPORT, NO_REPORT, "", None, 0.0, False, usage, 0.0, session or NO_SESSION
         )
     if session and session.unseen and _can_report_finished_turns(row, session):
         session = session._replace(unseen=False)  # the terminal knows whether it was viewed
     run = (describe_how_program_ended(row), row.running, row.since)
-    return StateEvidence(
+    return StateInputs(
         agent, link, session_report, report, row.screen, *run, True, usage, row.interrupted, session or NO_SESSION
     )
 
@@ -418,9 +418,9 @@ def _can_report_finished_turns(row: RowSnapshot, session: Session) -> bool:
     return table.reports_done and (row.report.source == REPORT or not table.screen)
 
 
-def get_state_with_source(fleet: Fleet, agent: Agent, now: float) -> StateVerdict:
+def get_state_with_source(fleet: Fleet, agent: Agent, now: float) -> DerivedState:
     """Derive an agent's state from the evidence and its mailed questions, regardless of liveness."""
-    derived = _derive_state_from_evidence(fleet, agent, now)
+    derived = _derive_state_from_inputs(fleet, agent, now)
     if derived.source == NONE and is_starting(fleet, agent, now):
         derived = derived._replace(summary=STARTING, since=None)
     if fleet.get_mail(fleet.operator).questions and agent.handle != fleet.operator:
@@ -430,26 +430,26 @@ def get_state_with_source(fleet: Fleet, agent: Agent, now: float) -> StateVerdic
             and not in_dialog
             and not describe_how_program_ended(find_terminal(fleet, agent))
         ):
-            return StateVerdict(State.BLOCKED, questions[0].title, MAIL, questions[0].since or None)
+            return DerivedState(State.BLOCKED, questions[0].title, MAIL, questions[0].since or None)
     return derived
 
 
-def _derive_state_from_evidence(fleet: Fleet, agent: Agent, now: float) -> StateVerdict:
+def _derive_state_from_inputs(fleet: Fleet, agent: Agent, now: float) -> DerivedState:
     has_more = agent.handle in fleet.links or (fleet.sessions and find_session(fleet, agent))
     if not has_more and (not fleet.rows or find_terminal(fleet, agent) is None):
-        return _derive_state_from_entry(agent)
+        return _derive_state_from_registry_entry(agent)
     if is_standalone_session(agent) and (session := find_session(fleet, agent)) is not None and session.elsewhere:
         report = session.report
         if not (report.is_blocked or report.state == ERROR) or now - report.since >= UNPROVED_NEED_SECS:
             summary = f"last {report.state or 'seen'}, in a container or on another machine"
-            return StateVerdict(State.ELSEWHERE, summary, FILE, report.since or None)
-    return derive_agent_state(collect_state_evidence(fleet, agent), now)
+            return DerivedState(State.ELSEWHERE, summary, FILE, report.since or None)
+    return derive_agent_state(collect_state_inputs(fleet, agent), now)
 
 
 @lru_cache(_VERDICT_CACHE_SIZE)
-def _derive_state_from_entry(agent: Agent) -> StateVerdict:
+def _derive_state_from_registry_entry(agent: Agent) -> DerivedState:
     """Derive a state from the registry entry alone. Cached, because each repaint asks several times per agent."""
-    return derive_agent_state(StateEvidence(agent), 0.0)
+    return derive_agent_state(StateInputs(agent), 0.0)
 
 
 def get_state(fleet: Fleet, agent: Agent, now: float) -> State:
@@ -457,7 +457,7 @@ def get_state(fleet: Fleet, agent: Agent, now: float) -> State:
     return _choose_displayed_state(fleet, agent, get_state_with_source(fleet, agent, now), now)
 
 
-def _choose_displayed_state(fleet: Fleet, agent: Agent, derived: StateVerdict, now: float) -> State:
+def _choose_displayed_state(fleet: Fleet, agent: Agent, derived: DerivedState, now: float) -> State:
     if agent.handle == fleet.operator:
         return State.YOU
     if agent.malformed:
@@ -479,10 +479,12 @@ def display_status(fleet: Fleet, agent: Agent, now: float) -> DisplayStatus:
             State.SILENT, State.SILENT.value, "its registry entry is not a JSON object", None, doubtful=True
         )
     if state is State.STALE:
-        return _stale_agent_status(fleet, agent, now)
+        return _build_stale_agent_status(fleet, agent, now)
     if state is State.LIMITED:
         others = (
-            len(list_agents_at_same_usage_limit(fleet, agent, now)) if _is_first_to_hit_limit(fleet, agent, now) else 0
+            len(list_agents_at_same_usage_limit(fleet, agent, now))
+            if _is_first_to_hit_usage_limit(fleet, agent, now)
+            else 0
         )
         summary = format_usage_limit_summary(derived.until, summary, now) + f", with {others} more" * bool(others)
     if is_working_state_uncertain(fleet, derived, now):
@@ -503,7 +505,7 @@ def display_status(fleet: Fleet, agent: Agent, now: float) -> DisplayStatus:
     return DisplayStatus(state, state.value, summary, derived.since, dim)
 
 
-def is_working_state_uncertain(fleet: Fleet, derived: StateVerdict, now: float) -> bool:
+def is_working_state_uncertain(fleet: Fleet, derived: DerivedState, now: float) -> bool:
     """Return whether a `working` state is uncertain, because its source is ambiguous or the registry entry is old."""
     old = derived.source == REGISTRY and (derived.since is None or now - derived.since >= fleet.doubt_secs)
     return derived.state is State.WORKING and (old or derived.unsure)
@@ -527,7 +529,7 @@ def _build_status_for_user_entry(fleet: Fleet, agent: Agent) -> DisplayStatus:
     return DisplayStatus(State.YOU, State.YOU.value, "no new mail", None, doubtful=True)
 
 
-def _stale_agent_status(fleet: Fleet, agent: Agent, now: float) -> DisplayStatus:
+def _build_stale_agent_status(fleet: Fleet, agent: Agent, now: float) -> DisplayStatus:
     last_seen = parse_timestamp(agent.last_seen)
     parts = [f"last seen {format_age(now - last_seen)} ago" if last_seen is not None else "never seen"]
     unread = fleet.get_mail(agent.handle).unread
@@ -544,7 +546,7 @@ def get_attention_item(fleet: Fleet, agent: Agent, now: float) -> AttentionItem 
     if (
         agent_need
         and agent_need.why is AttentionReason.LIMITED
-        and get_state_with_source(fleet, agent, now).has_limit_reset(now)
+        and get_state_with_source(fleet, agent, now).has_usage_limit_reset(now)
     ):
         return agent_need  # snoozing a limit only lasts until it resets
     return None if agent_need is None or is_snoozed(fleet, agent) else agent_need
@@ -581,7 +583,7 @@ def get_attention_item_ignoring_snooze(fleet: Fleet, agent: Agent, now: float) -
         )
     derived = get_state_with_source(fleet, agent, now)
     if derived.state in {State.BLOCKED, State.ERROR, State.INTERRUPTED} or (
-        derived.state is State.LIMITED and _is_first_to_hit_limit(fleet, agent, now)
+        derived.state is State.LIMITED and _is_first_to_hit_usage_limit(fleet, agent, now)
     ):
         return AttentionItem(agent.handle, AttentionReason[derived.state.name], derived.since)
     if (
@@ -605,10 +607,12 @@ def get_attention_item_ignoring_snooze(fleet: Fleet, agent: Agent, now: float) -
     return None
 
 
-_last_limited: list[tuple[Fleet, int, dict[UsagePlan, list[tuple[Agent, StateVerdict]]]]] = []
+_last_limited: list[tuple[Fleet, int, dict[UsagePlan, list[tuple[Agent, DerivedState]]]]] = []
 
 
-def group_limited_agents_by_plan(fleet: Fleet, now: float) -> Mapping[UsagePlan, list[tuple[Agent, StateVerdict]]]:
+def group_usage_limited_agents_by_plan(
+    fleet: Fleet, now: float
+) -> Mapping[UsagePlan, list[tuple[Agent, DerivedState]]]:
     """Group the agents that are stopped by a usage limit by their subscription plan.
 
     Only the first of each group is shown as needing the user. The last result is cached, because this is called once
@@ -624,11 +628,11 @@ def group_limited_agents_by_plan(fleet: Fleet, now: float) -> Mapping[UsagePlan,
         if (derived := get_state_with_source(fleet, agent, now)).state is State.LIMITED
     ]
     for agent, derived in sorted(
-        stopped, key=lambda pair: (pair[1].has_limit_reset(now), pair[1].since or 0.0, pair[0].handle)
+        stopped, key=lambda pair: (pair[1].has_usage_limit_reset(now), pair[1].since or 0.0, pair[0].handle)
     ):
         session, table = (
             find_session(fleet, agent),
-            catalog.find_agent_by_app_name(collect_state_evidence(fleet, agent).report.app),
+            catalog.find_agent_by_app_name(collect_state_inputs(fleet, agent).report.app),
         )
         unknown = UsagePlan((table or catalog.DEFAULT).key, "", "" if is_local(fleet, agent) else agent.host or "?")
         if _choose_displayed_state(fleet, agent, derived, now) is State.LIMITED:
@@ -639,14 +643,17 @@ def group_limited_agents_by_plan(fleet: Fleet, now: float) -> Mapping[UsagePlan,
     return plans
 
 
-def list_local_usage_limited_agents(fleet: Fleet, now: float) -> list[tuple[Agent, StateVerdict]]:
+def list_local_usage_limited_agents(fleet: Fleet, now: float) -> list[tuple[Agent, DerivedState]]:
     """Return the local agents that are stopped by a usage limit, across all plans."""
     return [
-        pair for plan, stopped in group_limited_agents_by_plan(fleet, now).items() if not plan.host for pair in stopped
+        pair
+        for plan, stopped in group_usage_limited_agents_by_plan(fleet, now).items()
+        if not plan.host
+        for pair in stopped
     ]
 
 
-def list_local_interrupted_agents(fleet: Fleet, now: float) -> list[tuple[Agent, StateVerdict]]:
+def list_local_interrupted_agents(fleet: Fleet, now: float) -> list[tuple[Agent, DerivedState]]:
     """Return the local agents whose turn was interrupted, whether or not they have been restarted."""
     agents = (find_agent(fleet, terminal_list_key(row.id)) for row in fleet.rows.values() if row.interrupted)
     verdicts = ((agent, get_state_with_source(fleet, agent, now)) for agent in agents if agent)
@@ -656,15 +663,18 @@ def list_local_interrupted_agents(fleet: Fleet, now: float) -> list[tuple[Agent,
 def list_agents_at_same_usage_limit(fleet: Fleet, agent: Agent, now: float) -> list[Agent]:
     """Return the other agents that are stopped by the same usage limit."""
     groups = (
-        {other.handle: other for other, _ in stopped} for stopped in group_limited_agents_by_plan(fleet, now).values()
+        {other.handle: other for other, _ in stopped}
+        for stopped in group_usage_limited_agents_by_plan(fleet, now).values()
     )
     return [
         other for group in groups if agent.handle in group for other in group.values() if other.handle != agent.handle
     ]
 
 
-def _is_first_to_hit_limit(fleet: Fleet, agent: Agent, now: float) -> bool:
-    return any(stopped[0][0].handle == agent.handle for stopped in group_limited_agents_by_plan(fleet, now).values())
+def _is_first_to_hit_usage_limit(fleet: Fleet, agent: Agent, now: float) -> bool:
+    return any(
+        stopped[0][0].handle == agent.handle for stopped in group_usage_limited_agents_by_plan(fleet, now).values()
+    )
 
 
 def collect_attention_items(fleet: Fleet, now: float) -> tuple[AttentionItem, ...]:

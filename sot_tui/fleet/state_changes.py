@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Mapping
 
     from sot_tui.agents.sessions.session import Session
-    from sot_tui.fleet.evidence import StateVerdict
+    from sot_tui.fleet.evidence import DerivedState
     from sot_tui.fleet.values import Agent, Fleet
 
 SESSION_FILES_SERVICE = "agents' files"
@@ -51,7 +51,7 @@ def find_unreported_usage_limits(
 
     Once a plan's limit has been reported, further agents that it stops are not reported until it resets.
     """
-    for plan, stopped in rules.group_limited_agents_by_plan(fleet, now).items():
+    for plan, stopped in rules.group_usage_limited_agents_by_plan(fleet, now).items():
         agent, verdict = stopped[0]
         since, prefix = verdict.since or 0.0, f"limit:{plan.agent}:{plan.account!a}"
         ends = (
@@ -80,7 +80,7 @@ class StateChange(NamedTuple):
     """For a session that has ended and left the list, the last fleet that contained it."""
 
 
-def _is_summary_pending(verdict: StateVerdict, session: Session | None) -> bool:
+def _is_summary_pending(verdict: DerivedState, session: Session | None) -> bool:
     """Return whether an agent has reported a state but has not yet written the accompanying text."""
     if verdict.summary in _UNSETTLED:
         return True
@@ -100,7 +100,7 @@ class StateChangeTracker:
     def __init__(self, fleet: Fleet, now: float, rows: Collection[str]) -> None:
         self._started_at, self._unread_rows = now, set(rows)
         """Rows whose screens have not been read yet. A dialog found there may predate tracking."""
-        self._last: dict[str, StateVerdict] = {}
+        self._last: dict[str, DerivedState] = {}
         self._signatures: dict[str, dict[State, tuple[float | None, str]]] = {}
         self._limits: set[str] = set()
         self._fleet = fleet
@@ -149,7 +149,7 @@ class StateChangeTracker:
                 changes.append(StateChange(limit.first_agent, State.LIMITED, None))
         return changes
 
-    def _detect_ended_sessions(self, fleet: Fleet, last: Mapping[str, StateVerdict]) -> Iterator[StateChange]:
+    def _detect_ended_sessions(self, fleet: Fleet, last: Mapping[str, DerivedState]) -> Iterator[StateChange]:
         """Yield a change for each session that ran outside sot-tui's terminals and has ended.
 
         A session does not count as ended if its process has only switched to another session.
@@ -163,7 +163,7 @@ class StateChangeTracker:
                 self._ended_handles.add(agent.handle)
                 yield StateChange(agent, State.ENDED, last[agent.handle].state, self._fleet)
 
-    def _is_new_state_change(self, previous: StateVerdict | None, verdict: StateVerdict) -> bool:
+    def _is_new_state_change(self, previous: DerivedState | None, verdict: DerivedState) -> bool:
         began = int(self._started_at) if verdict.source == REGISTRY else self._started_at
         if verdict.state is State.LIMITED or (verdict.since or 0.0) < began:
             return False

@@ -45,13 +45,13 @@ class UserMarks(NamedTuple):
         if fields is None:
             return _NO_MARKS
         return AgentMarks(
-            self.get_string("name", key),
-            self.get_string("note", key),
+            self.get_saved_preference("name", key),
+            self.get_saved_preference("note", key),
             fields.get("pinned") is True,
             fields.get("unseen") is True,
         )
 
-    def get_string(self, name: str, key: str = SCREEN) -> str:
+    def get_saved_preference(self, name: str, key: str = SCREEN) -> str:
         """Return a stored preference as a string, or "" if it is missing or not a string."""
         value = self.by_key.get(key, {}).get(name)
         return value if isinstance(value, str) else ""
@@ -62,7 +62,7 @@ class UserMarks(NamedTuple):
             return conversation
         return next((key for key, fields in self.by_key.items() if fields.get(CONVERSATION) == conversation), None)
 
-    def with_values(self, key: str, values: Mapping[str, object]) -> UserMarks:
+    def with_preferences(self, key: str, values: Mapping[str, object]) -> UserMarks:
         """Return a copy with `values` merged into the preferences stored for `key`. Empty values are dropped."""
         merged = {name: value for name, value in {**self.by_key.get(key, {}), **values}.items() if value}
         return UserMarks({name: fields for name, fields in {**self.by_key, key: merged}.items() if fields})
@@ -96,7 +96,7 @@ class MarksFile:
             with self._file.hold_lock():
                 marks = self.read()
                 if not marks.error:
-                    self._file.write({"marks": marks.with_values(key, values).by_key})
+                    self._file.write({"marks": marks.with_preferences(key, values).by_key})
         except OSError as error:
             return f"{self.path} could not be written: {error.strerror}"
         return marks.error

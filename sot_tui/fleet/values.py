@@ -6,7 +6,7 @@ from enum import Enum
 from types import MappingProxyType
 
 from sot_tui.agents.report import NO_REPORT, StatusReport
-from sot_tui.agents.sessions.handle_links import HandleLink  # noqa: TC001  (as below)
+from sot_tui.agents.sessions.handle_links import HandleSessionLink  # noqa: TC001  (as below)
 from sot_tui.agents.sessions.session import Session  # noqa: TC001  (decoding a fleet uses its annotations)
 from sot_tui.base.git.status import GitStatus  # noqa: TC001  (as above)
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
@@ -409,7 +409,7 @@ class Fleet(NamedTuple):
     """Why the rows with unread mail are not woken, by handle."""
     sessions: Mapping[str, Session] = MappingProxyType({})
     """The sessions discovered on this machine, by the list key of the entry that each belongs to."""
-    links: Mapping[str, HandleLink] = MappingProxyType({})
+    links: Mapping[str, HandleSessionLink] = MappingProxyType({})
     """The session and process linked to each handle."""
     requests: Mapping[str, Request] = MappingProxyType({})
     """Pending requests by id, oldest first."""

@@ -28,7 +28,7 @@ REWRITE_SECS = 10.0
 
 def read_wake_failures(home: CommHome, environ: Mapping[str, str]) -> dict[str, WakeFailure]:
     """Return why each agent has not been notified of its mail, by address. Empty if the file is missing or stale."""
-    contents = JsonFile(home.disk, paths.wake_status_file_path(environ), FILE_LIMIT).read_fields_or_empty()
+    contents = JsonFile(home.disk, paths.mail_wake_status_path(environ), FILE_LIMIT).read_fields_or_empty()
     stored, at = contents.get(home.path), contents.get("at")
     if not isinstance(stored, dict) or not isinstance(at, (int, float)) or home.clock.now() - at > FRESH_SECS:
         return {}
@@ -38,7 +38,7 @@ def read_wake_failures(home: CommHome, environ: Mapping[str, str]) -> dict[str, 
 def write_wake_failures(home: CommHome, environ: Mapping[str, str], by_handle: Mapping[str, WakeFailure]) -> None:
     """Store why each agent has not been notified of its unread mail. Raises UnreadableError."""
     contents = {"at": home.clock.now(), home.path: {handle: value._asdict() for handle, value in by_handle.items()}}
-    JsonFile(home.disk, paths.wake_status_file_path(environ)).save(contents)
+    JsonFile(home.disk, paths.mail_wake_status_path(environ)).save(contents)
 
 
 def _parse_wake_failure(stored: Any) -> WakeFailure | None:

@@ -23,13 +23,13 @@ class GitHubRepository(NamedTuple):
         return f"{self.owner}/{self.name}"
 
     @property
-    def gh_argument(self) -> str:
+    def gh_repo_option_value(self) -> str:
         """The value for gh's `--repo` option."""
         return f"{self.host}/{self.full_name}"
 
     def is_same_as(self, other: GitHubRepository) -> bool:
         """Compare two addresses as GitHub does, ignoring case."""
-        return self.gh_argument.lower() == other.gh_argument.lower()
+        return self.gh_repo_option_value.lower() == other.gh_repo_option_value.lower()
 
 
 class PullRequest(NamedTuple):

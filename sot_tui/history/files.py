@@ -156,7 +156,7 @@ class TranscriptArchive:
             or needle in b"".join(filterfalse(re.compile(transcript_format.noise).match, lines)).lower()
         )
 
-    def is_headless(self, file: TranscriptFile) -> bool:
+    def is_headless_conversation(self, file: TranscriptFile) -> bool:
         """Return whether a script ran the conversation, as with `claude -p`, and nobody continued it in a terminal."""
         try:
             descriptor = self.home.disk.open(file.path, os.O_RDONLY)

@@ -74,7 +74,7 @@ class BranchHistory:
             self._base = ""
             return ""
         reader = GitReader(top)
-        target = branch_refs.read_branch(reader, self._base)
+        target = branch_refs.read_branch_refs(reader, self._base)
         merges = _find_merge_ranges(top, name, base, since)
         comparisons = [
             landed.compare_with_target(reader, self._base, tip, name if item == ref else "")

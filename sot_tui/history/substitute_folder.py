@@ -17,20 +17,20 @@ if TYPE_CHECKING:
     from sot_tui.agents.conversations import PastConversation
 
 
-def _parent_folder(environ: Mapping[str, str]) -> str:
+def _substitute_folders_root(environ: Mapping[str, str]) -> str:
     return f"{paths.home_folder(environ)}/conversations"
 
 
 def path_for_conversation(environ: Mapping[str, str], conversation: PastConversation) -> str:
     """Return a conversation's substitute working folder. The path is the same on each resume, but new for each fork."""
     name = conversation.id[-8:] + f"-fork-{os.urandom(2).hex()}" * conversation.fork  # Codex ids begin with a timestamp
-    return f"{_parent_folder(environ)}/{name}"
+    return f"{_substitute_folders_root(environ)}/{name}"
 
 
 def create_folder(environ: Mapping[str, str], folder: str) -> None:
     """Create a folder that `path_for_conversation` returned. Raises RefusedError for any other path, or on failure."""
     parent, _, name = folder.rpartition("/")
-    if parent != _parent_folder(environ) or not name.strip(".") or not name.isprintable():
+    if parent != _substitute_folders_root(environ) or not name.strip(".") or not name.isprintable():
         raise RefusedError(f"{folder} is not a folder for a conversation")
     try:
         os.makedirs(folder, exist_ok=True)

@@ -44,7 +44,7 @@ def list_hook_entries_to_install(settings: Settings, agent: str, *, notify: bool
     Entries for push notifications are included if `notify` is set or sot-tui has already installed one. They are
     omitted for the events at which another program already sends the push.
     """
-    push_owners = _map_events_to_push_sender(settings)
+    push_owners = _find_push_notifier_for_each_event(settings)
     if not (notify or NAME in push_owners.values()):
         return WITH_HOOKS[agent].hooks
     push_entries = tuple(
@@ -186,15 +186,15 @@ def _append_handlers(events: dict[str, list[Any]], handlers: dict[HookSpec, Sett
     return events
 
 
-def has_push_hook(settings: Settings, event: str) -> bool:
+def has_push_notification_hook(settings: Settings, event: str) -> bool:
     """Return whether any hook, from sot-tui or another program, sends a push notification at `event`.
 
     Raises RefusedError for malformed settings.
     """
-    return event in _map_events_to_push_sender(settings)
+    return event in _find_push_notifier_for_each_event(settings)
 
 
-def _map_events_to_push_sender(settings: Settings) -> dict[str, str]:
+def _find_push_notifier_for_each_event(settings: Settings) -> dict[str, str]:
     """Map each hook event that sends a push notification to its sender: sot-tui, or another program.
 
     If both send one, the other program is returned.
@@ -280,7 +280,7 @@ def _parse_handler_subcommand(handler: Any) -> str:
     guard, _, guarded = command.partition(_GUARD_SEPARATOR)
     if guard.startswith("test -x ") and guarded.startswith(guard.removeprefix("test -x ") + " "):
         command = guarded
-    for verb, accepts in ((HOOK, _are_hook_arguments), (NOTIFY, _are_notify_arguments)):
+    for verb, accepts in ((HOOK, _matches_our_hook_arguments), (NOTIFY, _matches_our_notify_arguments)):
         program, separator, arguments = command.rpartition(f" {verb} ")
         if (
             separator
@@ -292,7 +292,7 @@ def _parse_handler_subcommand(handler: Any) -> str:
     return ""
 
 
-def _are_hook_arguments(arguments: str) -> bool:
+def _matches_our_hook_arguments(arguments: str) -> bool:
     """Return whether the arguments after `hook` are just an event name and options that some sot-tui version writes."""
     arguments = arguments.removesuffix(_NOTIFY_SUFFIX)
     event, option, agent = (*arguments.split(" "), "", "")[:3]
@@ -300,7 +300,7 @@ def _are_hook_arguments(arguments: str) -> bool:
     return is_event_name and arguments == f"{event} {option} {agent}".rstrip() and option in {"", "--agent"}
 
 
-def _are_notify_arguments(arguments: str) -> bool:
+def _matches_our_notify_arguments(arguments: str) -> bool:
     """Return whether the arguments after `notify` are just `--harness NAME`, as sot-tui installs them.
 
     An entry that does a dry run does not match, because only the user writes those.

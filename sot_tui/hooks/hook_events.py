@@ -59,14 +59,14 @@ def record_turn_start(home: CommHome, context: SessionIdentity, prompt: str, ses
 
     The turn is also recorded for a session that is not in the registry, because it may join before the turn ends.
     """
-    entry = entry_updates.get_own_entry(context)
+    entry = entry_updates.get_own_registry_entry(context)
     if (
-        stop_feedback.is_recorded_notice(prompt, stop_feedback.read_notices(home, session))
+        stop_feedback.is_recorded_notice(prompt, stop_feedback.read_stop_hook_notices(home, session))
         and entry
         and entry.get("floor") is not None
     ):
         return ""
-    stop_feedback.clear_notices(home, session)
+    stop_feedback.clear_stop_hook_notices(home, session)
     origin = classify_prompt_sender(prompt)
     turns.record_turn_start(home, context.self_file, session, origin)
     return _update_session_status(home, context, StatusUpdate(StatusSubcommand.PROMPT, None, origin))
@@ -86,7 +86,7 @@ def summarize_question(event: HookInput) -> str:
 
 def record_question(home: CommHome, context: SessionIdentity, event: HookInput) -> str:
     """Record that the agent has asked the user a question, and that the turn is paused until it is answered."""
-    if entry_updates.get_own_entry(context) is None:
+    if entry_updates.get_own_registry_entry(context) is None:
         return ""
     if tool_use_id := event.get_str("tool_use_id"):
         scratch.write(
@@ -138,7 +138,7 @@ def record_interrupt(home: CommHome, context: SessionIdentity) -> str:
         )
 
     turns.record_turn_end(home, context.self_file)
-    if entry_updates.get_own_entry(context) is None:
+    if entry_updates.get_own_registry_entry(context) is None:
         return ""
     result = entry_updates.edit_registry_entry(
         home, context.name, context.row, edit, RegistryLockTimeout.TOUCH
@@ -173,9 +173,9 @@ def record_heartbeat(home: CommHome, context: SessionIdentity, session: str, *, 
     def edit(entry: dict[str, Any], now: Timestamp) -> dict[str, Any] | None:
         if closes_dialog(entry):
             return facts.apply_status_to_registry_entry(entry, StatusSubcommand.RESUMED, None, "", now)
-        return facts.refresh_timestamps(entry, now) if _is_status_stale(entry, home.clock.now()) else None
+        return facts.refresh_entry_timestamps(entry, now) if _is_status_stale(entry, home.clock.now()) else None
 
-    entry = entry_updates.get_own_entry(context)
+    entry = entry_updates.get_own_registry_entry(context)
     if entry is None:
         return
     if entry.get("dialog") is None:
@@ -197,7 +197,7 @@ def _is_status_stale(entry: dict[str, Any], now: float) -> bool:
 
 def _update_session_status(home: CommHome, context: SessionIdentity, *updates: StatusUpdate) -> str:
     """Update this session's registry entry, if it has one. Returns an error line for stderr, or empty."""
-    if entry_updates.get_own_entry(context) is None:
+    if entry_updates.get_own_registry_entry(context) is None:
         return ""
     result = entry_updates.apply_status_updates(home, context.name, context.row, updates, RegistryLockTimeout.RULED)
     return result.message if isinstance(result, RegistryWriteFailed) else ""

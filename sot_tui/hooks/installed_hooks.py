@@ -74,11 +74,11 @@ def is_hook_superseded(home: CommHome, table: AgentDefinition, environ: Mapping[
             if entry.words == hook_args and _is_runnable_program(executable, environ)
         ]
         is_other = bool(commands) and (from_plugin or all(command.endswith(" --notify") for command in commands))
-        return is_other and _loads_user_hooks(home, table, environ)
+        return is_other and _does_agent_load_user_hooks(home, table, environ)
     return False
 
 
-def _loads_user_hooks(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> bool:
+def _does_agent_load_user_hooks(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> bool:
     from sot_tui.agents.sessions import handle_links  # noqa: PLC0415  (rarely needed)
     from sot_tui.base import processes  # noqa: PLC0415
 

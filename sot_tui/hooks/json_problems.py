@@ -24,7 +24,7 @@ def explain_json_error(data: bytes) -> str | None:
         return str(error)
     except RecursionError:
         return None
-    return _find_lossy_value(text)
+    return _describe_value_lost_on_save(text)
 
 
 def _describe_syntax_error(error: json.JSONDecodeError) -> str:
@@ -39,7 +39,7 @@ def _describe_syntax_error(error: json.JSONDecodeError) -> str:
     return f"not JSON: {error.msg} (line {error.lineno}, column {error.colno})"
 
 
-def _find_lossy_value(text: str) -> str | None:
+def _describe_value_lost_on_save(text: str) -> str | None:
     """Find a JSON value that parses but would be lost or changed on saving. The parser gives no position for these."""
     open_objects: list[dict[str, int]] = []
     key, line, position = '""', 1, 0

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from sot_tui.hooks.hook_input import HookInput
 
 
-def set_up_mail_signal_watch(home: CommHome, state: Mapping[str, str], event: HookInput) -> dict[str, object]:
+def set_up_new_mail_signal_file(home: CommHome, state: Mapping[str, str], event: HookInput) -> dict[str, object]:
     """Create the file that signals new mail to a session, and return the hook output that makes the agent watch it.
 
     After `/clear`, the new session inherits two things from the old one: the record of which mail was announced, and
@@ -27,7 +27,7 @@ def set_up_mail_signal_watch(home: CommHome, state: Mapping[str, str], event: Ho
     signal_file = mail_signals.get_mail_signal_file(home, state, event.session)
     previous_session = signal_file.create(handle_links.find_ancestor_agent(home.procs.pid())[0])
     if previous_session and event.get_str("source") == "clear":
-        announced_mail.copy_announced_mail_record(home, previous_session, event.session)
+        announced_mail.copy_last_notice_record(home, previous_session, event.session)
         if mail_signals.get_mail_signal_file(home, state, previous_session).has_flag(mail_signals.TURN):
             signal_file.set_flag(mail_signals.TURN)
     name = event.get_str("hook_event_name") or "SessionStart"
@@ -41,17 +41,17 @@ def claim_mail_notice_if_due(home: CommHome, handle: str, event: HookInput) -> b
     """
     if not event.session or event.get_str("agent_id") or event.get_str("agentId") or event.is_true("is_interrupt"):
         return False
-    count = announced_mail.count_inbox_if_mail_unannounced(home, handle, event.session)
+    count = announced_mail.count_unread_if_notice_is_due(home, handle, event.session)
     if (
         count is None
         or _is_nested_agent(home.procs.pid())
         or handle_links.is_handle_used_by_other_agent(home, os.environ, handle)
     ):
         return False
-    return announced_mail.claim_mail_notice(home, event.session, count)
+    return announced_mail.claim_right_to_send_notice(home, event.session, count)
 
 
-def build_notice_output(event: HookInput) -> dict[str, object]:
+def build_mail_notice_hook_output(event: HookInput) -> dict[str, object]:
     """Return hook output that adds the mail notice to the model's context. Copilot CLI sends no event name."""
     name = event.get_str("hook_event_name")
     context: dict[str, object] = {"additionalContext": announced_mail.NOTICE}

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from sot_tui.hooks.hook_input import HookInput
 
 
-def allow_poll_command(event: HookInput, environ: Mapping[str, str]) -> dict[str, object] | None:
+def build_approval_if_poll_command(event: HookInput, environ: Mapping[str, str]) -> dict[str, object] | None:
     """Return hook output that allows the tool call if it only runs `poll`; otherwise None."""
     is_copilot_form = event.has_str("toolName")
     tool_input = event.get_object("toolArgs" if is_copilot_form else "tool_input")

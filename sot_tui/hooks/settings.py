@@ -17,7 +17,7 @@ from sot_tui.agents.catalog import WITH_HOOKS
 from sot_tui.base import paths, text_encoding
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import RefusedError, UnreadableError
-from sot_tui.base.jsonline import StrictJsonError, decode_like_jq, decode_object
+from sot_tui.base.jsonline import StrictJsonError, decode_leniently_like_jq, decode_object
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.program import shell_quote, stable_executable_path
 from sot_tui.hooks import json_problems
@@ -92,7 +92,7 @@ def read_effective_settings(home: CommHome, path: str) -> dict[str, Any]:
     The last of a repeated key wins, UTF-16 is accepted, and invalid UTF-8 is replaced.
     """
     data = _read_regular_file(home, path) or b""
-    settings = decode_like_jq(data.decode(text_encoding.detect_encoding(data), "replace").encode())
+    settings = decode_leniently_like_jq(data.decode(text_encoding.detect_encoding(data), "replace").encode())
     return settings if isinstance(settings, dict) else read_settings(home, path).settings
 
 

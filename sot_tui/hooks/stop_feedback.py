@@ -21,7 +21,7 @@ _NOTICE_PREFIXES = ("Stop hook feedback:", "<hook_prompt")
 """The prefixes with which Claude Code and Codex pass a Stop hook's notice to the model."""
 
 
-def read_notices(home: CommHome, session: str) -> list[str]:
+def read_stop_hook_notices(home: CommHome, session: str) -> list[str]:
     """Return the notices that the Stop hook sent during the session's current turn, oldest first."""
     notices = []
     for line in scratch.read(home, _notices_file_name(session)).splitlines() if session else ():
@@ -34,12 +34,12 @@ def read_notices(home: CommHome, session: str) -> list[str]:
     return notices
 
 
-def record_notice(home: CommHome, session: str, notice: str) -> None:
+def record_stop_hook_notice(home: CommHome, session: str, notice: str) -> None:
     """Record that the Stop hook is keeping the turn going with `notice`. Call this before sending the notice."""
     scratch.append(home, _notices_file_name(session), json.dumps(notice, ensure_ascii=False))
 
 
-def clear_notices(home: CommHome, session: str) -> None:
+def clear_stop_hook_notices(home: CommHome, session: str) -> None:
     """Clear the session's notices when its turn ends or a new one starts."""
     if session:
         scratch.remove(home, _notices_file_name(session))

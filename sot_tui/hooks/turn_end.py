@@ -100,14 +100,16 @@ def read_turn_extension_limit(environ: Mapping[str, str]) -> int:
         return DEFAULT_HOLD_LIMIT
 
 
-def decide_turn_end(home: CommHome, context: SessionIdentity, end: TurnEndEvent) -> TurnExtended | TurnEndAllowed:
+def decide_whether_turn_may_end(
+    home: CommHome, context: SessionIdentity, end: TurnEndEvent
+) -> TurnExtended | TurnEndAllowed:
     """Decide whether a registered session's turn must continue or may end, and record the end if it does."""
     _record_stop_hook_start(home, context)
     scratch.remove(home, _registry_error_file_name(end))
     mail = (
         _TurnExtensionNotice("")
         if end.is_other_agents_handle
-        else _check_for_unannounced_mail(home, context.name, end.session)
+        else _check_for_mail_new_to_session(home, context.name, end.session)
     )
     notes: tuple[str, ...] = (mail.note,) if mail.note else ()
     earlier_notices = _read_current_turn_notices(home, end)
@@ -214,7 +216,7 @@ def _record_stop_hook_start(home: CommHome, context: SessionIdentity) -> None:
     entry_updates.edit_registry_entry(home, context.name, context.row, edit, RegistryLockTimeout.TOUCH)
 
 
-def _check_for_unannounced_mail(home: CommHome, handle: str, session: str) -> _TurnExtensionNotice:
+def _check_for_mail_new_to_session(home: CommHome, handle: str, session: str) -> _TurnExtensionNotice:
     """Check the inbox for mail and errors that this session has not been told about."""
     error_file, mail_file = f"lock-fault-{handle}.{session}.tick", notice_file_name(session)
     count = inbox.count_unread(home, handle, limit=1)  # one unread line is enough to hold the turn
@@ -260,7 +262,7 @@ def _prepare_to_extend_turn(home: CommHome, end: TurnEndEvent, notice: _TurnExte
         return None
     if end.session and end.transcript:
         # Recorded first, so that the transcript reader does not take the notice for the start of a turn.
-        stop_feedback.record_notice(home, end.session, notice.reason)
+        stop_feedback.record_stop_hook_notice(home, end.session, notice.reason)
     return TurnExtended(notice.reason, staged_files)
 
 
@@ -276,13 +278,13 @@ def _record_turn_end(
         home, context.name, context.row, [*updates, StatusUpdate(StatusSubcommand.STOP)], RegistryLockTimeout.RULED
     )
     turns.record_turn_end(home, context.self_file)
-    stop_feedback.clear_notices(home, end.session)
+    stop_feedback.clear_stop_hook_notices(home, end.session)
     return (result.message,) if isinstance(result, RegistryWriteFailed) else ()
 
 
 def _read_current_turn_notices(home: CommHome, end: TurnEndEvent) -> list[str]:
     """Return the notices that have kept this turn going, discarding any left by an earlier, unfinished turn."""
     if not end.held_before:
-        stop_feedback.clear_notices(home, end.session)
+        stop_feedback.clear_stop_hook_notices(home, end.session)
         return []
-    return stop_feedback.read_notices(home, end.session)
+    return stop_feedback.read_stop_hook_notices(home, end.session)

@@ -12,7 +12,7 @@ import os
 import re
 from contextlib import suppress
 
-from sot_tui.base.jsonline import decode_like_jq
+from sot_tui.base.jsonline import decode_leniently_like_jq
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import MAX_LINE_CHARS
 from sot_tui.comm.facts import StatusSubcommand
@@ -109,7 +109,7 @@ def _may_start_a_turn(line: bytes) -> bool:
 
 def _parse_transcript_line(line: bytes, notices: Sequence[str]) -> _TranscriptMessage | None:
     """Parse a line of a Claude Code or Codex transcript; None if it is not a user or assistant message."""
-    record = decode_like_jq(line)
+    record = decode_leniently_like_jq(line)
     if not isinstance(record, dict) or record.get("isSidechain") is True:
         return None
     message = record.get("message") if record.get("type") in {"user", "assistant"} else record.get("payload")

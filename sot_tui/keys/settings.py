@@ -38,7 +38,7 @@ class _KeyEntry(NamedTuple):
     keys: Mapping[UserAction, tuple[str, ...]]
 
 
-def get_section_name(context: KeyContext) -> str:
+def get_section_name_for_key_context(context: KeyContext) -> str:
     """Return the table name for a key context, such as `in_changes`. The prefix avoids clashes with action names."""
     return "everywhere" if context is KeyContext.EVERYWHERE else f"in_{context.name.lower()}"
 
@@ -80,7 +80,7 @@ def _read_reserved_keys(settings: config.Config) -> dict[str, str]:
 
 def _iter_key_setting_entries(bindings: Mapping[str, object]) -> Iterator[tuple[tuple[str, ...], object]]:
     """Yield the path and value of each entry, the general ones first. An unknown table counts as one entry."""
-    sections = set(map(get_section_name, KeyContext))
+    sections = set(map(get_section_name_for_key_context, KeyContext))
     for name, value in sorted(bindings.items(), key=lambda item: isinstance(item[1], dict)):
         if isinstance(value, dict) and _normalize_setting_name(name) in sections:
             yield from (((name, action), keys) for action, keys in value.items())
@@ -96,9 +96,11 @@ def _parse_entry(path: tuple[str, ...], value: object, reserved: Mapping[str, st
     *section, name = map(_normalize_setting_name, path)
     quoted = config.quote_and_truncate(path[-1])
     if isinstance(value, dict) and not section:
-        similar = config.suggest_similar_name(f"in_{name}", list(map(get_section_name, KeyContext)))
+        similar = config.suggest_similar_name(f"in_{name}", list(map(get_section_name_for_key_context, KeyContext)))
         raise _UnusableEntryError(f"[keys] has no table {quoted}{similar}")
-    candidates = [action for action in table.TABLE if not section or [get_section_name(action.where)] == section]
+    candidates = [
+        action for action in table.TABLE if not section or [get_section_name_for_key_context(action.where)] == section
+    ]
     actions = [action for action in candidates if action.name == name]
     if not actions and any(setting.name == name for setting in config.KEYS):
         raise _UnusableEntryError(f"{quoted} is not an action but a setting; move it above [keys]")
@@ -178,21 +180,30 @@ def _find_key_conflict(entries: list[_KeyEntry]) -> tuple[_KeyEntry, str, str] |
                         f"{loser.name} cannot have {names.format_key(key)}, "
                         f"which is the key for {owner.name} {owner.where.value}"
                     )
-                    return entries[sources[loser]], problem, _suggest_narrower_table(entries[sources[loser]], loser)
+                    return (
+                        entries[sources[loser]],
+                        problem,
+                        _suggest_screen_specific_section(entries[sources[loser]], loser),
+                    )
     return None
 
 
-def _suggest_narrower_table(entry: _KeyEntry, conflicting: UserAction) -> str:
+def _suggest_screen_specific_section(entry: _KeyEntry, conflicting: UserAction) -> str:
     """Return advice to move an entry into the table of its action's main screen.
 
     Return "" if the conflict is on that screen, or if the action is global.
     """
     main = next(iter(entry.keys))
     is_elsewhere = main is not conflicting and main.where is not KeyContext.EVERYWHERE
-    return f". To change it only {main.where.value}, use [keys.{get_section_name(main.where)}]" * is_elsewhere
+    return (
+        f". To change it only {main.where.value}, use [keys.{get_section_name_for_key_context(main.where)}]"
+        * is_elsewhere
+    )
 
 
 def _format_settings_line_number(file: str, path: tuple[str, ...]) -> str:
     """Return ` (line N)` for an entry or, in an inline table, for the nearest table around it."""
-    locations = (config.format_key_location(file, None, "keys", *path[:length]) for length in range(len(path), -1, -1))
+    locations = (
+        config.format_toml_key_line_number(file, None, "keys", *path[:length]) for length in range(len(path), -1, -1)
+    )
     return next(filter(None, locations), "")

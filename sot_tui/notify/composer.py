@@ -161,7 +161,7 @@ def make_push_text_generator(
                 return GeneratedPushText(error=error, labels_failed=True)
         failed = False
         try:
-            plan = labels.begin_update(event)
+            plan = labels.count_turn_and_plan_update(event)
         except LabelsUnavailable:
             plan, failed = LabelUpdatePlan(), True
         result = composer.compose(event, plan.label, refresh=plan.refresh)

@@ -79,7 +79,7 @@ class DecisionLogFollower:
         previous = self._current
         self._read_new_lines()
         current = self._open_log(self._path)
-        rotated = self._identify_rotated_log()
+        rotated = self._read_rotated_log_fingerprint()
         if not self._has_polled and previous is None:
             self._switch_to_file(current and current._replace(offset=self._home.disk.size(current.descriptor)))
         elif previous is None or current is None or current.identity != previous.identity:
@@ -102,7 +102,7 @@ class DecisionLogFollower:
             with suppress(OSError):
                 self._home.disk.close(previous.descriptor)
 
-    def _identify_rotated_log(self) -> tuple[int, int, int] | None:
+    def _read_rotated_log_fingerprint(self) -> tuple[int, int, int] | None:
         try:
             status = self._home.disk.target_stat(f"{self._path}.1")
         except FileNotFoundError:

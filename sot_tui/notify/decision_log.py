@@ -117,7 +117,7 @@ def log_engine_push_result(
 
     reason = engine_pushes.REASONS[about] + sent.decision_log_suffix
     entry = DecisionLogEntry(decide.SEND, reason, notice.urgency or decide.INFO, notice.title, notice.body)
-    return append_decision_log_entry(home, state_dir, engine_pushes.make_placeholder_event(about, key), entry)
+    return append_decision_log_entry(home, state_dir, engine_pushes.make_placeholder_event_for_log(about, key), entry)
 
 
 def _encode_entry(home: CommHome, event: NotifyEvent, entry: DecisionLogEntry) -> bytes:

@@ -172,7 +172,9 @@ def queue_stuck_lock_push(
     return ledger._replace(lock=key, waiting=(*ledger.waiting, push)[-MAX_QUEUED:])
 
 
-def queue_attention_pushes(ledger: PushQueueState, pushes: Iterable[QueuedPush], closed: set[str]) -> PushQueueState:
+def queue_pushes_for_waiting_agents(
+    ledger: PushQueueState, pushes: Iterable[QueuedPush], closed: set[str]
+) -> PushQueueState:
     """Queue pushes about waiting agents, skipping any that were queued before. Return the new ledger.
 
     `closed` holds the push keys of dialogs that have closed. They are forgotten, so that they can be pushed again.
@@ -232,7 +234,7 @@ def drop_interrupted_pushes(ledger: PushQueueState) -> tuple[PushQueueState, int
     return ledger._replace(waiting=remaining), len(ledger.waiting) - len(remaining)
 
 
-def make_placeholder_event(about: str, key: str) -> NotifyEvent:
+def make_placeholder_event_for_log(about: str, key: str) -> NotifyEvent:
     """Build a placeholder hook event, so that a push from the engine can be logged like any other."""
     return events.NotifyEvent(1, HARNESS, "", events.IGNORED, about, "", key, "", "", "", "", "", "", goal_active=False)
 
@@ -267,8 +269,8 @@ def decode_push_queue_state(data: Any) -> PushQueueState:
         raise jsonline.StrictJsonError("it is no book of pushes") from error
     marks = (mark for marks in mail.values() for mark in marks)
     if not (
-        _do_all_rows_have_field_types(marks, (int, str))
-        and _do_all_rows_have_field_types(ledger.waiting, _PUSH_FIELD_TYPES)
+        _all_rows_match_column_types(marks, (int, str))
+        and _all_rows_match_column_types(ledger.waiting, _PUSH_FIELD_TYPES)
         and isinstance(ledger.lock, str)
     ):
         raise jsonline.StrictJsonError("it is no book of pushes")
@@ -278,7 +280,7 @@ def decode_push_queue_state(data: Any) -> PushQueueState:
 _PUSH_FIELD_TYPES: tuple[type | tuple[type, ...], ...] = (str, str, str, str, (int, float), int, bool, (int, float))
 
 
-def _do_all_rows_have_field_types(rows: Iterable[Sequence[Any]], kinds: Sequence[type | tuple[type, ...]]) -> bool:
+def _all_rows_match_column_types(rows: Iterable[Sequence[Any]], kinds: Sequence[type | tuple[type, ...]]) -> bool:
     return all(isinstance(value, kind) for row in rows for value, kind in zip(row, kinds, strict=True))
 
 

@@ -101,7 +101,7 @@ def read_label_record(home: CommHome, state_dir: str, harness: str, session: str
 class SessionLabelStore:
     """Stores each session's label (its push title).
 
-    Call `begin_update` before generating a turn's summary, and `finish_update` afterwards.
+    Call `count_turn_and_plan_update` before generating a turn's summary, and `finish_update` afterwards.
     """
 
     def __init__(self, home: CommHome, state_dir: str) -> None:
@@ -117,7 +117,7 @@ class SessionLabelStore:
         record = read_label_record(self._home, self._state_dir, event.harness, event.session_id)
         return record.label if record else ""
 
-    def begin_update(self, event: NotifyEvent) -> LabelUpdatePlan:
+    def count_turn_and_plan_update(self, event: NotifyEvent) -> LabelUpdatePlan:
         """Count a finished turn, and decide whether its session needs a new label. Raises LabelsUnavailable.
 
         If the event repeats the most recently counted turn, nothing is counted and no new label is requested.

@@ -68,7 +68,7 @@ def format_quiet_hours(hours: QuietHours) -> str:
     return "-".join(f"{minute // 60:02}:{minute % 60:02}" for minute in (hours.start, hours.end))
 
 
-def build_digest(held: Sequence[PushNotification], host: str, reason: str = "") -> PushNotification:
+def build_digest_of_held_pushes(held: Sequence[PushNotification], host: str, reason: str = "") -> PushNotification:
     """Summarise the held pushes in one notification, with the highest urgency among them."""
     lines = [text.truncate_end(f"{push.title}: {push.body}", LINE_BYTES) for push in held[-DIGEST_LINES:]]
     omitted = len(held) - len(lines)

@@ -109,7 +109,7 @@ class HeldPushQueue:
             notices = self._read_held_pushes()
             if not notices:
                 return None
-            digest = quiet.build_digest(notices, host, about and "by the server's limit")
+            digest = quiet.build_digest_of_held_pushes(notices, host, about and "by the server's limit")
             if (sent := send(digest)).delivered:
                 self._home.disk.unlink(self.path)
             from sot_tui.notify import engine_pushes  # noqa: PLC0415  (most hooks never send a digest)

@@ -141,7 +141,7 @@ class _TranscriptScanState:
         if not is_whole:
             self.reliable = False
         if kind == "attachment":
-            self._update_goal_state(record.get("attachment"))
+            self._update_whether_goal_is_active(record.get("attachment"))
         content = message.get("content")
         if role == "assistant":
             self.uuid = _valid_id_or_empty(record.get("uuid")) if is_whole else ""
@@ -153,7 +153,7 @@ class _TranscriptScanState:
             if not is_meta:
                 self.user = _extract_user_text(content) or self.user
 
-    def _update_goal_state(self, attachment: object) -> None:
+    def _update_whether_goal_is_active(self, attachment: object) -> None:
         if not isinstance(attachment, dict) or attachment.get("type") != "goal_status":
             return
         sentinel, met, failed = (

@@ -84,7 +84,7 @@ def iter_codex_dialog_dedup_keys(fleet: Fleet, now: float) -> Iterator[tuple[str
             and need.since
             and need.why is AttentionReason.BLOCKED
         ):
-            for request in rules.pending_requests_without_dialogs(fleet, agent)[:1]:
+            for request in rules.list_pending_non_dialog_requests(fleet, agent)[:1]:
                 if request.door == SERVER:
                     lasting_key = f"{engine_pushes.NEED}:request:{request.id}"
                     is_due = fleet.away or now - request.since >= DIALOG_DELAY_SECS
@@ -101,7 +101,7 @@ def _make_push_dedup_key(fleet: Fleet, agent_key: str, agent: Agent, need: Atten
 
 def is_showing_dialog(fleet: Fleet, agent: Agent) -> bool:
     """Return whether the agent runs in a terminal that sot-tui manages, and is showing a dialog."""
-    evidence = rules.collect_state_evidence(fleet, agent)
+    evidence = rules.collect_state_inputs(fleet, agent)
     return (
         evidence.in_row
         and not evidence.ended
@@ -116,7 +116,7 @@ def list_sessions_answerable_by_phone(fleet: Fleet) -> list[str]:
 
 
 def _is_answerable_from_phone(fleet: Fleet, agent: Agent) -> bool:
-    return bool(rules.pending_requests_without_dialogs(fleet, agent)) or is_showing_dialog(fleet, agent)
+    return bool(rules.list_pending_non_dialog_requests(fleet, agent)) or is_showing_dialog(fleet, agent)
 
 
 def find_dedup_keys_of_closed_dialogs(fleet: Fleet) -> set[str]:
@@ -141,7 +141,7 @@ def _should_push_without_hook(
     fleet: Fleet, agent: Agent, need: AttentionItem, now: float, hooks_push: Callable[[str], bool]
 ) -> bool:
     evidence, row, since = (
-        rules.collect_state_evidence(fleet, agent),
+        rules.collect_state_inputs(fleet, agent),
         rules.find_terminal(fleet, agent),
         need.since or now,
     )

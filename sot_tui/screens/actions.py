@@ -26,7 +26,9 @@ def set_active_keymap(keymap: Keymap) -> None:
     _keymap = keymap
 
 
-def translate_key_event(event: Key, pressed: str, context: KeyContext, *, in_text_field: bool) -> Key | None:
+def translate_rebound_key_to_default(
+    event: Key, pressed: str, context: KeyContext, *, in_text_field: bool
+) -> Key | None:
     """Translate a key that the user has rebound into an event for its action's default key.
 
     Screens bind only the default keys. Return `event` itself if the key `pressed` needs no translation, or None if the
@@ -116,7 +118,7 @@ def format_shortest_key(name: str, context: KeyContext) -> str:
     return min(map(format_key, _keymap.get_keys(find_action(context, name))), key=len, default="")
 
 
-def find_action_name(character: str, context: KeyContext) -> str | None:
+def find_action_name_for_character(character: str, context: KeyContext) -> str | None:
     """Return the name of the action that a typed character runs in a context, or None if it runs none."""
     key = "space" if character == " " else character
     return next((action.name for action in list_active_actions(context) if key in _keymap.get_keys(action)), None)
@@ -128,7 +130,7 @@ def key_label_for(name: str, context: KeyContext = KeyContext.AGENTS) -> str:
     return format_key(keys[0]) if keys else f'{key_label_for("command_palette", KeyContext.EVERYWHERE)} "{name}"'
 
 
-def describe_key_for_answer(default_key: str, context: KeyContext = KeyContext.AGENTS) -> str:
+def format_answer_key(default_key: str, context: KeyContext = KeyContext.AGENTS) -> str:
     """Return the display name of the key that gives an answer, after any rebinding by the user.
 
     `default_key` is the answer's digit, or `enter` for submitting.

@@ -139,7 +139,7 @@ class MachineAlerts:
         previous, self._event_count = self._event_count, self.machine.fleet.events
         return previous != self._event_count
 
-    async def read_toasts(self) -> tuple[list[tuple[str, bool]], bool]:
+    async def read_push_toasts_and_notice_flag(self) -> tuple[list[tuple[str, bool]], bool]:
         """Return the toasts for new pushes, and whether the event log has a new event of the `NOTICE` topic.
 
         The caller needs the second value because such an event may mean that the engine has turned queued prompts into
@@ -155,10 +155,12 @@ def build_notification_escape_sequence(osc: str, text: str, environ: Mapping[str
     """Return the escape sequence for a terminal notification (OSC 9 or 777), wrapped for tmux if needed."""
     if osc == OFF:
         return ""
-    return wrap_for_tmux(f"\x1b]9;{text}\x1b\\" if osc == "9" else f"\x1b]777;notify;sot;{text}\x1b\\", environ)
+    return wrap_escape_for_tmux_passthrough(
+        f"\x1b]9;{text}\x1b\\" if osc == "9" else f"\x1b]777;notify;sot;{text}\x1b\\", environ
+    )
 
 
-def wrap_for_tmux(escape: str, environ: Mapping[str, str]) -> str:
+def wrap_escape_for_tmux_passthrough(escape: str, environ: Mapping[str, str]) -> str:
     """Inside tmux, wrap an escape sequence so that tmux passes it on to the outer terminal (`allow-passthrough`)."""
     if environ.get("TMUX"):
         return "\x1bPtmux;" + escape.replace("\x1b", "\x1b\x1b") + "\x1b\\"

@@ -300,7 +300,7 @@ class SotApp(App[None]):
                 return
             if isinstance(event, Key) and isinstance(screen := self.screen, BaseScreen):
                 screen.before_key(event)
-                translated = actions.translate_key_event(
+                translated = actions.translate_rebound_key_to_default(
                     event,
                     key_values.to_key_name(key) if key and not isinstance(key, str) else event.key,
                     screen.get_text_field_key_context() or screen.active_context,
@@ -339,7 +339,7 @@ class SotApp(App[None]):
             return
         previous, self._last_overview = self._last_overview, self.window_state.all_agents
         if due := self._ticks % _IDLE_TICKS == 0:
-            self.window_state.sync_marks()
+            self.window_state.sync_agent_marks_with_disk()
         cleared = self.window_state.fleet.lock_cleared
         awake = self._awake > 0 or (cleared is not None and self.window_state.now() - cleared.at < _ACTIVE_TICKS)
         if due or awake or previous != self._last_overview or len(self.screen_stack) > 1:
@@ -402,7 +402,7 @@ class SotApp(App[None]):
                 )
 
     async def _show_push_toasts(self, source: alerts.MachineAlerts) -> None:
-        toasts, may_have_new_drafts = await source.read_toasts()
+        toasts, may_have_new_drafts = await source.read_push_toasts_and_notice_flag()
         if may_have_new_drafts:
             self.run_worker(self._reload_drafts(source.machine.machine), group="drafts", exit_on_error=False)
         for text, good in toasts:
@@ -509,7 +509,11 @@ async def _run_dashboard(*, readonly: bool, on: str) -> int:
     connection = EngineConnection(home, os.environ, readonly=readonly)
     marks_file = MarksFile(home, os.environ)
     marks = marks_file.read()
-    chosen_theme = marks.get_string("theme") if marks.get_string("instead_of") == config.get_str("theme") else ""
+    chosen_theme = (
+        marks.get_saved_preference("theme")
+        if marks.get_saved_preference("instead_of") == config.get_str("theme")
+        else ""
+    )
     app = SotApp(
         connection,
         theme=chosen_theme or config.get_str("theme"),

@@ -23,7 +23,12 @@ from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.output.compositor import CroppingCompositor
 from sot_tui.screens.widgets.filter import FILTER_INPUT_ID, FilterLine
 from sot_tui.screens.widgets.lines import LineList
-from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine, StuckLockBanner, list_actions_for_key_hints
+from sot_tui.screens.widgets.status_lines import (
+    KeyHintLine,
+    StatusMessageLine,
+    StuckLockBanner,
+    list_actions_for_key_hints,
+)
 from sot_tui.screens.widgets.top_bar import TopBar
 
 if TYPE_CHECKING:
@@ -229,7 +234,7 @@ class BaseScreen(Screen[T]):
         """Show the keys of the possible actions or, while the user types, the keys that end the input."""
         if not self.OFFERS or not self.is_open:
             return
-        if line := self.query_one_optional(KeyLine):
+        if line := self.query_one_optional(KeyHintLine):
             where = self.active_context
             shown = [
                 action
@@ -259,7 +264,7 @@ class BaseScreen(Screen[T]):
         self.call_later(self.update_key_hint_line)
 
     @on(LineList.Moved)
-    def _update_key_hints_on_move(self) -> None:
+    def _update_key_hints_on_cursor_move(self) -> None:
         self.update_key_hint_line()
 
     def action_typed(self, name: str) -> None:
@@ -275,7 +280,7 @@ class BaseScreen(Screen[T]):
 
     def redraw_after_keymap_change(self) -> None:
         """Redraw the hints and texts that name a key, after the settings have changed."""
-        for line in self.query(KeyLine):
+        for line in self.query(KeyHintLine):
             line.on_resize()
         self.refresh_from_agent_snapshot()
         self.update_status_lines()
@@ -294,7 +299,7 @@ class BaseScreen(Screen[T]):
         for line in (
             self.query_one_optional(TopBar),
             self.query_one_optional(StuckLockBanner),
-            self.query_one_optional(MessageLine),
+            self.query_one_optional(StatusMessageLine),
         ):
             if line is not None:
                 line.update_text()

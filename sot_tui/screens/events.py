@@ -20,7 +20,7 @@ from sot_tui.screens.base_screen import MEDIUM_FROM, BaseScreen
 from sot_tui.screens.event_reader import EventLogReader
 from sot_tui.screens.widgets.filter import FilterLine
 from sot_tui.screens.widgets.lines import LineList, LineSpan
-from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine, StuckLockBanner
+from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -53,8 +53,8 @@ class EventsScreen(BaseScreen[None]):
         yield FilterLine("events", id="filter")
         yield LineList(self._paint_event, id="events")
         yield show.SafeText(id="events-detail")
-        yield MessageLine(self.window_state)
-        yield KeyLine(KeyContext.EVENTS)
+        yield StatusMessageLine(self.window_state)
+        yield KeyHintLine(KeyContext.EVENTS)
 
     # -- showing -----------------------------------------------------------------------------------------------------
 
@@ -105,10 +105,10 @@ class EventsScreen(BaseScreen[None]):
         subtitle = f"{len(self._events)} line{'' if len(self._events) == 1 else 's'} · {where}"
         title = show.fill_markup_template(" [b]Events[/]  [$faint]$told[/]", told=subtitle)
         self.set_widget_text("events-title", title)
-        self._show_detail()
+        self._show_selected_event_details()
 
     @on(LineList.Moved, "#events")
-    def _show_detail(self) -> None:
+    def _show_selected_event_details(self) -> None:
         event = self._selected_event()
         no_matches = (
             "Nothing matches. Try any text, kind:mail or !not. "

@@ -21,7 +21,7 @@ from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import MEDIUM_FROM, WIDE_FROM, BaseScreen
 from sot_tui.screens.widgets.lines import LineList, LineSpan
-from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine
+from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -72,8 +72,8 @@ class LocksScreen(BaseScreen[None]):
         with VerticalScroll(id="locks-detail"):
             yield show.SafeText(id="locks-detail-title")
             yield show.SafeText(id="locks-detail-body")
-        yield MessageLine(self.window_state)
-        yield KeyLine(KeyContext.LOCKS)
+        yield StatusMessageLine(self.window_state)
+        yield KeyHintLine(KeyContext.LOCKS)
 
     # -- inspecting ----------------------------------------------------------------------------------------------------
 
@@ -116,7 +116,7 @@ class LocksScreen(BaseScreen[None]):
         if locks is None:
             note.set_content(Content.styled("  Checking …", "$faint"))
             return
-        self._rows = _build_entries(locks, self.window_state.now())
+        self._rows = _build_lock_list_entries(locks, self.window_state.now())
         lines = self.get_cached_child("locks", LineList)
         lines.show(tuple(self._rows))
         paragraphs = [
@@ -124,16 +124,16 @@ class LocksScreen(BaseScreen[None]):
             for line in _build_lock_notes(locks)
         ]
         note.set_content(Content("\n").join(paragraphs).stylize_before("$faint"))
-        self._show_detail()
+        self._show_selected_lock_details()
         self.update_key_hint_line()
 
     @on(LineList.Moved, "#locks")
-    def _show_detail(self) -> None:
+    def _show_selected_lock_details(self) -> None:
         selected = self.get_cached_child("locks", LineList).selected
         row = self._rows.get(selected) if selected is not None else None
         if row is None:
             return
-        self.set_widget_text("locks-detail-title", show.titled_divider_line(show.sanitize(row.name), self.size.width))
+        self.set_widget_text("locks-detail-title", show.render_titled_divider(show.sanitize(row.name), self.size.width))
         room = self.size.width - 1
         paragraphs = [
             show.format_with_hanging_indent(f"  {label}", text, room, _LABEL_CELLS + 2, _MAX_DETAIL_LINES)
@@ -204,7 +204,7 @@ class LocksScreen(BaseScreen[None]):
         )
 
 
-def _build_entries(locks: AllLockStates, now: float) -> dict[str, LockListEntry]:
+def _build_lock_list_entries(locks: AllLockStates, now: float) -> dict[str, LockListEntry]:
     """Return the list entries by key: the registry lock, markers of attempts to clear it, and held inbox locks."""
     rows = {_REGISTRY: _build_registry_lock_entry(locks.registry, now)}
     for number, marker in enumerate(locks.markers.chain):
@@ -256,23 +256,23 @@ def _build_lock_marker_entry(marker: ReclaimMarker) -> LockListEntry:
 
 
 def _build_inbox_lock_entry(hold: InboxLockHolders, seen_s: float) -> LockListEntry:
-    holders = ", ".join(map(_format_process, hold.holders)) or "not shown"
-    waits = ", ".join(map(_format_process, hold.waiters))
+    holders = ", ".join(map(_format_process_for_list, hold.holders)) or "not shown"
+    waits = ", ".join(map(_format_process_for_list, hold.waiters))
     detail = (
-        ("holder", "; ".join(map(_format_process_detail, hold.holders)) or "not shown"),
+        ("holder", "; ".join(map(_format_process_for_details_pane, hold.holders)) or "not shown"),
         ("proof", proc_locks.describe_lock_holders(hold)),
         ("next", proc_locks.suggest_fix_for_stuck_lock(hold)),
-        ("waiting", "; ".join(map(_format_process_detail, hold.waiters)) or "nobody"),
+        ("waiting", "; ".join(map(_format_process_for_details_pane, hold.waiters)) or "nobody"),
         ("held for", f"at least {format_age(seen_s)}, since this window first saw it"),
     )
     return LockListEntry("◐", "working", f"inbox of {hold.handle}", holders, f"≥{format_age(seen_s)}", waits, detail)
 
 
-def _format_process(process: LockProcess) -> str:
+def _format_process_for_list(process: LockProcess) -> str:
     return f"{proc_locks.describe_process(process)} {'(writing)' if process.writes else '(reading)'}"
 
 
-def _format_process_detail(process: LockProcess) -> str:
+def _format_process_for_details_pane(process: LockProcess) -> str:
     start = f" start {process.start}" if process.start else ""
     return f"{proc_locks.describe_process(process)}{start}, as a {'writer' if process.writes else 'reader'}"
 

@@ -160,7 +160,7 @@ def format_with_hanging_indent(
     return Content("\n").join(rows)
 
 
-def titled_divider_line(name: str, cells: int) -> Content:
+def render_titled_divider(name: str, cells: int) -> Content:
     """Return a horizontal rule `cells` wide with a sanitised title in it."""
     rule = "─" * max(0, cells - cell_width(name) - 4)
     return Content.assemble(("── ", "$foreground 30%"), (name, "b"), (f" {rule}", "$foreground 30%"))
@@ -267,7 +267,7 @@ class SafeText(Static):
         super().update(content, layout=layout)
 
 
-class BlankContainer(Vertical):
+class NonPaintingContainer(Vertical):
     """A container that its children cover completely. It draws nothing itself, so that Textual does not repaint it."""
 
     BLANK = True

@@ -224,7 +224,7 @@ class TerminalDriver(LinuxDriver):
             super().start_application_mode()  # type: ignore[no-untyped-call]
             if self._writer_thread is not None:
                 self._writer_thread._queue.maxsize = _QUEUED_WRITES  # noqa: SLF001  (Textual is pinned)
-            self.tab.take_over()
+            self.tab.take_over_title_and_status()
         for number in (signal.SIGTTIN, signal.SIGTTOU):  # Textual resets them at every start
             signal.signal(number, _ignore_signal)
 

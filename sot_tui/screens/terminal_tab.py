@@ -16,7 +16,7 @@ from sot_tui.fleet import overview
 from sot_tui.fleet.overview import ListSection
 from sot_tui.fleet.state import AttentionReason
 from sot_tui.fleet.values import RegistryReadStatus
-from sot_tui.screens.alerts import MAX_NOTIFICATION_CHARS, wrap_for_tmux
+from sot_tui.screens.alerts import MAX_NOTIFICATION_CHARS, wrap_escape_for_tmux_passthrough
 from sot_tui.screens.machines.outage import describe_machines_of_unknown_state
 
 if TYPE_CHECKING:
@@ -105,7 +105,8 @@ class TerminalTab:
         """None while the dashboard does not have the terminal."""
 
     def show(self, content: TabContent) -> None:
-        """Send the title or status if it has changed. While the dashboard is suspended, save them for `take_over`."""
+        """Send the title or status if it has changed. While the dashboard is suspended, save them for "
+        "`take_over_title_and_status`."""
         self._wanted = content
         if self._sent is None:
             return
@@ -115,7 +116,7 @@ class TerminalTab:
             self._send_status(content.status)
         self._sent = content
 
-    def take_over(self) -> None:
+    def take_over_title_and_status(self) -> None:
         """Save the terminal's own title, and show the dashboard's title and status."""
         if self._sent is None:
             self._write(_PUSH_TITLES)
@@ -137,4 +138,4 @@ class TerminalTab:
 
     def _send_status(self, status: ProgramStatus) -> None:
         self._has_sent_status = True
-        self._write(wrap_for_tmux(_encode_status(status), self._environ))
+        self._write(wrap_escape_for_tmux_passthrough(_encode_status(status), self._environ))

@@ -169,7 +169,7 @@ class WindowState(_PerMachineState):
             return self, own_key if machine == self.machine else key
         return self.machines.get(machine), own_key
 
-    def prefix_with_machine(self, title: str) -> str:
+    def prefix_title_with_machine(self, title: str) -> str:
         """Return a dialog's title, preceded by the machine's name if this state belongs to a remote machine."""
         return f"On {self.machine}: {title}" if self.machine else title
 
@@ -253,26 +253,28 @@ class WindowState(_PerMachineState):
         agent = rules.find_agent(state.fleet, own_key)
         return entries.get(agent.handle) if agent else None
 
-    def update_marks(self, key: str, **values: object) -> None:
+    def update_agent_marks(self, key: str, **values: object) -> None:
         """Change the user's marks on an agent, such as its pin, and save them unless this window is read-only."""
         key = self.prefix_key_with_machine(key)
         if entry := self.find_entry(key):
             fleet = self.machine_state_for_entry(entry).fleet
-            key = labels.find_marks_key(fleet, entry.agent, self.marks, entry.machine)
-            conversation = prefix_key_with_machine(entry.machine, rules.outside_conversation_key(fleet, entry.agent))
+            key = labels.find_user_marks_key(fleet, entry.agent, self.marks, entry.machine)
+            conversation = prefix_key_with_machine(
+                entry.machine, rules.get_external_conversation_key(fleet, entry.agent)
+            )
             if conversation not in {"", key} and any(values.values()):
                 values[CONVERSATION] = conversation
-        self.marks = self.marks.with_values(key, values)
+        self.marks = self.marks.with_preferences(key, values)
         self._unsaved.append((key, values))
         self.on_marks()
-        self.sync_marks()
+        self.sync_agent_marks_with_disk()
 
-    def sync_marks(self) -> None:
+    def sync_agent_marks_with_disk(self) -> None:
         """In the background, save this window's marks on agents (such as pins) and load those of other windows."""
         if self.marks_file is not None and (self._saving is None or self._saving.done()):
-            self._saving = asyncio.create_task(self._save_and_load_marks(self.marks_file))
+            self._saving = asyncio.create_task(self._save_and_load_agent_marks(self.marks_file))
 
-    async def _save_and_load_marks(self, file: MarksFile) -> None:
+    async def _save_and_load_agent_marks(self, file: MarksFile) -> None:
         while True:
             while self._unsaved:
                 if self.local.fleet.stance is EngineRole.READ_ONLY:
@@ -292,12 +294,12 @@ class WindowState(_PerMachineState):
 
     async def save_before_exit(self) -> None:
         """Save pending prompts, drafts and marks before the dashboard exits."""
-        await self.prompts.wait_for_pending()
+        await self.prompts.wait_for_pending_sends()
         await self.drafts.save_all()
         if self._saving is not None:
             await self._saving
 
-    def open_draft(self, fresh: Draft) -> Draft:
+    def get_or_add_machine_draft(self, fresh: Draft) -> Draft:
         """Return the existing draft with the same machine and `slot` as `fresh`; if none, add and return `fresh`."""
         fresh.slot = prefix_key_with_machine(self.machine, fresh.slot or "new") if self.machine else fresh.slot
         return self.drafts.get_or_add_draft(fresh)

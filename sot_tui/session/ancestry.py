@@ -126,8 +126,8 @@ def _is_same_codex_instance(server: AncestorProcess, terminal: AncestorProcess, 
     """Return whether two processes are one Codex instance: its UI and a server that it started or connects to."""
     if codex.SERVER not in server.args or codex.SERVER in terminal.args:
         return False
-    socket = codex.socket_from_argv(server.args)
-    if socket and socket == codex.socket_from_argv(terminal.args):
+    socket = codex.socket_path_from_argv(server.args)
+    if socket and socket == codex.socket_path_from_argv(terminal.args):
         return True
     server_args = (
         _parse_agent_from_node_args(server.args)[1] if _program_name(server.args[0]) == "node" else server.args[1:]
@@ -215,7 +215,7 @@ def explain_why_process_is_not_user(home: CommHome, pid: int) -> str:
     if not all(process.args_complete for process in walk.chain) and processes.has_uninspectable_ancestor(pid):
         return "its ancestors cannot be read in full"
     # Catches a process that outlived its row, or detached from a capsule that does not adopt orphans.
-    variables = processes.read_env_vars(pid, [processes.ROW_VARIABLE])
+    variables = processes.read_selected_env_vars(pid, [processes.ROW_VARIABLE])
     if variables is processes.UNKNOWN:
         return HIDDEN_ENVIRONMENT
     if any(variables.values()):
@@ -223,7 +223,7 @@ def explain_why_process_is_not_user(home: CommHome, pid: int) -> str:
     return MAY_HAVE_DETACHED if processes.may_have_detached_from_agent(pid) else ""
 
 
-def parent_name(home: CommHome, pid: int) -> str:
+def read_parent_program_name(home: CommHome, pid: int) -> str:
     """Return the program name of a process's parent; empty if it cannot be read."""
     chain = read_ancestors(home, pid).chain
     return _program_name(chain[0].args[0]) if chain and chain[0].args else ""
@@ -248,7 +248,9 @@ def _walk_ancestors(home: CommHome, pid: int, *, to_the_root: bool = False) -> A
                 break
             child = reread
             continue
-        if not to_the_root and (ancestor.args == _END_MARKER_ARGV or processes.is_adopted_orphan(parent.name, pid)):
+        if not to_the_root and (
+            ancestor.args == _END_MARKER_ARGV or processes.is_orphan_adopted_by_capsule(parent.name, pid)
+        ):
             return AncestorChain(tuple(chain), complete=True)
         chain.append(ancestor)
         pid, child = child.parent, parent

@@ -27,26 +27,26 @@ def notice_file_name(session: str) -> str:
     return f"mail-{scratch.file_safe_key(session)}.tick"
 
 
-def has_unannounced_mail(home: CommHome, session: str, count: inbox.UnreadCount) -> bool:
+def has_mail_since_last_notice(home: CommHome, session: str, count: inbox.UnreadCount) -> bool:
     """Return whether any unread mail arrived after the last notice."""
     announced = scratch.read(home, notice_file_name(session))[:18]
     return bool(count.unread) and not (announced.isdecimal() and count.newest <= int(announced) <= count.total)
 
 
-def count_inbox_if_mail_unannounced(home: CommHome, handle: str, session: str) -> inbox.UnreadCount | None:
+def count_unread_if_notice_is_due(home: CommHome, handle: str, session: str) -> inbox.UnreadCount | None:
     """Return the inbox's length if it has unannounced mail; None if it has none or the inbox is busy."""
     count = inbox.count_unread(home, handle, wait_s=_WAIT_SECS)
-    return count if isinstance(count, inbox.UnreadCount) and has_unannounced_mail(home, session, count) else None
+    return count if isinstance(count, inbox.UnreadCount) and has_mail_since_last_notice(home, session, count) else None
 
 
-def claim_mail_notice(home: CommHome, session: str, count: inbox.UnreadCount) -> bool:
+def claim_right_to_send_notice(home: CommHome, session: str, count: inbox.UnreadCount) -> bool:
     """Mark the unread mail as announced. Returns True if no other process did so first: the caller then notifies."""
     try:
         paths.make_folder(home.disk, home.state_folder)
         descriptor = home.disk.open(f"{home.state_folder}/{notice_file_name(session)}", os.O_RDWR | os.O_CREAT)
         try:
             home.disk.lock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            return has_unannounced_mail(home, session, count) and scratch.write(
+            return has_mail_since_last_notice(home, session, count) and scratch.write(
                 home, notice_file_name(session), str(count.total)
             )
         finally:
@@ -55,12 +55,12 @@ def claim_mail_notice(home: CommHome, session: str, count: inbox.UnreadCount) ->
         return False
 
 
-def copy_announced_mail_record(home: CommHome, previous_session: str, session: str) -> None:
+def copy_last_notice_record(home: CommHome, previous_session: str, session: str) -> None:
     """Copy the record of announced mail from a previous session to its successor."""
     if announced := scratch.read(home, notice_file_name(previous_session)):
         scratch.write(home, notice_file_name(session), announced)
 
 
-def release_mail_notice(home: CommHome, session: str) -> None:
+def forget_last_mail_notice(home: CommHome, session: str) -> None:
     """Forget the last notice, for example if it could not be delivered, so that the mail is announced again."""
     scratch.remove(home, notice_file_name(session))

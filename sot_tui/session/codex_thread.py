@@ -42,7 +42,7 @@ def nearest_agent_argv(pid: int) -> list[str]:
     )
 
 
-def apply_thread_identity(
+def set_thread_identity_in_env(
     home: CommHome, environ: MutableMapping[str, str], thread: str, *, joins: bool = False
 ) -> None:
     """On Codex's shared server, point the environment at this thread's identity instead of the inherited one."""
@@ -68,7 +68,9 @@ def _is_shared_self_file_taken(home: CommHome, environ: Mapping[str, str]) -> bo
 
 def prepare_subcommand_environment(home: CommHome, environ: MutableMapping[str, str], verb: str) -> None:
     """Set up `environ` for a sot-tui subcommand (verb) that Codex runs."""
-    apply_thread_identity(home, environ, environ[codex.TABLE.session_variable], joins=verb in {"join", "session-start"})
+    set_thread_identity_in_env(
+        home, environ, environ[codex.TABLE.session_variable], joins=verb in {"join", "session-start"}
+    )
     if verb in UNSANDBOXED_VERBS and _has_sandbox_rules(environ):
         environ[NO_PROGRAMS_VARIABLE] = "1"
 

@@ -11,7 +11,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import facts, registry
 from sot_tui.comm.registry import Registry, RegistryWriteFailed
 from sot_tui.session import identity
-from sot_tui.session.identity import TerminalMembership
+from sot_tui.session.identity import HandleOwnership
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -45,7 +45,7 @@ class StatusUpdate(NamedTuple):
     origin: str = ""
 
 
-def get_own_entry(context: SessionIdentity) -> dict[str, Any] | None:
+def get_own_registry_entry(context: SessionIdentity) -> dict[str, Any] | None:
     """Return this session's registry entry; None if it has not joined."""
     return (
         context.registry_snapshot.entry(context.name)
@@ -84,8 +84,8 @@ def edit_registry_entry(
             discarded = f"no registry row for @{handle}; stamp discarded"
             return False
         if row is not None:
-            binding, other_row = identity.find_terminal_membership(snapshot, handle, row)
-            if binding is TerminalMembership.OTHER:
+            binding, other_row = identity.classify_handle_ownership(snapshot, handle, row)
+            if binding is HandleOwnership.OTHER:
                 discarded = f"@{handle} belongs to row {other_row}; stamp discarded"
                 return False
         updated = edit(entry, format_timestamp(home.clock.now()))

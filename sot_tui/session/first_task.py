@@ -21,7 +21,7 @@ def queue_task_as_prompt(daemon: rows.DaemonTarget, row: str, task: str) -> None
         raise SotError(f"{failure.reason}{' (it may be queued all the same)' if failure.outcome_unknown else ''}")
 
 
-def send_mail(
+def send_task_as_mail(
     daemon: rows.DaemonTarget, context: SessionIdentity, handle: str, task: str, non_user_reason: str, timeout: float
 ) -> None:
     """Send the task as mail from this session's address (handle). Raises SotError.

@@ -39,24 +39,26 @@ You are @{handle} on sot-comm, where other sessions reach you ({repo} on {host})
 """
 
 
-def join_and_greet(home: CommHome, context: SessionIdentity, environ: Mapping[str, str], cwd: str, source: str) -> str:
+def join_and_build_instructions(
+    home: CommHome, context: SessionIdentity, environ: Mapping[str, str], cwd: str, source: str
+) -> str:
     """Register the session if needed, and return its messaging instructions; empty if it does not use sot-comm."""
-    joined = entry_updates.get_own_entry(context) is not None
+    joined = entry_updates.get_own_registry_entry(context) is not None
     if source in _SAME_PROCESS_SOURCES and (joined or not context.row):
-        return _format_greeting(context, context.name) if joined else ""
+        return _format_messaging_instructions(context, context.name) if joined else ""
     turns.record_turn_end(
         home, context.self_file
     )  # a turn that a previous process left unfinished ended with that process
     if context.row:
         started = _start_session_with_retries(home, context, environ, cwd)
-        greeting = _format_greeting(context, started.handle) if started.handle else ""
+        greeting = _format_messaging_instructions(context, started.handle) if started.handle else ""
         return "\n".join((*started.lines, *(() if started.handle else started.notes))) + "\n" + greeting
     if not joined:
         return ""
     entry_updates.apply_status_updates(
         home, context.name, context.row, [StatusUpdate(StatusSubcommand.JOIN)], RegistryLockTimeout.RULED
     )
-    return _format_greeting(context, context.name)
+    return _format_messaging_instructions(context, context.name)
 
 
 def _start_session_with_retries(
@@ -82,7 +84,9 @@ def retry_pending_join(home: CommHome, environ: Mapping[str, str], cwd: str, row
     context = identity.resolve_identity(home, environ, cwd)
     if context.refusal or context.row != row:
         return ()
-    if entry_updates.get_own_entry(context) is not None:  # joining again would erase the facts of the current turn
+    if (
+        entry_updates.get_own_registry_entry(context) is not None
+    ):  # joining again would erase the facts of the current turn
         scratch.remove(home, scratch.pending_join_marker_name(row))
         return ()
     request = joining.JoinRequest(
@@ -91,5 +95,5 @@ def retry_pending_join(home: CommHome, environ: Mapping[str, str], cwd: str, row
     return joining.join(home, environ, cwd, request).notes
 
 
-def _format_greeting(context: SessionIdentity, handle: str) -> str:
+def _format_messaging_instructions(context: SessionIdentity, handle: str) -> str:
     return _GREETING_TEMPLATE.format(handle=handle, repo=context.project.repo, host=context.host)

@@ -34,7 +34,7 @@ class AddressOwnership:
         self._home, self._environ, self.project = home, environ, project
         claims = (
             self_files.parse_self_file(data)
-            for path, data in _read_matching_files(home, home.identity_folder, ".txt")
+            for path, data in _read_files_with_suffix(home, home.identity_folder, ".txt")
             if path != own_slot
         )
         self._self_file_claims = [(claim.handle, claim.root) for claim in claims if claim.root.startswith("/")]
@@ -115,14 +115,14 @@ def has_mail(home: CommHome, handle: str) -> bool:
 def _read_row_handles(home: CommHome, environ: Mapping[str, str]) -> Iterator[tuple[str, str]]:
     """Yield (address, project root) from the config file of each agent terminal, running or ended. Needs no daemon."""
     folder = f"{paths.config_folder(environ)}/workspaces-{names.get_configured_host_name(environ, home.procs)}"
-    for _, data in _read_matching_files(home, folder, ".toml"):
+    for _, data in _read_files_with_suffix(home, folder, ".toml"):
         with suppress(ValueError):
             row_config = config.parse_toml(text_encoding.decode_text(data))
             root = os.path.realpath(get_str(row_config, "project_root") or "/")
             yield from ((get_str(row_config, key), root) for key in ("agent_name", "agent_handle"))
 
 
-def _read_matching_files(home: CommHome, folder: str, suffix: str) -> Iterator[tuple[str, bytes]]:
+def _read_files_with_suffix(home: CommHome, folder: str, suffix: str) -> Iterator[tuple[str, bytes]]:
     """Yield the path and contents of each matching file. An unreadable file is skipped, and reserves no address."""
     with suppress(OSError):
         for path in [f"{folder}/{name}" for name in home.disk.listdir(folder) if name.endswith(suffix)]:

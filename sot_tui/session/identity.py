@@ -88,7 +88,7 @@ class SelfFile(NamedTuple):
         return self.repo not in {"", project.repo}
 
 
-class TerminalMembership(Enum):
+class HandleOwnership(Enum):
     """Whether the registry assigns an address to this process's agent terminal (row), to another, or to none."""
 
     OWNER = "owner"
@@ -163,19 +163,19 @@ def resolve_identity(
     return _resolve_handle(home, environ, context._replace(self_file=slot), rebind=rebind)
 
 
-def find_terminal_membership(
+def classify_handle_ownership(
     snapshot: Registry | RegistryReadFailed, handle: str, row: str
-) -> tuple[TerminalMembership, str]:
+) -> tuple[HandleOwnership, str]:
     """Return whether the registry assigns `handle` to the agent terminal `row`, to another one, or to none.
 
     The second value is the id of the terminal that has the address. An empty `row` means outside any agent terminal.
     """
     if isinstance(snapshot, RegistryReadFailed):
-        return TerminalMembership.UNREADABLE, ""
+        return HandleOwnership.UNREADABLE, ""
     bound_row = get_str(snapshot.entry(handle) or {}, "workspace_id")
     if not bound_row:
-        return TerminalMembership.UNBOUND, ""
-    return (TerminalMembership.OWNER if bound_row == row else TerminalMembership.OTHER), bound_row
+        return HandleOwnership.UNBOUND, ""
+    return (HandleOwnership.OWNER if bound_row == row else HandleOwnership.OTHER), bound_row
 
 
 def registered_project_root(snapshot: Registry, handle: str) -> str:
@@ -321,7 +321,7 @@ def shared_self_file_path(home: CommHome, environ: Mapping[str, str], host: str,
     If another project has taken that file over, return the path of this project's private identity file instead.
     """
     shared = f"{home.identity_folder}/{host}__{NO_ROW}.txt"
-    project_file = terminal_self_files.project_self_file(home, environ, host, project.root)
+    project_file = terminal_self_files.project_self_file_path(home, environ, host, project.root)
     is_displaced = (
         os.path.exists(project_file) and parse_self_file(_read_self_file(home, shared) or b"").root != project.root
     )
@@ -410,14 +410,14 @@ def _resolve_handle(
     is_lost = owner not in {"", context.project.root}
     if not slot.root and not is_lost:
         context = _upgrade_legacy_self_file(home, context)
-    binding, row = find_terminal_membership(context.registry_snapshot, slot.handle, context.row)
-    if binding is TerminalMembership.OTHER and not (rebind and context.row):
+    binding, row = classify_handle_ownership(context.registry_snapshot, slot.handle, context.row)
+    if binding is HandleOwnership.OTHER and not (rebind and context.row):
         carried = context.row or "no row id"
         return _add_stderr_note(
             context._replace(held_by_row=row),
             f"@{slot.handle} belongs to row {row}; this process carries {carried}, so it is not this row's inbox",
         )
-    if is_lost and binding is not TerminalMembership.OTHER:
+    if is_lost and binding is not HandleOwnership.OTHER:
         return _add_stderr_note(
             context._replace(taken_by_project=owner), f"@{slot.handle} was taken by {owner} — discarding; join again"
         )

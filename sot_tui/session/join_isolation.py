@@ -40,14 +40,16 @@ def prepare_join_environment(
     with ExitStack() as stack:
         prepared = environ
         with suppress(OSError, SotError):
-            if _uses_default_self_file(environ) and _join_needs_isolation(home, environ, cwd):
+            if _uses_default_self_file(environ) and _needs_private_self_file(home, environ, cwd):
                 stack.enter_context(
                     terminal_self_files.hold_join_lock(
                         home, environ, names.get_configured_host_name(environ, home.procs)
                     )
                 )
                 context = identity.resolve_identity(home, environ, cwd)
-                prepared = _isolate_identity(home, environ, context, name or environ.get("SOT_COMM_NAME", ""))
+                prepared = _switch_to_private_self_file(
+                    home, environ, context, name or environ.get("SOT_COMM_NAME", "")
+                )
         yield prepared
         if context and _is_attached_to_terminal() and not terminal_self_files.has_agent_ancestor(home, environ):
             with suppress(OSError, SotError):
@@ -78,7 +80,7 @@ def find_free_handle(home: CommHome, environ: Mapping[str, str], context: Sessio
         return ""
     owners = AddressOwnership(home, environ, context.project, context.self_file.path)
     project, host = (
-        names.sanitize_name(context.project.repo, names.BASE_LIMIT),
+        names.sanitize_name_for_handle(context.project.repo, names.BASE_LIMIT),
         names.build_handle_host_suffix(context.handle_host),
     )
     numbered = (f"{project}-term{number if number > 1 else ''}-{host}" for number in range(1, _MAX_SESSIONS + 1))
@@ -105,7 +107,7 @@ def _is_attached_to_terminal() -> bool:
     return any(map(os.isatty, range(3)))
 
 
-def _join_needs_isolation(home: CommHome, environ: Mapping[str, str], cwd: str) -> bool:
+def _needs_private_self_file(home: CommHome, environ: Mapping[str, str], cwd: str) -> bool:
     """Return whether this registration (join) must be kept from overwriting another session's identity.
 
     True if the caller is an agent or an interactive terminal, or if one of those uses the stored address. If only
@@ -119,14 +121,14 @@ def _join_needs_isolation(home: CommHome, environ: Mapping[str, str], cwd: str) 
     return _is_handle_in_use(home, environ, context, context.self_file.handle)
 
 
-def _isolate_identity(
+def _switch_to_private_self_file(
     home: CommHome, environ: Mapping[str, str], context: SessionIdentity, name: str
 ) -> Mapping[str, str]:
     slot, snapshot = context.self_file, registry.read_registry(home)
     if not isinstance(snapshot, registry.Registry):
         return environ
     if slot.shared and slot.root and slot.belongs_to_other_project(context.project):
-        project_file = terminal_self_files.project_self_file(home, environ, context.host, slot.root)
+        project_file = terminal_self_files.project_self_file_path(home, environ, context.host, slot.root)
         identity.write_self_file(home, project_file, slot.handle, identity.Project(slot.root, slot.root, slot.repo))
         identity.remove_self_file(home, slot.path)
     default = context.name or AddressOwnership(home, environ, context.project, slot.path).first_free_handle(
@@ -134,9 +136,11 @@ def _isolate_identity(
     )
     if snapshot.entry(default) is None or not _is_handle_in_use(home, environ, context, default):
         return environ
-    private_file = slot.path if not slot.shared else terminal_self_files.agent_self_file(home, environ, context.host)
+    private_file = (
+        slot.path if not slot.shared else terminal_self_files.agent_self_file_path(home, environ, context.host)
+    )
     if not private_file and _is_attached_to_terminal():
-        private_file = terminal_self_files.terminal_self_file(home, environ, context.host, context.project.root)
+        private_file = terminal_self_files.terminal_self_file_path(home, environ, context.host, context.project.root)
     name = name or find_free_handle(home, environ, context)
     return {**environ, "SOT_COMM_SELF_FILE": private_file, "SOT_COMM_NAME": name} if private_file and name else environ
 

@@ -22,8 +22,8 @@ from sot_tui.comm.registry import Registry, RegistryWriteFailed
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.session import handle_spelling, identity, operators, row_claims, scratch, self_files, turns
 from sot_tui.session.handle_owners import UNKNOWN_PROJECT, AddressOwnership
-from sot_tui.session.identity import SessionIdentity, TerminalMembership
-from sot_tui.session.row_claims import NO_RULINGS, DaemonAddressAnswers
+from sot_tui.session.identity import HandleOwnership, SessionIdentity
+from sot_tui.session.row_claims import NO_RULINGS, AddressAvailabilityReport
 from sot_tui.session.rows import SIDE_SHELL_HAS_NO_HANDLE, SIDE_SHELL_SUFFIX
 
 if TYPE_CHECKING:
@@ -152,7 +152,7 @@ def _register_handle(
         line = "comm: the registry could not be read, so no handle was derived; nothing was written"
         return JoinFailure((*earlier_notes, line), ExitCode.FAILED)
     if not context.row:  # query the daemon first, so that the registry lock is not held while waiting for it
-        clearance = row_claims.ask_daemon_about_handles(home, environ, context, _candidate_handles(context, request))
+        clearance = row_claims.query_handle_availability(home, environ, context, _candidate_handles(context, request))
         earlier_notes = (*earlier_notes, *clearance.notes)
     written = registry.update_registry(home, take, request.wait)
     if isinstance(written, RegistryWriteFailed):
@@ -164,7 +164,9 @@ def _register_handle(
     if isinstance(joined, JoinFailure):
         return joined
     if is_session:  # the dashboard's operator has no session
-        if displaced := _find_displaced_handle(home, environ, joined, written.registry, watched=request.interactive):
+        if displaced := _find_handle_other_session_loses(
+            home, environ, joined, written.registry, watched=request.interactive
+        ):
             suggested = (
                 owners.first_free_handle(written.registry, context.handle_host, exclude=written.registry.agents)
                 if displaced == choice.handle
@@ -179,7 +181,7 @@ def _register_handle(
     return joined._replace(skipped_live_handle=choice.skipped_live_handle, notes=(*joined.notes, *warning.splitlines()))
 
 
-def _find_displaced_handle(
+def _find_handle_other_session_loses(
     home: CommHome, environ: Mapping[str, str], joined: JoinSuccess, snapshot: Registry, *, watched: bool
 ) -> str:
     """Return the address that a session in another plain terminal loses to this registration; empty if none."""
@@ -265,7 +267,7 @@ class _HandleChoiceInputs(NamedTuple):
 
     snapshot: Registry
     owners: AddressOwnership
-    clearance: DaemonAddressAnswers
+    clearance: AddressAvailabilityReport
     now: float
 
 
@@ -374,7 +376,7 @@ def _belongs_to_other_project(snapshot: Registry, handle: str, context: SessionI
 
 
 def _find_terminal_holding_address(
-    snapshot: Registry, handle: str, context: SessionIdentity, clearance: DaemonAddressAnswers
+    snapshot: Registry, handle: str, context: SessionIdentity, clearance: AddressAvailabilityReport
 ) -> str:
     """Return the id of the agent terminal (row) that keeps this process from taking `handle`; empty if none.
 
@@ -471,9 +473,7 @@ def leave(home: CommHome, context: SessionIdentity) -> LeaveSuccess | LeaveFailu
     _record_handle_owner(home, os.environ, context.registry_snapshot, context.name)
 
     def drop(snapshot: Registry) -> bool:
-        other_row = (
-            identity.find_terminal_membership(snapshot, context.name, context.row)[0] is TerminalMembership.OTHER
-        )
+        other_row = identity.classify_handle_ownership(snapshot, context.name, context.row)[0] is HandleOwnership.OTHER
         if other_row or _belongs_to_other_project(snapshot, context.name, context):
             return False
         return snapshot.agents.pop(context.name, None) is not None
@@ -490,7 +490,7 @@ def leave(home: CommHome, context: SessionIdentity) -> LeaveSuccess | LeaveFailu
     return LeaveSuccess(f"Left sot-comm (@{context.name} removed).")
 
 
-def remove_entry(
+def remove_other_sessions_entry(
     home: CommHome, context: SessionIdentity, handle: str, environ: Mapping[str, str] = os.environ
 ) -> LeaveSuccess | LeaveFailure:
     """Remove the registry entry of another session's address, and none of that session's files.
@@ -513,8 +513,8 @@ def remove_entry(
     if reason := operators.explain_operator_handle_refusal(home, handle, home.procs.pid()):
         return LeaveFailure(f"comm-leave.sh: REFUSING: {reason}")
     _record_handle_owner(home, environ, snapshot, handle)
-    if identity.find_terminal_membership(snapshot, handle, context.row)[0] is TerminalMembership.OTHER:
-        clearance = row_claims.ask_daemon_about_handles(home, environ, context, (handle,))
+    if identity.classify_handle_ownership(snapshot, handle, context.row)[0] is HandleOwnership.OTHER:
+        clearance = row_claims.query_handle_availability(home, environ, context, (handle,))
     written = registry.update_registry(home, drop, RegistryLockTimeout.RULED)
     if isinstance(written, RegistryWriteFailed):
         return LeaveFailure(written.message, clearance.notes)

@@ -58,7 +58,7 @@ def save_read_position(
     Remaining mail is marked as unannounced, so that an agent that stops reading is notified again.
     """
     if page.entries < len(entries) and (session := _session_key(environ)):
-        announced_mail.release_mail_notice(home, session)
+        announced_mail.forget_last_mail_notice(home, session)
     if not page.offset:
         scratch.remove(home, _position_file_name(handle))
         return True

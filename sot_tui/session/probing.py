@@ -46,7 +46,7 @@ def run_in_probe_shell(
     if isinstance(daemon, TerminalRequestFailure):
         return _make_probe_failure(daemon)
     row = _find_or_create_probe_terminal(home, daemon, handle)
-    not_ready = row if isinstance(row, TerminalRequestFailure) else rows.wait_until_ready(daemon, row, timeout)
+    not_ready = row if isinstance(row, TerminalRequestFailure) else rows.wait_until_terminal_ready(daemon, row, timeout)
     if isinstance(row, TerminalRequestFailure) or not_ready is not None:
         return _make_probe_failure(not_ready or TerminalRequestFailure(""), daemon.notes)
     message = f"Probe row {row} (@{handle}) at {probe_shell_folder(home, handle)}."

@@ -95,7 +95,7 @@ def send_message(
         return _send_via_daemon(home, environ, message, listed=True)
     line = frames.encode_frame(sender, "" if broadcast else to, repo, msg, format_timestamp(home.clock.now()))
     outcome = inbox.append_lines(home, to, line, manager)
-    note = inbox.format_partial_line_note(to, outcome)
+    note = inbox.format_removed_partial_line_note(to, outcome)
     if isinstance(outcome, inbox.AppendFailed):
         return _make_send_failure(to, outcome.reason, note)
     return SendSuccess(f"filed -> @{to}", note)

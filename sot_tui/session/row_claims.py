@@ -13,7 +13,7 @@ from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import registry
 from sot_tui.session import identity
-from sot_tui.session.identity import TerminalMembership
+from sot_tui.session.identity import HandleOwnership
 from sot_tui.wire import client as wire, endpoints
 
 if TYPE_CHECKING:
@@ -37,7 +37,7 @@ class AddressAvailability(NamedTuple):
     """The handle's registry binding just before the daemon was asked; None if it could not be read."""
 
 
-class DaemonAddressAnswers(NamedTuple):
+class AddressAvailabilityReport(NamedTuple):
     """The daemon's answers on which addresses are held by agent terminals. Unanswered addresses are absent."""
 
     rulings: Mapping[str, AddressAvailability]
@@ -45,17 +45,17 @@ class DaemonAddressAnswers(NamedTuple):
     """Lines for stderr."""
 
 
-NO_RULINGS = DaemonAddressAnswers({})
+NO_RULINGS = AddressAvailabilityReport({})
 """The empty result, for when the daemon was not asked."""
 
 
-def ask_daemon_about_handles(
+def query_handle_availability(
     home: CommHome, environ: Mapping[str, str], context: SessionIdentity, handles: Iterable[str]
-) -> DaemonAddressAnswers:
+) -> AddressAvailabilityReport:
     """Ask the local daemon whether an agent terminal holds each address. Stops at the first unanswered request."""
     lookup = endpoints.find_local_daemon(home, environ)
     if not lookup.endpoint:
-        return DaemonAddressAnswers({}, lookup.warnings)
+        return AddressAvailabilityReport({}, lookup.warnings)
     caller = wire.build_client_identity(environ, context.host, context.name, home.path)
     snapshot = registry.read_registry(home)
     rulings: dict[str, AddressAvailability] = {}
@@ -73,18 +73,18 @@ def ask_daemon_about_handles(
             rulings[handle] = AddressAvailability(
                 held=False, row="", prior_binding=_registration_fingerprint(snapshot, handle)
             )
-    return DaemonAddressAnswers(rulings, lookup.warnings)
+    return AddressAvailabilityReport(rulings, lookup.warnings)
 
 
 def find_terminal_holding_address(
-    snapshot: Registry, handle: str, context: SessionIdentity, clearance: DaemonAddressAnswers
+    snapshot: Registry, handle: str, context: SessionIdentity, clearance: AddressAvailabilityReport
 ) -> str:
     """Return the id of the agent terminal (row) that keeps this process from taking `handle`; empty if none."""
     ruling = clearance.rulings.get(handle)
-    binding, row = identity.find_terminal_membership(snapshot, handle, context.row)
+    binding, row = identity.classify_handle_ownership(snapshot, handle, context.row)
     if ruling is not None and ruling.held:
         return ruling.row or row or _UNKNOWN_ROW
-    if binding is not TerminalMembership.OTHER:
+    if binding is not HandleOwnership.OTHER:
         return ""
     if (
         ruling is None
@@ -111,7 +111,8 @@ def report_handle_to_daemon(home: CommHome, environ: Mapping[str, str], context:
         return f"{warning}{answer.reason}; {consequence}"
     if answer.error or answer.payload.get("ok") is not True:
         return (
-            f"{warning}the daemon did not take it: {answer.error or wire.format_payload(answer.payload)}; {consequence}"
+            f"{warning}the daemon did not take it: "
+            f"{answer.error or wire.format_payload_for_error(answer.payload)}; {consequence}"
         )
     return ""
 

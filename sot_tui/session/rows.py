@@ -80,7 +80,7 @@ def find_daemon(
     return DaemonTarget(home, lookup.endpoint, asker, wire.read_response_timeout(environ), lookup.warnings)
 
 
-def query_daemon_host(daemon: DaemonTarget) -> str | TerminalRequestFailure:
+def query_daemon_host_name(daemon: DaemonTarget) -> str | TerminalRequestFailure:
     """Return the host name that the daemon declares."""
     response = _send_daemon_request(daemon, "version.query", {})
     if isinstance(response, TerminalRequestFailure):
@@ -153,7 +153,7 @@ def destroy_row(daemon: DaemonTarget, row: str) -> str | TerminalRequestFailure:
     return _request_terminal_change(with_long_timeout, "workspace.destroy", {"workspace_id": row})
 
 
-def wait_until_ready(daemon: DaemonTarget, row: str, timeout: float) -> TerminalRequestFailure | None:
+def wait_until_terminal_ready(daemon: DaemonTarget, row: str, timeout: float) -> TerminalRequestFailure | None:
     """Wait until an agent terminal (row) is ready. Returns None on success, or the failure."""
     clock = daemon.home.clock
     deadline = clock.monotonic() + timeout

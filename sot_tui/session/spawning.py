@@ -141,14 +141,14 @@ def _wait_and_deliver_task(
     if has_task and not non_user_reason:
         with suppress(SotError):  # queued early, so that Ctrl+C during the wait loses nothing; repeated below
             first_task.queue_task_as_prompt(daemon, row_id, request.task)
-    not_ready = rows.wait_until_ready(daemon, row_id, timeout)
+    not_ready = rows.wait_until_terminal_ready(daemon, row_id, timeout)
     message = f"Spawned @{plan.handle} (row {row_id}, '{plan.label}') at {plan.folder or plan.project.root}."
     if not_ready:
         cleanup_hint = f"it is not removed: comm-despawn.sh @{plan.handle} does that"
         message = f"FAILED: row {row_id} of @{plan.handle} was made, but {not_ready.reason}; {cleanup_hint}"
     try:
         if has_task and non_user_reason:
-            first_task.send_mail(
+            first_task.send_task_as_mail(
                 daemon, context, plan.handle, request.task, non_user_reason, 0 if not_ready else timeout
             )
             notes += (f"note: the task was sent as a message from @{context.name}; only the user can give a prompt",)
@@ -215,7 +215,7 @@ def despawn(
 
     If nothing matches, `listed_row` is called for the id of the terminal that the dashboard lists under that name.
     """
-    refused = _explain_terminal_control_refusal("comm-despawn.sh", context)
+    refused = _explain_why_cannot_start_or_stop("comm-despawn.sh", context)
     if refused:
         return TerminalCommandFailure(refused)
     if isinstance(registry.read_registry(home), registry.RegistryReadFailed):
@@ -252,7 +252,7 @@ def explain_missing_identity(script: str, context: SessionIdentity) -> str:
     return f"{script}: your sot-comm identity did not resolve, so no row is touched. Join first: sot-tui join"
 
 
-def _explain_terminal_control_refusal(script: str, context: SessionIdentity) -> str:
+def _explain_why_cannot_start_or_stop(script: str, context: SessionIdentity) -> str:
     """Return why this process may not start or stop agent terminals; empty if it may. Plain shells need no address."""
     needs_handle = context.row and not context.row.endswith(rows.SIDE_SHELL_SUFFIX)
     return explain_missing_identity(script, context) if context.refusal or needs_handle else ""
@@ -316,7 +316,7 @@ def _locate_project(
     home: CommHome, environ: Mapping[str, str], context: SessionIdentity, request: SpawnRequest
 ) -> _LocatedProject | TerminalCommandFailure:
     """Validate a spawn request and find its project, before anything is changed."""
-    refused = _explain_terminal_control_refusal("comm-spawn.sh", context)
+    refused = _explain_why_cannot_start_or_stop("comm-spawn.sh", context)
     if refused:
         return TerminalCommandFailure(refused)
     daemon = rows.find_daemon(home, environ, context, request.endpoint)
@@ -367,7 +367,7 @@ def _choose_address_and_label(
 ) -> SpawnPlan | TerminalCommandFailure:
     """Choose a new agent terminal's address and label, or fail if they clash with other terminals or the registry."""
     project = owners.project
-    host = rows.query_daemon_host(daemon)
+    host = rows.query_daemon_host_name(daemon)
     if isinstance(host, TerminalRequestFailure):
         return _make_spawn_failure(host._replace(outcome_unknown=False))
     existing_rows = rows.list_rows(daemon)

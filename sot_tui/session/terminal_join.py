@@ -25,8 +25,13 @@ def join_if_unregistered(home: CommHome, environ: Mapping[str, str], cwd: str) -
     if environ.get("CLAUDE_CODE_SESSION_ATTENDED") != "1":
         return ()
     context = identity.resolve_identity(home, environ, cwd)
-    slot = terminal_self_files.agent_self_file(home, environ, context.host)
-    if context.refusal or not context.self_file.shared or not slot or _has_address(home, environ, context):
+    slot = terminal_self_files.agent_self_file_path(home, environ, context.host)
+    if (
+        context.refusal
+        or not context.self_file.shared
+        or not slot
+        or _has_own_registered_address(home, environ, context)
+    ):
         return ()
     # The lock keeps terminals that are restored at the same time from choosing the same name.
     with terminal_self_files.hold_join_lock(home, environ, context.host):
@@ -39,7 +44,7 @@ def release_auto_joined_address(home: CommHome, environ: Mapping[str, str], cwd:
     """Release the address that `join_if_unregistered` registered. Unread mail stays for the project's next session."""
     if terminal_self_files.find_private_self_file(home, environ, names.get_configured_host_name(environ, home.procs)):
         context = identity.resolve_identity(home, environ, cwd)
-        is_own_slot = context.self_file.path == terminal_self_files.agent_self_file(home, environ, context.host)
+        is_own_slot = context.self_file.path == terminal_self_files.agent_self_file_path(home, environ, context.host)
         if (
             is_own_slot
             and not context.refusal
@@ -63,7 +68,7 @@ def add_commands_to_path(home: CommHome, environ: Mapping[str, str]) -> None:
             home.disk.close(file)
 
 
-def _has_address(home: CommHome, environ: Mapping[str, str], context: SessionIdentity) -> bool:
+def _has_own_registered_address(home: CommHome, environ: Mapping[str, str], context: SessionIdentity) -> bool:
     """Return whether the user registered an address from this project's shell, and no other running agent uses it."""
     is_joined = (
         isinstance(context.registry_snapshot, registry.Registry)

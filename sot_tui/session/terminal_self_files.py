@@ -30,7 +30,7 @@ _AGENT_PID_VARIABLE = "CLAUDE_PID"
 
 def terminal_self_files_folder(environ: Mapping[str, str], host: str) -> str:
     """Return this machine's folder of private identity (self) files. Several machines may share a state root."""
-    return f"{paths.tui_state_folder(environ)}/terminals/{names.sanitize_name(host, 64)}"
+    return f"{paths.tui_state_folder(environ)}/terminals/{names.sanitize_name_for_handle(host, 64)}"
 
 
 def codex_thread_self_files_folder(environ: Mapping[str, str]) -> str:
@@ -38,7 +38,7 @@ def codex_thread_self_files_folder(environ: Mapping[str, str]) -> str:
     return f"{paths.tui_state_folder(environ)}/threads"
 
 
-def agent_self_file(home: CommHome, environ: Mapping[str, str], host: str) -> str:
+def agent_self_file_path(home: CommHome, environ: Mapping[str, str], host: str) -> str:
     """Return the identity (self) file path of the agent that runs this process; empty if no agent does."""
     pid, variable = handle_links.find_ancestor_agent(home.procs.pid())
     claude = environ.get(_AGENT_PID_VARIABLE, "") if variable == catalog.DEFAULT.session_variable else ""
@@ -49,18 +49,18 @@ def agent_self_file(home: CommHome, environ: Mapping[str, str], host: str) -> st
 def has_agent_ancestor(home: CommHome, environ: Mapping[str, str]) -> bool:
     """Return whether an agent runs this process.
 
-    This is true even for an agent whose start time is unknown, for which `agent_self_file` returns no path.
+    This is true even for an agent whose start time is unknown, for which `agent_self_file_path` returns no path.
     """
     return _AGENT_PID_VARIABLE in environ or bool(handle_links.find_ancestor_agent(home.procs.pid())[0])
 
 
-def terminal_self_file(home: CommHome, environ: Mapping[str, str], host: str, root: str) -> str:
+def terminal_self_file_path(home: CommHome, environ: Mapping[str, str], host: str, root: str) -> str:
     """Return the identity (self) file path for this terminal and a project; empty if the terminal is unknown."""
     name = _process_key(home, str(os.getsid(0)))
     return name and f"{terminal_self_files_folder(environ, host)}/{name}-{_project_key(home, root)}.txt"
 
 
-def project_self_file(home: CommHome, environ: Mapping[str, str], host: str, root: str) -> str:
+def project_self_file_path(home: CommHome, environ: Mapping[str, str], host: str, root: str) -> str:
     """Return the path that stores a project's identity while another project is using the shared identity file."""
     return f"{terminal_self_files_folder(environ, host)}/project-{_project_key(home, root)}.txt"
 
@@ -73,7 +73,7 @@ def find_private_self_file(home: CommHome, environ: Mapping[str, str], host: str
     files = _list_private_self_files(home, environ, host)
     if not any(name[0].isdecimal() and name.endswith(".txt") for name in files):
         return ""
-    if os.path.basename(agent_file := agent_self_file(home, environ, host)) in files:
+    if os.path.basename(agent_file := agent_self_file_path(home, environ, host)) in files:
         return agent_file
     terminal_file = _find_file_named_after_ancestor(home, files, f"-{_project_key(home, root)}.txt") if root else ""
     return terminal_file and f"{terminal_self_files_folder(environ, host)}/{terminal_file}"
@@ -156,11 +156,11 @@ def _has_owner_process_exited(home: CommHome, file: str) -> bool:
 
 def _process_key(home: CommHome, pid: str) -> str:
     start = home.procs.start_time(int(pid)) if _is_pid(pid) else None
-    return "" if start is None or start == UNREADABLE_FIELD else f"{pid}-{names.sanitize_name(start, 40)}"
+    return "" if start is None or start == UNREADABLE_FIELD else f"{pid}-{names.sanitize_name_for_handle(start, 40)}"
 
 
 def _project_key(home: CommHome, root: str) -> str:
-    return f"{names.sanitize_name(os.path.basename(root), 32)}-{_checksum_with_home_path(home, root)}"
+    return f"{names.sanitize_name_for_handle(os.path.basename(root), 32)}-{_checksum_with_home_path(home, root)}"
 
 
 def _join_marker_suffix(home: CommHome, handle: str) -> str:

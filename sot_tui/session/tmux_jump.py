@@ -30,12 +30,12 @@ def has_pane(session: Session) -> bool:
     return bool(re.fullmatch(r"%[0-9]{1,9}", session.pane)) and socket.startswith("/") and socket.isprintable()
 
 
-def attach_command(session: Session) -> list[str]:
+def build_tmux_attach_command(session: Session) -> list[str]:
     """Return the command that attaches a terminal to a session's pane."""
     return ["tmux", "-S", session.tmux_socket, "attach", "-t", session.pane]
 
 
-def is_same_server(session: Session, environ: Mapping[str, str]) -> bool:
+def is_in_same_tmux_server(session: Session, environ: Mapping[str, str]) -> bool:
     """Return whether a process with this environment runs in the session's tmux server."""
     socket = parse_tmux_socket(environ.get("TMUX", ""))
     return bool(socket) and os.path.realpath(socket) == os.path.realpath(session.tmux_socket)

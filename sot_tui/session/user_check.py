@@ -37,7 +37,7 @@ def explain_why_caller_is_not_user(home: CommHome, environ: Mapping[str, str], p
     ):
         if any(_is_agent_command(argv, table) for argv in chain):
             return f"it runs below {table.name}, an agent"
-    if variables := processes.read_env_vars(
+    if variables := processes.read_selected_env_vars(
         pid, AGENT_VARIABLES
     ):  # `explain_why_process_is_not_user` refuses if it is unknown
         return f"it has {min(variables)} in its environment, as the commands of agents and their terminals do"
@@ -65,10 +65,10 @@ def _is_orphaned_process(pid: int) -> bool:
     A process that still has its original parent either shares that parent's Unix session or leads its own.
     """
     parent = next(processes.iter_ancestors(pid), 0)
-    session = processes.read_session_id(pid)
+    session = processes.read_session_leader_pid(pid)
     if session is processes.UNKNOWN:
         return True
-    if not parent or session == processes.read_session_id(parent):
+    if not parent or session == processes.read_session_leader_pid(parent):
         return False
     return (
         session != pid

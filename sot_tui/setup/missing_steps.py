@@ -19,13 +19,13 @@ if TYPE_CHECKING:
     from sot_tui.hooks.install_targets import InstallTarget
 
 
-def find_targets_without_hooks(home: CommHome, environ: Mapping[str, str], *, notify: bool) -> list[InstallTarget]:
+def find_accounts_without_hooks(home: CommHome, environ: Mapping[str, str], *, notify: bool) -> list[InstallTarget]:
     """Return the agents' settings folders that lack sot-tui's hooks. `notify` also requires the notification hooks."""
     targets = install_targets.list_existing_targets(environ)
     return [target for target in targets if install_targets.lacks_hooks(home, target, notify=notify)]
 
 
-def add_missing_step(home: CommHome, environ: Mapping[str, str], session: Session) -> Session:
+def annotate_with_missing_setup_step(home: CommHome, environ: Mapping[str, str], session: Session) -> Session:
     """Return `session` with `missing_step` set if the dashboard cannot answer it until after setup or a restart.
 
     This applies only to a Claude Code session that waits for an answer outside the dashboard. Other sessions are

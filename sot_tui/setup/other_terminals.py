@@ -10,7 +10,7 @@ import os
 from contextlib import suppress
 from enum import Enum
 
-from sot_tui.agents.sessions.claude_files import usage_folder
+from sot_tui.agents.sessions.claude_files import usage_data_folder
 from sot_tui.base import about, paths, program
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.json_file import JsonFile, expect_type
@@ -233,7 +233,7 @@ def _install_into_account(home: CommHome, change: AccountChange, *, notify: bool
         return status_line.with_status_line(current, target.environ) if SetupComponent.STATUS_LINE in parts else current
 
     if SetupComponent.STATUS_LINE in parts:
-        paths.make_folder(home.disk, usage_folder(target.environ))
+        paths.make_folder(home.disk, usage_data_folder(target.environ))
     if not os.path.lexists(target.path):
         _update_created_paths(home, target.environ, target.path, created=True)
     outcome = settings.edit_settings(home, target.path, edit)

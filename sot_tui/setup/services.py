@@ -96,7 +96,7 @@ class ServiceFile(NamedTuple):
     """The contents that `install` writes."""
 
 
-class ServicePushState(Enum):
+class ServiceNotificationState(Enum):
     """Whether the service's daemon can send push notifications. The values are shown to the user."""
 
     NONE = "sends no phone notifications: no topic is configured"
@@ -259,7 +259,7 @@ def format_unload_command(service_file: ServiceFile) -> str:
     )
 
 
-def find_missing_settings(disk: Disk, service_file: ServiceFile, text: str) -> tuple[str, ...]:
+def find_missing_keep_alive_settings(disk: Disk, service_file: ServiceFile, text: str) -> tuple[str, ...]:
     """Return the settings that keep agent terminals alive and that the service file lacks.
 
     As in systemd, the last assignment of a key wins, and drop-in files are read last.
@@ -305,27 +305,27 @@ def describe_omitted_secrets(secrets: tuple[str, ...]) -> str:
     return f"{omission} and {consequence}: {fix}"
 
 
-def read_push_state(disk: Disk, service_file: ServiceFile, text: str) -> ServicePushState:
+def read_notification_state(disk: Disk, service_file: ServiceFile, text: str) -> ServiceNotificationState:
     """Return whether the service's daemon can send push notifications.
 
     Variables inherited from the service manager itself are not considered.
     """
     variables, has_env_file = _read_service_environment(disk, service_file, text)
     if user_input.is_truthy(variables.get(_DISABLED, "")):
-        return ServicePushState.OFF
+        return ServiceNotificationState.OFF
     if variables.get(_TOPIC):
-        return ServicePushState.HAS
+        return ServiceNotificationState.HAS
     path = variables.get(_secret_file_variable_name(_TOPIC), "")
     if path:
         # A path that starts with a systemd specifier, such as %h, is not resolved here.
         return (
-            ServicePushState.HAS
+            ServiceNotificationState.HAS
             if not path.startswith("/") or _is_nonempty_file(disk, path)
-            else ServicePushState.UNREADABLE
+            else ServiceNotificationState.UNREADABLE
         )
     if _is_nonempty_file(disk, paths.ntfy_url_file({"HOME": paths.home_folder(os.environ), **variables})):
-        return ServicePushState.HAS
-    return ServicePushState.PERHAPS if has_env_file else ServicePushState.NONE
+        return ServiceNotificationState.HAS
+    return ServiceNotificationState.PERHAPS if has_env_file else ServiceNotificationState.NONE
 
 
 def _read_service_environment(disk: Disk, service_file: ServiceFile, text: str) -> tuple[Mapping[str, str], bool]:

@@ -23,8 +23,8 @@ Usage: sot-tui context [--rebind] [--json]
 def main(argv: list[str]) -> int:
     """Print the session's name, project and paths. Exit with 1 if this process may not act as a session."""
     args = options.parse_args(argv, USAGE)
-    if args.parse_or_positional_error:
-        return report_usage_error(USAGE, f"comm-context.sh: {args.parse_or_positional_error}")
+    if args.error_for_options_only_command:
+        return report_usage_error(USAGE, f"comm-context.sh: {args.error_for_options_only_command}")
     home = get_current_comm_home()
     caller = identify_caller(home, rebind=args.has_option("--rebind"))
     if caller.refusal:

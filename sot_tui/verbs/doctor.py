@@ -48,11 +48,11 @@ Without --try nothing is changed. Exits with 1 if any check reports a FAULT; war
 
 CHECKS = (
     home_checks.check_comm_home,
-    machine_checks.check_host_and_operator,
+    machine_checks.check_host_name_and_user_address,
     daemon_checks.check_daemon,
     machine_checks.check_installation,
     platform_checks.check_process_inspection,
-    remote_checks.check_other_sotd,
+    remote_checks.check_for_other_sotd_on_path,
     remote_checks.check_machines,
     machine_checks.check_settings,
     home_checks.check_state_root,
@@ -68,8 +68,8 @@ CHECKS = (
 def main(argv: list[str]) -> int:
     """Run the checks and print the findings. Exit with 1 if any is a fault, and 2 on a usage error."""
     args = options.parse_args(argv, USAGE)
-    if args.parse_or_positional_error:
-        return report_usage_error(USAGE, f"sot-tui doctor: {args.parse_or_positional_error}")
+    if args.error_for_options_only_command:
+        return report_usage_error(USAGE, f"sot-tui doctor: {args.error_for_options_only_command}")
     if args.has_option("--self-test"):
         if args.has_option("--try"):
             return report_usage_error(USAGE, "sot-tui doctor: give either --self-test or --try")
@@ -81,7 +81,7 @@ def main(argv: list[str]) -> int:
             _run_live_tests(get_current_comm_home()) if args.has_option("--try") else []
         )
     findings = [
-        finding._replace(step=program.qualify_command_if_not_on_path(finding.step, os.environ)) for finding in findings
+        finding._replace(step=program.use_full_path_if_not_on_path(finding.step, os.environ)) for finding in findings
     ]
     if args.has_option("--json"):
         print_json(

@@ -98,7 +98,7 @@ class _HookInvocation(NamedTuple):
 def main(argv: list[str]) -> int:
     """Handle an event. Bad arguments exit with 1, because 2 would block the agent."""
     if argv == ["serve"]:
-        return _serve_tool_hooks()
+        return _run_tool_hook_server()
     if _are_hooks_disabled() and _NOTIFY not in argv:
         return ExitCode.OK
     args = options.parse_args(argv, USAGE)
@@ -114,7 +114,7 @@ def main(argv: list[str]) -> int:
     return _WAKE_EXIT_CODE if continues and operands[0] == "bell" else ExitCode.OK
 
 
-def _serve_tool_hooks() -> int:
+def _run_tool_hook_server() -> int:
     import gc  # noqa: PLC0415  (each event imports only what it needs)
 
     from sot_tui.hooks import hook_server  # noqa: PLC0415  (as above)
@@ -187,7 +187,7 @@ def _auto_approve_mail_poll(agent: str, event: HookInput) -> None:
     from sot_tui.hooks import poll_permission  # noqa: PLC0415  (each event imports only what it needs)
 
     if (os.environ.get("SOT_WORKSPACE_ID") or _is_plugin_installed(agent)) and (
-        answer := poll_permission.allow_poll_command(event, os.environ)
+        answer := poll_permission.build_approval_if_poll_command(event, os.environ)
     ):
         _print_json_line(answer)
 
@@ -228,7 +228,7 @@ def _handle_hook_input(home: CommHome, event: str, agent: str, data: bytes | Inv
     if agent == codex.TABLE.key:
         from sot_tui.session import codex_thread  # noqa: PLC0415  (each event imports only what it needs)
 
-        codex_thread.apply_thread_identity(home, os.environ, payload.session)
+        codex_thread.set_thread_identity_in_env(home, os.environ, payload.session)
     _run_and_report_errors(event, lambda: _retry_failed_join(home, event))
     call = _HookInvocation(event, agent, payload, scratch.session_key(os.environ, payload.get_str("session_id")))
     return _update_status_for_event(home, call) if event == "heartbeat" else _dispatch_event(home, call)
@@ -265,18 +265,18 @@ def _dispatch_event(home: CommHome, call: _HookInvocation) -> bool:
         case "watch" if bell.path:
             from sot_tui.hooks import mail_notice  # noqa: PLC0415  (as above)
 
-            _print_json_line(mail_notice.set_up_mail_signal_watch(home, state, payload))
+            _print_json_line(mail_notice.set_up_new_mail_signal_file(home, state, payload))
         case "bell":
             signalled = payload.get_str("file_path") == bell.path and bell.exists
-            return signalled and not bell.has_flag(mail_signals.TURN) and _announce_new_mail(home, call)
+            return signalled and not bell.has_flag(mail_signals.TURN) and _notify_agent_of_new_mail(home, call)
         case "ask" | "form":
             _forward_permission_request(home, call, state, bell)
         case "mail":
-            _announce_new_mail(home, call)
+            _notify_agent_of_new_mail(home, call)
         case "after-tool" | "tool-failed":
             bell.clear_flag(payload.tool_call_hash(os.environ))
             _update_status_for_event(home, call._replace(event="heartbeat"))
-            _announce_new_mail(home, call)
+            _notify_agent_of_new_mail(home, call)
         case _:
             held = _update_status_for_event(home, call)
             if is_main and not held and call.event in {*_STOP_EVENTS, "failure"}:
@@ -297,7 +297,7 @@ def _forward_permission_request(
     permission_hook.forward_permission_request(home, state, dialog, write_stdout)
 
 
-def _announce_new_mail(home: CommHome, call: _HookInvocation) -> bool:
+def _notify_agent_of_new_mail(home: CommHome, call: _HookInvocation) -> bool:
     if not os.path.isdir(home.path):
         return False
     from sot_tui.comm.registry import RegistryReadFailed  # noqa: PLC0415  (as above)
@@ -316,7 +316,7 @@ def _announce_new_mail(home: CommHome, call: _HookInvocation) -> bool:
     if call.event == "bell":
         print_stderr(NOTICE)
     else:
-        _print_json_line(mail_notice.build_notice_output(call.input))
+        _print_json_line(mail_notice.build_mail_notice_hook_output(call.input))
     return True
 
 
@@ -347,7 +347,7 @@ def _handle_session_event(home: CommHome, call: _HookInvocation) -> bool:
             caller = caller._replace(name="")  # this session has not joined; the name belongs to another agent
     if call.event == "session-start":
         _print_session_identity(home, caller, call)
-        _record_conversation(home, caller, call)
+        _record_session_id_and_question(home, caller, call)
         return False
     from sot_tui.comm.registry import RegistryReadFailed  # noqa: PLC0415  (as above)
 
@@ -358,15 +358,15 @@ def _handle_session_event(home: CommHome, call: _HookInvocation) -> bool:
         )
         return call.event in _STOP_EVENTS and _handle_turn_end(home, caller, call)
     if call.event != "heartbeat":
-        _record_conversation(home, caller, call)
+        _record_session_id_and_question(home, caller, call)
     if call.event in _STOP_EVENTS:
         return _handle_turn_end(home, caller, call)
-    if error := _record_event(home, caller, call):
+    if error := _record_event_in_registry(home, caller, call):
         print_stderr(error)
     return False
 
 
-def _record_event(home: CommHome, caller: SessionIdentity, call: _HookInvocation) -> str:
+def _record_event_in_registry(home: CommHome, caller: SessionIdentity, call: _HookInvocation) -> str:
     """Record the event in the registry. Return an error message for stderr, or ""."""
     from sot_tui.hooks import hook_events  # noqa: PLC0415  (as above)
 
@@ -389,7 +389,7 @@ def _record_event(home: CommHome, caller: SessionIdentity, call: _HookInvocation
     return ""
 
 
-def _record_conversation(home: CommHome, caller: SessionIdentity, call: _HookInvocation) -> None:
+def _record_session_id_and_question(home: CommHome, caller: SessionIdentity, call: _HookInvocation) -> None:
     """Record the conversation id for the session's address and terminal, and the text of any open question."""
     from sot_tui.agents.sessions import handle_links, linked_worktrees  # noqa: PLC0415  (as above)
 
@@ -433,7 +433,7 @@ def _handle_turn_end(home: CommHome, caller: SessionIdentity, call: _HookInvocat
     from sot_tui.session import entry_updates, turns  # noqa: PLC0415  (as above)
 
     registry_unreadable = bool(caller.name) and isinstance(caller.registry_snapshot, RegistryReadFailed)
-    if entry_updates.get_own_entry(caller) is None and not registry_unreadable:
+    if entry_updates.get_own_registry_entry(caller) is None and not registry_unreadable:
         turns.record_turn_end(home, caller.self_file)
         return False
     is_installed = (
@@ -448,13 +448,13 @@ def _handle_turn_end(home: CommHome, caller: SessionIdentity, call: _HookInvocat
         _will_engine_queue_mail_notice(home, call),
         is_installed and handle_links.is_handle_used_by_other_agent(home, os.environ, caller.name),
     )
-    outcome = (turn_end.decide_turn_end_without_registry if registry_unreadable else turn_end.decide_turn_end)(
-        home, caller, end
-    )
+    outcome = (
+        turn_end.decide_turn_end_without_registry if registry_unreadable else turn_end.decide_whether_turn_may_end
+    )(home, caller, end)
     print_stderr(*outcome.notes)
     if isinstance(outcome, turn_end.TurnExtended):
         try:
-            _print_json_line(_build_continue_response(call, outcome.reason))
+            _print_json_line(_build_continue_turn_response(call, outcome.reason))
         except StdoutWriteError:
             turn_end.discard_turn_extension(home, outcome)
             raise
@@ -479,7 +479,7 @@ def _will_engine_queue_mail_notice(home: CommHome, call: _HookInvocation) -> boo
     )
 
 
-def _build_continue_response(call: _HookInvocation, reason: str) -> dict[str, object]:
+def _build_continue_turn_response(call: _HookInvocation, reason: str) -> dict[str, object]:
     """Return the hook output that makes the agent continue its turn.
 
     If Claude Code's input has no `background_tasks` field, that version is too old to accept `additionalContext` in
@@ -507,7 +507,7 @@ def _print_session_identity(home: CommHome, caller: SessionIdentity, call: _Hook
     """
     from sot_tui.session import greeting  # noqa: PLC0415  (as above)
 
-    text = greeting.join_and_greet(
+    text = greeting.join_and_build_instructions(
         home, caller, os.environ, _session_start_folder(os.environ), call.input.get_str("source")
     )
     if text:

@@ -12,11 +12,11 @@ from functools import partial
 from sot_tui.agents.catalog import WITH_HOOKS
 from sot_tui.agents.codex import SANDBOX_STEP
 from sot_tui.agents.definition import HOOK
-from sot_tui.agents.sessions.claude_files import usage_folder
+from sot_tui.agents.sessions.claude_files import usage_data_folder
 from sot_tui.base import options, paths
 from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.program import get_own_command_name_or_path, qualify_command_if_not_on_path, require_permanent_install
+from sot_tui.base.program import get_own_command_name_or_path, require_permanent_install, use_full_path_if_not_on_path
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.hooks import disabled_hooks, hook_entries, install_targets, settings as hook_settings, skills, status_line
 from sot_tui.hooks.settings import SettingsChanged
@@ -130,9 +130,11 @@ def _install_hooks(
     agent, path, program = target.table.key, target.path, hook_settings.quoted_executable(os.environ)
     if usage and target.table.status_line:
         try:
-            paths.make_folder(home.disk, usage_folder(os.environ))
+            paths.make_folder(home.disk, usage_data_folder(os.environ))
         except OSError as error:
-            return report_failure(f"{target.title}: {usage_folder(os.environ)} could not be created: {error.strerror}")
+            return report_failure(
+                f"{target.title}: {usage_data_folder(os.environ)} could not be created: {error.strerror}"
+            )
     outcome = hook_settings.edit_settings(
         home, path, partial(_build_settings_with_hooks, target=target, notify=notify, usage=usage)
     )
@@ -164,7 +166,7 @@ def _install_hooks(
     if WITH_HOOKS[agent].sandbox_rules not in {"", *files}:
         print_result(
             "  its sandbox blocks the message commands; to allow them: "
-            f"{qualify_command_if_not_on_path(SANDBOX_STEP, os.environ)}"
+            f"{use_full_path_if_not_on_path(SANDBOX_STEP, os.environ)}"
         )
     _warn_if_hooks_disabled(home, target)
     return ExitCode.OK

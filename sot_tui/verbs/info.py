@@ -43,8 +43,8 @@ It changes nothing. To check for problems, run `sot-tui doctor`.
 def main(argv: list[str]) -> int:
     """Print the information as text or JSON. Exit with 2 on a usage error."""
     args = options.parse_args(argv, USAGE)
-    if args.parse_or_positional_error:
-        return report_usage_error(USAGE, f"sot-tui info: {args.parse_or_positional_error}")
+    if args.error_for_options_only_command:
+        return report_usage_error(USAGE, f"sot-tui info: {args.error_for_options_only_command}")
     home = get_current_comm_home()
     settings = config.load_config(os.environ, home.disk)
     print_stderr(*(f"note: {warning}" for warning in settings.warnings))
@@ -75,7 +75,7 @@ def _gather_info(home: CommHome, settings: Config) -> dict[str, Any]:
         "scripts": _gather_script_status(home),
         "notifier": _gather_notifier_status(home, settings),
         "mount": _gather_file_system_info(home),
-        "lock_manager": _gather_lock_manager(home),
+        "lock_manager": _gather_lock_manager_info(home),
     }
 
 
@@ -205,7 +205,7 @@ def _gather_file_system_info(home: CommHome) -> dict[str, Any]:
     }
 
 
-def _gather_lock_manager(home: CommHome) -> dict[str, Any]:
+def _gather_lock_manager_info(home: CommHome) -> dict[str, Any]:
     read_error = None
     try:
         record = mounts.read_lock_manager_record(home)

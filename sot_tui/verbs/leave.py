@@ -32,7 +32,11 @@ def main(argv: list[str]) -> int:
     if not values and join_isolation.is_using_other_agents_handle(home, os.environ, caller):
         caller = caller._replace(name="")
     handle = handle_spelling.resolve_handle_spelling(home, caller.registry_snapshot, values.get("--name", caller.name))
-    outcome = joining.leave(home, caller) if handle == caller.name else joining.remove_entry(home, caller, handle)
+    outcome = (
+        joining.leave(home, caller)
+        if handle == caller.name
+        else joining.remove_other_sessions_entry(home, caller, handle)
+    )
     print_stderr(*outcome.notes)
     if isinstance(outcome, joining.LeaveFailure):
         return report_failure(outcome.message)

@@ -43,8 +43,8 @@ The agents on your other machines are included; --local leaves them out.
 def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     """Print the agents. Exits with 1 if the registry cannot be read."""
     args = options.parse_args(argv, USAGE)
-    if args.parse_or_positional_error:
-        return report_usage_error(USAGE, f"comm-list.sh: {args.parse_or_positional_error}")
+    if args.error_for_options_only_command:
+        return report_usage_error(USAGE, f"comm-list.sh: {args.error_for_options_only_command}")
     home = get_current_comm_home()
     # Agents list the addresses that they can send to, and must not wait for ssh.
     is_agent = not args.has_option("--json") and any(map(os.environ.get, user_check.AGENT_VARIABLES))
@@ -73,7 +73,10 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
 def _print_remote_agents_only(home: CommHome, remote: MultiMachineQuery, *, as_json: bool) -> ExitCode:
     if as_json:
         print_json(
-            {"me": None, **listings.merge_agent_listings(listings.build_empty_listing(home), remote.collect_replies())}
+            {
+                "me": None,
+                **listings.merge_agent_listings(listings.build_empty_agent_listing(home), remote.collect_replies()),
+            }
         )
     else:
         write_stdout(listings.format_remote_agents(remote.collect_replies()))

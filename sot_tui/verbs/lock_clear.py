@@ -22,8 +22,8 @@ Usage: sot-tui lock-clear
 def main(argv: list[str]) -> int:
     """Clear the lock. Exit codes: 0 (cleared or already free), 1 (not cleared)."""
     args = options.parse_args(argv, USAGE)
-    if args.parse_or_positional_error:
-        return report_usage_error(USAGE, f"comm-registry-lock-clear.sh: {args.parse_or_positional_error}")
+    if args.error_for_options_only_command:
+        return report_usage_error(USAGE, f"comm-registry-lock-clear.sh: {args.error_for_options_only_command}")
     outcome = registry_lock.clear_stale_lock(get_current_comm_home())
     if isinstance(outcome, registry_lock.LockNotCleared):
         return report_failure(outcome.message)

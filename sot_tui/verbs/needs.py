@@ -48,8 +48,8 @@ _KIND_LABELS = {
 def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     """Print the requests. Exit codes: 0, 1 (could not be read), 2 (usage)."""
     args = options.parse_args(argv, USAGE)
-    if args.parse_or_positional_error:
-        return report_usage_error(USAGE, f"sot-tui needs: {args.parse_or_positional_error}")
+    if args.error_for_options_only_command:
+        return report_usage_error(USAGE, f"sot-tui needs: {args.error_for_options_only_command}")
     home = get_current_comm_home()
     remote = MultiMachineQuery(
         home, lambda session: session.fetch_attention_items(), on, local_only=args.has_option("--local")
@@ -67,7 +67,7 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
             return ExitCode.FAILED
         listing = {"away": None, "needs": needs.list_items_needing_user(fleet, {}, home.clock.now())}
     cannot_answer = not engine.endpoint and any(need["where"] for need in listing["needs"])
-    listing = listings.merge_needs_listings(listing, remote.collect_replies())
+    listing = listings.merge_pending_request_listings(listing, remote.collect_replies())
     if args.has_option("--json"):
         print_json(listing)
     else:

@@ -46,8 +46,8 @@ Exit code 75 means that a message is being delivered right now; run it again.
 def main(argv: list[str]) -> int:
     """Print new messages. Exit codes: 0, 1 (nothing read), 75 (inbox being written; try again)."""
     args = options.parse_args(argv, USAGE)
-    if args.parse_or_positional_error:
-        return report_usage_error(USAGE, f"comm-poll: {args.parse_or_positional_error}")
+    if args.error_for_options_only_command:
+        return report_usage_error(USAGE, f"comm-poll: {args.error_for_options_only_command}")
     home = get_current_comm_home()
     caller = identify_caller(home)
     if caller.refusal:

@@ -38,7 +38,7 @@ _CHUNK = 1 << 16
 
 def main(argv: list[str]) -> int:
     """Relay until the plugin closes stdin. Exit codes: 0, 2 (usage)."""
-    if stray := options.parse_args(argv, USAGE).parse_or_positional_error:
+    if stray := options.parse_args(argv, USAGE).error_for_options_only_command:
         return report_usage_error(USAGE, f"sot-tui prompt-channel: {stray}")
     preload.import_reachable_modules(__name__)
     gc.enable()  # subcommands start with it disabled, as most exit at once

@@ -30,7 +30,7 @@ _HINT = (
 def main(argv: list[str]) -> int:
     """Print mismatches and totals. Exit codes: 0, 1 (a mismatch was found), 2 (usage)."""
     args = options.parse_args(argv, USAGE)
-    if args.parse_or_positional_error:
+    if args.error_for_options_only_command:
         error = args.error or f"unknown argument '{args.positionals[0]}'"
         print_stderr(f"comm-self-audit.sh: {error} (see --help)")
         return ExitCode.USAGE

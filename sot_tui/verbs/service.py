@@ -94,7 +94,7 @@ def _print_status(home: CommHome, service_file: ServiceFile) -> ExitCode:
     status = services.inspect_service_file(home.disk, service_file)
     print_result(f"{service_file.path}: {status.state.value}{', enabled' if status.enabled else ''}")
     if status.state is not ServiceFileState.MISSING:
-        print_result(f"  its daemon {services.read_push_state(home.disk, service_file, status.text).value}")
+        print_result(f"  its daemon {services.read_notification_state(home.disk, service_file, status.text).value}")
         secrets = services.find_omitted_secrets(os.environ)
         if secrets:
             print_result(f"  {services.describe_omitted_secrets(secrets)}")

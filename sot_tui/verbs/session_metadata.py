@@ -30,7 +30,7 @@ _VERSION = 1
 
 def main(argv: list[str]) -> int:
     """Print the metadata as JSON. Exit codes: 0, 1 (could not print), 2 (invalid request)."""
-    request = _parse_request(argv)
+    request = _parse_command_line_options(argv)
     if request is None:
         _print_json_line({"version": _VERSION, "status": "invalid_request"})
         return ExitCode.USAGE
@@ -58,11 +58,11 @@ def main(argv: list[str]) -> int:
     return ExitCode.OK
 
 
-def _parse_request(argv: list[str]) -> tuple[str, str, str] | None:
+def _parse_command_line_options(argv: list[str]) -> tuple[str, str, str] | None:
     """Return (harness, session id, state folder), or None if an option is invalid or repeated."""
     args = options.parse_args(argv, USAGE)
     values = args.values
-    if args.parse_or_positional_error or len(values) < len(args.options):
+    if args.error_for_options_only_command or len(values) < len(args.options):
         return None
     harness, session = values.get("--harness", ""), values.get("--session-id", "")
     if harness not in hook.HARNESSES or not events.is_valid_event_id(session) or "\0" in values.get("--state-base", ""):

@@ -24,7 +24,7 @@ another name; an earlier line says how to get it back. FAIL means that it did no
 
 def main(argv: list[str]) -> int:
     """Register the session. Exit codes: 0 (even on failure, so that the session still starts), 2 (usage)."""
-    if options.parse_args(argv, USAGE).parse_or_positional_error:
+    if options.parse_args(argv, USAGE).error_for_options_only_command:
         print_stderr("usage: comm-session-start.sh")
         return ExitCode.USAGE
     expertise = joining.parse_expertise(os.environ.get("SOT_COMM_EXPERTISE", ""))

@@ -97,7 +97,7 @@ def _update_session_status(home: CommHome, verb: StatusSubcommand, text: str | N
         scratch.write(
             home, scratch.question_marker_name(tool_call_id)
         )  # lets the heartbeat after the answer find its question
-    return _write_status(home, caller.name, caller.row, verb, text)
+    return _write_status_to_registry(home, caller.name, caller.row, verb, text)
 
 
 def _record_turn_boundary(home: CommHome, caller: SessionIdentity, verb: StatusSubcommand) -> None:
@@ -119,15 +119,17 @@ def _update_terminal_status(home: CommHome, handle: str, verb: StatusSubcommand,
     if not names.is_handle(handle):
         print_stderr(f"comm-status.sh: SOT_COMM_ROW_HANDLE: {names.format_invalid_handle_error(handle)}")
         return ExitCode.USAGE
-    if ancestry.parent_name(home, home.procs.pid()) != "sotd":
+    if ancestry.read_parent_program_name(home, home.procs.pid()) != "sotd":
         print_stderr(
             "comm-status.sh: SOT_COMM_ROW_HANDLE is taken only from a process whose parent is sotd; stamp discarded"
         )
         return ExitCode.FAILED
-    return _write_status(home, handle, None, verb, text)
+    return _write_status_to_registry(home, handle, None, verb, text)
 
 
-def _write_status(home: CommHome, handle: str, row: str | None, verb: StatusSubcommand, text: str | None) -> ExitCode:
+def _write_status_to_registry(
+    home: CommHome, handle: str, row: str | None, verb: StatusSubcommand, text: str | None
+) -> ExitCode:
     """Write a session's status under the registry lock.
 
     `row` is the agent terminal that the caller was verified to run in, or None if a daemon is reporting.

@@ -92,7 +92,7 @@ class WakeAttempt:
     def next_step(self, observation: TerminalObservation, now: float) -> WakeStep:
         """Decide from the terminal's current state whether to wait, type, press Enter or stop.
 
-        If the caller does not perform a returned typing or Enter step, it must call `undo_step`.
+        If the caller does not perform a returned typing or Enter step, it must call `roll_back_unperformed_step`.
         """
         if self._stage is _WakeStage.SENT:
             return self._choose_step_after_enter(observation, now)
@@ -117,7 +117,7 @@ class WakeAttempt:
                 return TypeWakeLineStep(observation.screen.revision)
 
     def _choose_step_after_typing(self, observation: TerminalObservation, now: float, typed_at: float) -> WakeStep:
-        prompt_state = prompt.read_claude_prompt(observation.screen)
+        prompt_state = prompt.read_claude_input_box_state(observation.screen)
         is_settled = not (observation.lag or observation.synchronizing or observation.queued)
         # If the user pressed a key after we typed, their text follows the line even if it is not visible yet.
         is_undisturbed = observation.user_idle_s is None or observation.user_idle_s > now - typed_at
@@ -129,14 +129,14 @@ class WakeAttempt:
         return StopStep("the line was typed and is not alone in the box; Enter is owed")
 
     def _choose_step_after_enter(self, observation: TerminalObservation, now: float) -> WakeStep:
-        if prompt.read_claude_prompt(observation.screen).verdict is not InputBoxVerdict.HOLDS:
+        if prompt.read_claude_input_box_state(observation.screen).verdict is not InputBoxVerdict.HOLDS:
             return StopStep("")
         if now - self._sent_at < SENT_SECS:
             return WaitStep("the line is still in the box")
         self.enter_pending = True
         return StopStep("Enter did not send the line; it is owed")
 
-    def undo_step(self) -> None:
+    def roll_back_unperformed_step(self) -> None:
         """Roll back the last step, which was not performed because the screen had changed."""
         if self._stage is _WakeStage.TYPED:
             self._stage, self._typed_at, self.enter_pending = _WakeStage.LOOKS, None, False

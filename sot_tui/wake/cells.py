@@ -109,7 +109,7 @@ class CellPalette:
         self._erased: dict[str, Cell] = {}
         self.plain = self.get_style(PLAIN)
 
-    def get_and_cache_next_style(self, style: CellStyle, params: str, attributes: CellAttributes) -> CellStyle:
+    def get_and_cache_style_after_sgr(self, style: CellStyle, params: str, attributes: CellAttributes) -> CellStyle:
         """Return the style for `attributes`, and remember that the SGR codes `params` turn `style` into it."""
         self.count_cached_cells(style)
         target = style.transitions[params] = self.get_style(attributes)

@@ -12,7 +12,7 @@ import textwrap
 from enum import Enum
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.agents.doors.effects import DENY, classify_dialog_option
+from sot_tui.agents.doors.effects import DENY, classify_dialog_option_effect
 from sot_tui.wake import dialog
 from sot_tui.wake.dialog import OPTION, DialogFrame
 from sot_tui.wake.prompt import read_screen_lines
@@ -34,7 +34,7 @@ _MARK = re.compile(r"^( *)[❯›●] ")
 _MAX_OPTIONS = 9
 
 
-class SelectionMethod(Enum):
+class OptionSelectionMethod(Enum):
     """The keys used to select an option in a dialog."""
 
     NUMBER = "its number"
@@ -49,7 +49,7 @@ class ParsedDialog(NamedTuple):
     lines: tuple[str, ...]
     """The text without its frame, and without empty lines at either end."""
     labels: tuple[str, ...]
-    method: SelectionMethod
+    method: OptionSelectionMethod
     focused: int = 0
     """The 0-based index of the option that Enter would select."""
     body: tuple[str, ...] = ()
@@ -65,7 +65,7 @@ class ParsedDialog(NamedTuple):
     @property
     def option_effects(self) -> tuple[str, ...]:
         """What choosing each numbered option of the dialog would do."""
-        return tuple(classify_dialog_option(self.kind, label) for label in self.labels[:_MAX_OPTIONS])
+        return tuple(classify_dialog_option_effect(self.kind, label) for label in self.labels[:_MAX_OPTIONS])
 
     @property
     def refusal_option_index(self) -> int | None:
@@ -89,13 +89,13 @@ class ParsedDialog(NamedTuple):
 
     def next_key_to_select_option(self, choice: int) -> tuple[str, bool]:
         """Return the next key to press to choose an option (0-based), and whether that key is the last one needed."""
-        if self.method is SelectionMethod.NUMBER:
+        if self.method is OptionSelectionMethod.NUMBER:
             return str(choice + 1), True
-        if self.method is SelectionMethod.NAMED:
+        if self.method is OptionSelectionMethod.NAMED:
             return self.named_keys[choice], True
         if choice == self.focused:
             return ("space" if self.space_ticks else "enter"), True
-        back, forth = ("up", "down") if self.method is SelectionMethod.DOWN else ("left", "right")
+        back, forth = ("up", "down") if self.method is OptionSelectionMethod.DOWN else ("left", "right")
         return (forth if choice > self.focused else back), False
 
 
@@ -113,11 +113,14 @@ def parse_dialog(screen: ScreenSnapshot) -> ParsedDialog | None:
     if offer is None:
         return None
     cut = frame.partial or any(map(_TRUNCATED.search, frame.lines))
-    body, kind = _normalize_lines(frame.lines[: frame.options]), dialog.classify_dialog(frame)
+    body, kind = _dedent_and_collapse_blank_lines(frame.lines[: frame.options]), dialog.classify_dialog(frame)
     if below and _SPACE_TICKS.search(dialog.join_last_paragraph(below)):
         offer = offer._replace(space_ticks=True)
     return offer._replace(
-        lines=_normalize_lines(frame.lines), body=body, is_truncated=cut, kind=kind.value if kind else ""
+        lines=_dedent_and_collapse_blank_lines(frame.lines),
+        body=body,
+        is_truncated=cut,
+        kind=kind.value if kind else "",
     )
 
 
@@ -144,7 +147,7 @@ def _parse_numbered_options(lines: Sequence[str]) -> ParsedDialog | None:
     last = len(options) - 1 - any(line.startswith("───") for line in lines)  # an option below a rule is not an answer
     in_field = focused >= last or _TAKES_TEXT.match(options[focused]["label"])
     only_moves = options[focused]["mark"] == "›" and not dialog.is_codex_approval_dialog(lines)
-    way = SelectionMethod.DOWN if in_field or only_moves else SelectionMethod.NUMBER
+    way = OptionSelectionMethod.DOWN if in_field or only_moves else OptionSelectionMethod.NUMBER
     return ParsedDialog((), tuple(match["label"] for match in options), way, focused, numbered=True)
 
 
@@ -164,14 +167,16 @@ def _parse_unnumbered_options(lines: Sequence[str], columns: int) -> ParsedDialo
         is_wrapped = labels and line is not mark.string and len(line.split()[0]) >= columns_left
         labels.append(f"{labels.pop()} {line.strip()}" if is_wrapped else line[mark.end() :])
         columns_left = columns - len(line)
-    return ParsedDialog((), tuple(labels), SelectionMethod.DOWN, focused)
+    return ParsedDialog((), tuple(labels), OptionSelectionMethod.DOWN, focused)
 
 
 def _parse_options_from_key_hints(lines: Sequence[str]) -> ParsedDialog | None:
     hints = [match for hint in dialog.join_last_paragraph(lines).split(" · ") if (match := _NAMED_KEY.fullmatch(hint))]
     named = tuple(match[1].lower().replace("esc", "escape") for match in hints)
     return (
-        ParsedDialog((), tuple(match[2] for match in hints), SelectionMethod.NAMED, named_keys=named) if hints else None
+        ParsedDialog((), tuple(match[2] for match in hints), OptionSelectionMethod.NAMED, named_keys=named)
+        if hints
+        else None
     )
 
 
@@ -183,10 +188,10 @@ def _parse_dialog_buttons(screen: ScreenSnapshot, texts: Sequence[str]) -> Parse
             labels, cells = tuple(match[1].split("   ")), screen.rows[row]
             background = cells[match.start(1) + len(labels[0]) + 1].bg
             chosen = [index for index, label in enumerate(labels) if cells[texts[row].index(label)].bg != background]
-            return ParsedDialog((), labels, SelectionMethod.RIGHT, chosen[0]) if len(chosen) == 1 else None
+            return ParsedDialog((), labels, OptionSelectionMethod.RIGHT, chosen[0]) if len(chosen) == 1 else None
     return None
 
 
-def _normalize_lines(lines: Sequence[str]) -> tuple[str, ...]:
+def _dedent_and_collapse_blank_lines(lines: Sequence[str]) -> tuple[str, ...]:
     """Dedent the lines, and collapse consecutive empty lines."""
     return tuple(re.sub(r"\n{3,}", "\n\n", textwrap.dedent("\n".join(lines))).strip("\n").split("\n"))

@@ -21,10 +21,10 @@ from sot_tui.wake.screen_rows import (
     HistoryEntry,
     LazyGridRow,
     erase_split_wide_char,
-    from_history_entry,
+    history_entry_to_row,
     resize_row,
+    row_to_history_entry,
     snapshot_row,
-    to_history_entry,
 )
 
 if TYPE_CHECKING:
@@ -138,7 +138,7 @@ class ScreenGrid(CursorMovements):
             y -= from_above
         else:
             restored = min(-surplus, len(self.history)) if is_main else 0
-            rows = [from_history_entry(self.history.pop(), self.palette) for _ in range(restored)][::-1] + rows
+            rows = [history_entry_to_row(self.history.pop(), self.palette) for _ in range(restored)][::-1] + rows
             self.history_total -= restored
             y += restored
             rows += [GridRow([]) for _ in range(self.lines - len(rows))]
@@ -288,7 +288,7 @@ class ScreenGrid(CursorMovements):
         self.index()
         self.cursor.x = 0
 
-    def append_log_line(self, line: str, text: str) -> bool:
+    def try_append_line_fast(self, line: str, text: str) -> bool:
         """Fast path for log output: scroll up, and store `line` as the bottom row without creating its cells.
 
         Returns False and changes nothing if normal drawing is needed, for example if the cursor is not on the bottom
@@ -315,7 +315,7 @@ class ScreenGrid(CursorMovements):
     def _advance_cursor_row(self, cell: Cell) -> None:
         cursor = self.cursor
         if cursor.y == self._bottom:
-            self._scroll_up(self._top, self._bottom, 1, cell)
+            self._scroll_region_up(self._top, self._bottom, 1, cell)
         elif cursor.y < self.lines - 1:
             cursor.y += 1
 
@@ -323,22 +323,22 @@ class ScreenGrid(CursorMovements):
         """Move the cursor up a row (RI), scrolling down at the top of the scroll region."""
         cursor = self.cursor
         if cursor.y == self._top:
-            self._scroll_down(self._top, self._bottom, 1)
+            self._scroll_region_down(self._top, self._bottom, 1)
         elif cursor.y > 0:
             cursor.y -= 1
 
     def scroll_up(self, count: int) -> None:
         """Scroll the rows of the scroll region up (SU)."""
-        self._scroll_up(self._top, self._bottom, count, self.style.erased)
+        self._scroll_region_up(self._top, self._bottom, count, self.style.erased)
 
     def scroll_down(self, count: int) -> None:
         """Scroll the rows of the scroll region down (SD)."""
-        self._scroll_down(self._top, self._bottom, count)
+        self._scroll_region_down(self._top, self._bottom, count)
 
     def insert_lines(self, count: int | None = None) -> None:
         """Insert blank rows at the cursor (IL), if it is inside the scroll region."""
         if self._top <= self.cursor.y <= self._bottom:
-            self._scroll_down(self.cursor.y, self._bottom, count or 1)
+            self._scroll_region_down(self.cursor.y, self._bottom, count or 1)
 
     def delete_lines(self, count: int | None = None) -> None:
         """Delete rows starting at the cursor (DL), if it is inside the scroll region."""
@@ -346,7 +346,7 @@ class ScreenGrid(CursorMovements):
             self._clear_wrap_on_row_above(self.cursor.y)
             self._delete_rows(self.cursor.y, self._bottom, count or 1, self.style.erased)
 
-    def _scroll_up(self, top: int, bottom: int, count: int, cell: Cell) -> None:
+    def _scroll_region_up(self, top: int, bottom: int, count: int, cell: Cell) -> None:
         count = min(count, bottom - top + 1)
         if top == 0 and self.main_rows is None:
             for row in self.rows[:count]:
@@ -361,7 +361,7 @@ class ScreenGrid(CursorMovements):
         del rows[top : top + count]
         rows[bottom + 1 - count : bottom + 1 - count] = self._create_blank_rows(count, cell)
 
-    def _scroll_down(self, top: int, bottom: int, count: int) -> None:
+    def _scroll_region_down(self, top: int, bottom: int, count: int) -> None:
         count = min(count, bottom - top + 1)
         self._clear_wrap_on_row_above(top)
         rows = self.rows
@@ -380,7 +380,7 @@ class ScreenGrid(CursorMovements):
         """Add a row to the scrollback, and drop the oldest rows if the scrollback holds too many cells."""
         cells_created = self.palette.cells_created
         history = self.history
-        history.append(to_history_entry(row, cells_created))
+        history.append(row_to_history_entry(row, cells_created))
         self.history_total += 1
         while history and cells_created - history[0][0] > _HISTORY_CELLS:
             history.popleft()

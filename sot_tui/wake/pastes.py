@@ -20,7 +20,7 @@ def sanitize_prompt(prompt: str) -> str:
     return _CONTROLS.sub("", prompt.replace("\r\n", "\n").replace("\r", "\n")).rstrip()
 
 
-def list_menu_names_for_command(text: str, style: InputBoxStyle) -> set[str]:
+def list_slash_command_name_and_alias(text: str, style: InputBoxStyle) -> set[str]:
     """Return the names under which an agent's command menu may list the command in this prompt.
 
     The result is empty if typing the prompt opens no menu.
@@ -39,6 +39,6 @@ def split_into_pastes(text: str, style: InputBoxStyle) -> list[str]:
         if style.before_bang is None:
             raise UntypablePrompt("it would run a text that starts with ! as a shell command")
         text = style.before_bang + text
-    if re.search(style.needs_space, text) and not list_menu_names_for_command(text, style):
+    if re.search(style.needs_space, text) and not list_slash_command_name_and_alias(text, style):
         text += " "
     return re.findall(style.piece, text)

@@ -16,11 +16,11 @@ from sot_tui.agents import catalog, terminal_status
 from sot_tui.fleet.evidence import derive_main_turn_state
 from sot_tui.fleet.values import State
 from sot_tui.wake import dialog, prompt
-from sot_tui.wake.prompt import InputBoxVerdict, PromptState
+from sot_tui.wake.prompt import InputBoxState, InputBoxVerdict
 
 if TYPE_CHECKING:
     from sot_tui.agents.report import StatusReport
-    from sot_tui.wake.prompt import PromptBoxPosition
+    from sot_tui.wake.prompt import InputBoxPosition
     from sot_tui.wake.terminal import ScreenSnapshot
 
 STILL_SECS = 1.5
@@ -69,7 +69,7 @@ class WakeDecision(NamedTuple):
 
     action: WakeAction
     reason: str = ""
-    prompt: PromptState = PromptState(InputBoxVerdict.REFUSED)
+    prompt: InputBoxState = InputBoxState(InputBoxVerdict.REFUSED)
     retry_soon: bool = False
     """Whether the same screen would be accepted after a short wait."""
 
@@ -112,7 +112,7 @@ class ScreenStillnessTracker(NamedTuple):
 
     def observe_screen(self, screen: ScreenSnapshot, now: float) -> ScreenStillnessTracker:
         """Return this tracker, or a new one that starts at `now` if the screen has changed."""
-        part = extract_region_to_watch(screen)
+        part = extract_region_that_must_be_still(screen)
         return self if part == self.part else ScreenStillnessTracker(part, now)
 
 
@@ -128,7 +128,7 @@ VIM = "vim mode: never typed into"
 WORKING = "a turn is at work"
 
 
-def extract_region_to_watch(screen: ScreenSnapshot) -> object:
+def extract_region_that_must_be_still(screen: ScreenSnapshot) -> object:
     """Return the part of a screen that must be unchanged before typing.
 
     That is the cursor and the rows down to the input box's lower border, or all rows if there is no box.
@@ -150,7 +150,7 @@ def why_typing_is_forbidden(row: TerminalWakeContext) -> str:
 
 
 def find_sign_of_running_turn(
-    observation: TerminalObservation, row: TerminalWakeContext, prompt_state: PromptState, rest_s: float
+    observation: TerminalObservation, row: TerminalWakeContext, prompt_state: InputBoxState, rest_s: float
 ) -> str:
     """Return a sign that the agent is still working although its input box looks idle, or "" if there is none."""
     screen, box = observation.screen, prompt_state.box
@@ -178,7 +178,7 @@ def find_sign_of_running_turn(
     return "status report: working" if state is State.WORKING else ""
 
 
-def _find_busy_indicator(screen: ScreenSnapshot, box: PromptBoxPosition) -> str:
+def _find_busy_indicator(screen: ScreenSnapshot, box: InputBoxPosition) -> str:
     """Return the indicator in or below the input box that shows a running turn, or ""."""
     glyph = screen.rows[box.upper + 1][box.glyph]
     if glyph.fg != _IDLE_COLOR or glyph.dim:
@@ -190,7 +190,7 @@ def _find_busy_indicator(screen: ScreenSnapshot, box: PromptBoxPosition) -> str:
     return "messages are queued" if _QUEUED_HINT in lines[box.upper + 1] else ""
 
 
-def has_background_agents(observation: TerminalObservation, prompt_state: PromptState) -> bool:
+def has_background_agents(observation: TerminalObservation, prompt_state: InputBoxState) -> bool:
     """Return whether sub-agents are running, according to the status report or their panel below the input box."""
     if prompt_state.box is None:
         return False
@@ -210,7 +210,7 @@ def decide_wake(
     `still_s` is how many seconds its screen has been unchanged. `rest_s` measures the same with polls that are seconds
     apart and can miss a change. So `rest_s` only expires old signs that the agent is working, and never allows typing.
     """
-    prompt_state = prompt.read_claude_prompt(observation.screen)
+    prompt_state = prompt.read_claude_input_box_state(observation.screen)
 
     def refuse(reason: str, *, waits: bool = False) -> WakeDecision:
         return WakeDecision(WakeAction.NO, reason, prompt_state, waits)
@@ -242,7 +242,7 @@ def decide_wake(
 # -- when mail calls for a wake ----------------------------------------------------------------------------------------
 
 
-class LastWake(NamedTuple):
+class LastWakeRecord(NamedTuple):
     """The daemon's in-memory record of when it last woke the agent at one address (handle)."""
 
     newest: int
@@ -267,7 +267,7 @@ class ScheduledWakeAction(Enum):
     """Only press Enter, once the input box contains exactly the wake line."""
 
 
-def next_wake_action(unread: int, newest: int, last_wake: LastWake | None, now: float) -> ScheduledWakeAction:
+def next_wake_action(unread: int, newest: int, last_wake: LastWakeRecord | None, now: float) -> ScheduledWakeAction:
     """Return what to do next to wake an agent that has `unread` messages, the newest on inbox line `newest`.
 
     If the new-mail notice was typed but not submitted, pressing Enter takes priority, even if the mail has since been

@@ -60,7 +60,7 @@ class InputBoxVerdict(Enum):
     REFUSED = "refused"
 
 
-class PromptBoxPosition(NamedTuple):
+class InputBoxPosition(NamedTuple):
     """The position of Claude Code's input box on the screen."""
 
     upper: int
@@ -70,13 +70,13 @@ class PromptBoxPosition(NamedTuple):
     """The column of the glyph."""
 
 
-class PromptState(NamedTuple):
+class InputBoxState(NamedTuple):
     """What one screen shows about an agent's input box, including whether it is free to type into."""
 
     verdict: InputBoxVerdict
     reason: str = ""
     """Why the prompt is not free. Empty if it is."""
-    box: PromptBoxPosition | None = None
+    box: InputBoxPosition | None = None
     """The main input box, if there is one."""
     vim: bool = False
     """Whether the screen shows a vim mode indicator."""
@@ -95,49 +95,49 @@ VIM_MODE = "vim mode is on"
 NO_GLYPH = "no prompt glyph under the cursor"
 
 
-def read_claude_prompt(screen: ScreenSnapshot, wake_line: str = WAKE_LINE) -> PromptState:
+def read_claude_input_box_state(screen: ScreenSnapshot, wake_line: str = WAKE_LINE) -> InputBoxState:
     """Return the state of the input box on a Claude Code screen."""
     lines = read_screen_lines(screen)
     box = _find_claude_input_box(screen, lines)
     if box is None:
-        return PromptState(InputBoxVerdict.REFUSED, _explain_missing_input_box(screen, lines))
+        return InputBoxState(InputBoxVerdict.REFUSED, _explain_missing_input_box(screen, lines))
     vim = any(_VIM.search(line) for line in lines[box.lower + 1 :])
     refused = _why_box_layout_forbids_typing(screen, lines, box) or (VIM_MODE if vim else "")
     if refused:
-        return PromptState(InputBoxVerdict.REFUSED, refused, box, vim)
+        return InputBoxState(InputBoxVerdict.REFUSED, refused, box, vim)
     content = _read_input_box_text(screen, box)
     if content == wake_line:
         if not _is_cursor_at_end(screen, box):
-            return PromptState(InputBoxVerdict.REFUSED, NOT_AT_THE_END, box)
-        return PromptState(InputBoxVerdict.HOLDS, f"it holds {wake_line}", box)
+            return InputBoxState(InputBoxVerdict.REFUSED, NOT_AT_THE_END, box)
+        return InputBoxState(InputBoxVerdict.HOLDS, f"it holds {wake_line}", box)
     shown = "".join(cell.data for cell in screen.rows[box.upper + 1])
     if _PLACEHOLDER.search(shown):
-        return PromptState(InputBoxVerdict.REFUSED, PASTED, box)
+        return InputBoxState(InputBoxVerdict.REFUSED, PASTED, box)
     if _OTHER_AGENT.search(shown):
-        return PromptState(InputBoxVerdict.REFUSED, ANOTHER_AGENT, box)
+        return InputBoxState(InputBoxVerdict.REFUSED, ANOTHER_AGENT, box)
     if content:  # a multi-row box never reads as empty, so an empty first row is not a free prompt
-        return PromptState(InputBoxVerdict.REFUSED, DRAFT, box)
+        return InputBoxState(InputBoxVerdict.REFUSED, DRAFT, box)
     if not box.glyph + 1 <= screen.cursor_x <= box.glyph + 2:
-        return PromptState(InputBoxVerdict.REFUSED, CURSOR_ELSEWHERE, box)
-    return PromptState(InputBoxVerdict.FREE, "", box)
+        return InputBoxState(InputBoxVerdict.REFUSED, CURSOR_ELSEWHERE, box)
+    return InputBoxState(InputBoxVerdict.FREE, "", box)
 
 
-def read_codex_prompt(screen: ScreenSnapshot) -> PromptState:
+def read_codex_input_box_state(screen: ScreenSnapshot) -> InputBoxState:
     """Return the state of the input box on a Codex screen. This is only for display: Codex is never woken by typing."""
     lines = read_screen_lines(screen)
     cursor_row = screen.cursor_y
     line = lines[cursor_row]
     if not line.startswith(f"{CODEX_GLYPH} ") and line != CODEX_GLYPH:
-        return PromptState(InputBoxVerdict.REFUSED, NO_GLYPH)
+        return InputBoxState(InputBoxVerdict.REFUSED, NO_GLYPH)
     content = text_without_dim_chars(screen.rows[cursor_row][2:]).rstrip(" ")
     if content == WAKE_LINE and screen.cursor_x == 2 + len(WAKE_LINE):
-        return PromptState(InputBoxVerdict.HOLDS, f"it holds {WAKE_LINE}")
+        return InputBoxState(InputBoxVerdict.HOLDS, f"it holds {WAKE_LINE}")
     below = screen.rows[cursor_row + 1] if cursor_row + 1 < screen.lines else ()
     if content or text_without_dim_chars(below).strip(" "):
-        return PromptState(InputBoxVerdict.REFUSED, DRAFT)
+        return InputBoxState(InputBoxVerdict.REFUSED, DRAFT)
     if screen.cursor_x != 2 or not screen.cursor_visible:
-        return PromptState(InputBoxVerdict.REFUSED, CURSOR_ELSEWHERE)
-    return PromptState(InputBoxVerdict.FREE)
+        return InputBoxState(InputBoxVerdict.REFUSED, CURSOR_ELSEWHERE)
+    return InputBoxState(InputBoxVerdict.FREE)
 
 
 _line_cache: list[tuple[Sequence[Sequence[Cell]], tuple[str, ...]]] = [((), ())]
@@ -189,7 +189,7 @@ def count_wake_line_rows(width: int) -> int:
     return rows
 
 
-def _find_claude_input_box(screen: ScreenSnapshot, lines: Sequence[str]) -> PromptBoxPosition | None:
+def _find_claude_input_box(screen: ScreenSnapshot, lines: Sequence[str]) -> InputBoxPosition | None:
     """Find the input box around the cursor.
 
     It lies between the nearest horizontal rules above and below the cursor, and starts with the prompt symbol.
@@ -205,7 +205,7 @@ def _find_claude_input_box(screen: ScreenSnapshot, lines: Sequence[str]) -> Prom
     glyph = len(first) - len(first.lstrip(" "))
     if not first[glyph:].startswith(GLYPH + NO_BREAK):
         return None
-    return PromptBoxPosition(upper, lower, glyph)
+    return InputBoxPosition(upper, lower, glyph)
 
 
 def _explain_missing_input_box(screen: ScreenSnapshot, lines: Sequence[str]) -> str:
@@ -221,7 +221,7 @@ def _explain_missing_input_box(screen: ScreenSnapshot, lines: Sequence[str]) -> 
     return NO_BOX
 
 
-def _why_box_layout_forbids_typing(screen: ScreenSnapshot, lines: Sequence[str], box: PromptBoxPosition) -> str:
+def _why_box_layout_forbids_typing(screen: ScreenSnapshot, lines: Sequence[str], box: InputBoxPosition) -> str:
     """Return why the input box's size or surroundings forbid typing into it, or ""."""
     if any(_MORE.search(lines[row]) for row in (box.upper, box.lower)):
         return SCROLLED
@@ -234,7 +234,7 @@ def _why_box_layout_forbids_typing(screen: ScreenSnapshot, lines: Sequence[str],
     return ""
 
 
-def _read_input_box_text(screen: ScreenSnapshot, box: PromptBoxPosition) -> str:
+def _read_input_box_text(screen: ScreenSnapshot, box: InputBoxPosition) -> str:
     """Return the text in the input box, with word-wrapped rows joined."""
     parts = []
     for row in range(box.upper + 1, box.lower):
@@ -264,7 +264,7 @@ def _remove_drawn_cursor(cells: list[Cell], column: int) -> list[Cell]:
     return cells
 
 
-def _is_cursor_at_end(screen: ScreenSnapshot, box: PromptBoxPosition) -> bool:
+def _is_cursor_at_end(screen: ScreenSnapshot, box: InputBoxPosition) -> bool:
     row = screen.rows[box.lower - 1]
     last = len("".join(cell.data for cell in row).rstrip(" "))
     return screen.cursor_y == box.lower - 1 and screen.cursor_x == last

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
     from sot_tui.wake.dialog import OpenDialog
     from sot_tui.wake.policy import WakeDecision
-    from sot_tui.wake.prompt import PromptState
+    from sot_tui.wake.prompt import InputBoxState
     from sot_tui.wake.terminal import ScreenSnapshot
 
 RecordedEvent = tuple[float, str, str]
@@ -42,12 +42,12 @@ class ReplaySnapshot(NamedTuple):
 
     at: float
     screen: ScreenSnapshot
-    prompt: PromptState
+    prompt: InputBoxState
     """The prompt's state, by the rules of the agent on the screen."""
     waiting: OpenDialog | None
     decision: WakeDecision
     """What the wake policy would do if there were unread mail."""
-    verdict: evidence.StateVerdict
+    verdict: evidence.DerivedState
     """The state that the agent list would show for a row that has not joined."""
 
 
@@ -98,7 +98,7 @@ class RecordingPlayer:
             screen, synchronizing=self._terminal.is_in_synchronized_update(at), user_idle_s=user_idle_s, report=report
         )
         decision = policy.decide_wake(observation, TerminalWakeContext(self._table.key), at - self._stillness.since)
-        prompt_state = prompt.read_codex_prompt(screen) if self._table is codex.TABLE else decision.prompt
+        prompt_state = prompt.read_codex_input_box_state(screen) if self._table is codex.TABLE else decision.prompt
         screen_report = (
             waiting.to_status_report(at) if waiting and at - self._answered_at >= dialog.RECHECK_SECS else NO_REPORT
         )
@@ -108,7 +108,7 @@ class RecordingPlayer:
             prompt_state,
             waiting,
             decision,
-            evidence.derive_agent_state(evidence.StateEvidence(report=report, screen=screen_report), at),
+            evidence.derive_agent_state(evidence.StateInputs(report=report, screen=screen_report), at),
         )
 
 

@@ -96,7 +96,7 @@ def resize_row(row: GridRow, columns: int) -> None:
         row.joined = 0  # the text up to the old edge was truncated
 
 
-def to_history_entry(row: GridRow, cells_created: int) -> HistoryEntry:
+def row_to_history_entry(row: GridRow, cells_created: int) -> HistoryEntry:
     """Convert a screen row to its compact scrollback form: raw text, or cells without most trailing spaces."""
     if isinstance(row, LazyGridRow) and row.line is not None:
         return cells_created, row.line, row.joined, row.attributes
@@ -110,7 +110,7 @@ def to_history_entry(row: GridRow, cells_created: int) -> HistoryEntry:
     return cells_created, tuple(cells[:length]), row.joined, PLAIN
 
 
-def from_history_entry(entry: HistoryEntry, palette: CellPalette) -> GridRow:
+def history_entry_to_row(entry: HistoryEntry, palette: CellPalette) -> GridRow:
     """Convert a line stored in the scrollback back to a screen row."""
     _, line, joined, attributes = entry
     row = GridRow(line_to_cells(line, attributes, palette))

@@ -117,7 +117,7 @@ class SequenceInterpreter:
         grid = self._grid
         for line in lines:
             parts = SGR_PATTERN.split(line)
-            if grid.append_log_line(line, "".join(parts[::2])):
+            if grid.try_append_line_fast(line, "".join(parts[::2])):
                 for params in parts[1::2]:
                     self._apply_sgr(params)
                 continue

@@ -13,7 +13,7 @@ from typing import NamedTuple
 from sot_tui.wake.cells import Cell, CellPalette
 from sot_tui.wake.grid import ScreenGrid
 from sot_tui.wake.movements import CURSOR
-from sot_tui.wake.screen_rows import from_history_entry, resize_row
+from sot_tui.wake.screen_rows import history_entry_to_row, resize_row
 from sot_tui.wake.sequences import NON_DRAWING_SEQUENCE, SequenceInterpreter
 from sot_tui.wake.tokens import OutputTokenizer
 
@@ -72,7 +72,7 @@ class TerminalEmulator(SequenceInterpreter):
         self._chunk_ends_frame = data.endswith(b"\x1b[?2026l")
         self._tokenizer.feed(data)
 
-    def would_output_only_draw(self, data: bytes) -> bool:
+    def is_drawing_only_output(self, data: bytes) -> bool:
         """Return whether the output in `data` would only draw on the screen if it were processed next.
 
         That excludes terminal queries, title or status reports, and unfinished escape sequences.
@@ -124,7 +124,7 @@ class TerminalEmulator(SequenceInterpreter):
         palette = CellPalette()  # creating cells in the grid's own palette would evict history rows
         rows = []
         for index in range(max(0, start), min(stop, len(grid.history))):
-            row = from_history_entry(grid.history[index], palette)
+            row = history_entry_to_row(grid.history[index], palette)
             resize_row(row, grid.columns)
             rows.append(tuple(row.cells))
         return rows

@@ -81,7 +81,7 @@ class DaemonResponse(NamedTuple):
         error = self.payload.get("error")
         if error is None:
             return ""
-        return error if isinstance(error, str) and error else format_payload(error)
+        return error if isinstance(error, str) and error else format_payload_for_error(error)
 
     @property
     def error_code(self) -> str:
@@ -277,10 +277,10 @@ def describe_response_error(answer: DaemonResponse | NoResponse) -> str:
 
 def describe_unexpected_response(payload: object) -> str:
     """Return the error message for a response that is neither a success nor a refusal."""
-    return f"the daemon answered neither ok nor a refusal: {format_payload(payload)}"
+    return f"the daemon answered neither ok nor a refusal: {format_payload_for_error(payload)}"
 
 
-def format_payload(payload: object) -> str:
+def format_payload_for_error(payload: object) -> str:
     """Format a payload as one truncated line of JSON, for use in an error message."""
     text = jsonline.encode_compact(payload)
     return text if len(text) <= _MAX_QUOTED_CHARS else text[:_MAX_QUOTED_CHARS] + "…"
@@ -309,13 +309,13 @@ def _open_transport(clock: Clock, endpoint: str, deadline: float) -> _Transport 
     if isinstance(connection, str):
         return connection
     with suppress(OSError):
-        if stopped := advise_if_engine_is_suspended(peers.get_peer_pid(connection)):
+        if stopped := format_advice_if_engine_suspended(peers.get_peer_pid(connection)):
             connection.close()
             return stopped
     return _SocketTransport(connection)
 
 
-def advise_if_engine_is_suspended(pid: int) -> str | None:
+def format_advice_if_engine_suspended(pid: int) -> str | None:
     """Return advice for the user if the engine's process is suspended and cannot respond, otherwise None."""
     return f"its process {pid} is stopped; resume it with: kill -CONT {pid}" if processes.is_stopped(pid) else None
 

@@ -89,7 +89,7 @@ def try_acquire(
         home.disk.truncate(descriptor, 0)
         home.disk.write(descriptor, os.fsencode(record))
     try:
-        return HeldDaemonLock(descriptor, posix_lock.recreate_and_lock_file(paths.daemon_owner_lock_path(environ)))
+        return HeldDaemonLock(descriptor, posix_lock.recreate_and_lock_file(paths.daemon_pid_lock_path(environ)))
     except OSError:  # others then verify this engine as they do one of an earlier release
         return HeldDaemonLock(descriptor)
 
@@ -148,7 +148,7 @@ def is_held_by_process(home: CommHome, environ: Mapping[str, str], pid: int) -> 
     """Return whether the kernel confirms that process `pid` holds the daemon lock. False if it cannot be checked."""
     is_recorded = read_last_lock_holder(home, environ).pid == str(pid)
     with suppress(OSError):
-        if is_recorded and posix_lock.find_lock_holder_pid(paths.daemon_owner_lock_path(environ)) == pid:
+        if is_recorded and posix_lock.find_lock_holder_pid(paths.daemon_pid_lock_path(environ)) == pid:
             return True
     # Engines up to release 6117d3b6 hold no POSIX lock.
     with suppress(OSError):

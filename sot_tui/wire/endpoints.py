@@ -43,7 +43,7 @@ class SshEndpoint(NamedTuple):
     """The machine to reach through its link to `target`. Empty for the target's own daemon."""
 
 
-class EndpointLookup(NamedTuple):
+class EndpointLookupResult(NamedTuple):
     """The result of looking up a daemon's endpoint."""
 
     endpoint: str
@@ -65,18 +65,20 @@ def parse_endpoint(endpoint: str) -> UnixEndpoint | SshEndpoint | None:
     return SshEndpoint(target, host)
 
 
-def find_local_daemon(home: CommHome, environ: Mapping[str, str], explicit: str = "") -> EndpointLookup:
+def find_local_daemon(home: CommHome, environ: Mapping[str, str], explicit: str = "") -> EndpointLookupResult:
     """Find the local daemon's endpoint. If the user set an unsupported one, no other endpoint is tried."""
     configured = explicit or environ.get("SOT_SPAWN_ENDPOINT", "")
     if configured:
         return (
-            EndpointLookup(configured)
+            EndpointLookupResult(configured)
             if parse_endpoint(configured)
-            else EndpointLookup("", (_format_unsupported_endpoint_warning(configured),))
+            else EndpointLookupResult("", (_format_unsupported_endpoint_warning(configured),))
         )
     path = local_socket_path(home, environ)
     # A row's $SOT_SOCKET is trusted as is. A path derived from the label counts only if a daemon listens there.
-    return EndpointLookup(f"unix:{path}" if path and environ.get("SOT_SOCKET") else find_running_engine(home, environ))
+    return EndpointLookupResult(
+        f"unix:{path}" if path and environ.get("SOT_SOCKET") else find_running_engine(home, environ)
+    )
 
 
 def find_running_engine(home: CommHome, environ: Mapping[str, str]) -> str:
@@ -85,20 +87,20 @@ def find_running_engine(home: CommHome, environ: Mapping[str, str]) -> str:
     return f"unix:{path}" if _is_socket(home, path) and not _is_stale_socket(path) else ""
 
 
-def find_hub(home: CommHome, environ: Mapping[str, str], host: str) -> EndpointLookup:
+def find_hub(home: CommHome, environ: Mapping[str, str], host: str) -> EndpointLookupResult:
     """Find the endpoint through which the machine `host` reaches the daemon on the main machine (hub)."""
     notes: list[str] = []
     for name in ("SOT_RELAY_ENDPOINT", "SOT_SPAWN_ENDPOINT"):
         configured = environ.get(name, "")
         if configured and parse_endpoint(configured):
-            return EndpointLookup(configured, tuple(notes))
+            return EndpointLookupResult(configured, tuple(notes))
         if configured:
             notes.append(_format_unsupported_endpoint_warning(configured))
     route = read_route_to_hub(home, environ, host)
     if isinstance(route, NoRoute):
-        return EndpointLookup("", (*notes, f"comm-lib: the topology gives no way to the hub: {route.reason}"))
+        return EndpointLookupResult("", (*notes, f"comm-lib: the topology gives no way to the hub: {route.reason}"))
     # The hub, and a machine without a topology file, use their own daemon.
-    return EndpointLookup(
+    return EndpointLookupResult(
         route or find_local_daemon(home, {**environ, "SOT_SPAWN_ENDPOINT": ""}).endpoint, tuple(notes)
     )
 
@@ -119,7 +121,7 @@ def read_route_to_machine(home: CommHome, environ: Mapping[str, str], host: str,
     return hosts or NoRoute("there is no list of boxes that says how to reach it")
 
 
-def find_local_daemon_or_hub(home: CommHome, environ: Mapping[str, str], host: str) -> EndpointLookup:
+def find_local_daemon_or_hub(home: CommHome, environ: Mapping[str, str], host: str) -> EndpointLookupResult:
     """Find the daemon that manages the inboxes: the local one if there is one, otherwise the main machine's (hub)."""
     own = find_local_daemon(home, environ)
     return own if own.endpoint or own.warnings else find_hub(home, environ, host)

@@ -13,7 +13,7 @@ import re
 
 from sot_tui.base import paths, user_input
 from sot_tui.base.config import (
-    format_key_location,
+    format_toml_key_line_number,
     format_unknown_key_warnings,
     normalize_key_spelling,
     quote_and_truncate,
@@ -64,7 +64,8 @@ def read_topology(environ: Mapping[str, str], disk: Disk | None = None) -> Topol
     if document is None:
         return NoRoute(f"{path}: {error}") if error else None
     result = _parse_topology(
-        normalize_key_spelling(document, ("hub", *_SECTIONS)), lambda *keys: format_key_location(path, disk, *keys)
+        normalize_key_spelling(document, ("hub", *_SECTIONS)),
+        lambda *keys: format_toml_key_line_number(path, disk, *keys),
     )
     return NoRoute(f"{path}: {result}") if isinstance(result, str) else result
 

@@ -126,7 +126,7 @@ def read_changes(
             snapshot = snapshot._replace(clean=not status, status=status, status_secs=time.monotonic() - started)
         with tempfile.TemporaryDirectory(prefix="sot-changes-", ignore_cleanup_errors=True) as scratch:
             redirect_git_object_writes(reader, snapshot.work_tree, store or scratch)
-            tree, omitted = _write_working_tree(reader, snapshot, f"{scratch}/index")
+            tree, omitted = _write_working_files_as_git_tree(reader, snapshot, f"{scratch}/index")
             return snapshot._replace(files=diff_trees(reader, snapshot.fork, tree, omitted), tree=tree, omitted=omitted)
     except RefusedError as refused:
         watched = [f"{folder}/.git"] * (refused.message == checkout.NO_REPOSITORY)
@@ -192,7 +192,9 @@ def _compare_with_base_branch(reader: GitReader, snapshot: GitSnapshot) -> GitSn
     )
 
 
-def _write_working_tree(reader: GitReader, snapshot: GitSnapshot, index: str) -> tuple[str, tuple[ChangedFile, ...]]:
+def _write_working_files_as_git_tree(
+    reader: GitReader, snapshot: GitSnapshot, index: str
+) -> tuple[str, tuple[ChangedFile, ...]]:
     """Write the working files as a git tree. Return its id, and the changed files that were not stored in it."""
     head = snapshot.work_tree.head or snapshot.fork
     if snapshot.clean:

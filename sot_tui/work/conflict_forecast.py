@@ -111,7 +111,7 @@ class ConflictForecaster:
                 ):
                     result = merger.merge_checkouts(one, other)
                     if one.fork != other.fork:  # one side contains newer commits of the base, which are not its work
-                        result = _keep_conflicts_between_checkouts(
+                        result = _filter_conflicts_between_checkouts(
                             result, paths[top], paths[other_top], with_base[top] + with_base[other_top]
                         )
                     record_conflict(top, _format_checkout_name(other), result, is_base=False)
@@ -122,7 +122,7 @@ class ConflictForecaster:
         return forecasts
 
 
-def _keep_conflicts_between_checkouts(
+def _filter_conflicts_between_checkouts(
     result: _TrialMergeOutcome, one: _ChangedPaths, other: _ChangedPaths, with_base: tuple[str, ...]
 ) -> _TrialMergeOutcome:
     """Narrow a conflict between two checkouts to files that both changed and that do not conflict with the base."""
@@ -158,7 +158,7 @@ class _TrialMerger:
             changed = reader.read_output_text("diff-tree", "-r", "-z", "--name-only", fork, snapshot.base_commit, "--")
             if not paths.overlaps(_collect_files_and_parent_folders(changed.split("\0"))):
                 return ()
-            tree = self._write_tree(snapshot)
+            tree = self._write_checkout_as_git_tree(snapshot)
             return tree_merge.merge_trees(reader, fork, snapshot.base_commit, tree).conflicts
 
         return self._run_cached_merge((snapshot.content_hash, snapshot.base_commit), snapshot, merge)
@@ -168,7 +168,9 @@ class _TrialMerger:
             base = reader.read_output_text("merge-base", one.work_tree.head, other.work_tree.head)
             if not base:
                 return ()
-            return tree_merge.merge_trees(reader, base, self._write_tree(one), self._write_tree(other)).conflicts
+            return tree_merge.merge_trees(
+                reader, base, self._write_checkout_as_git_tree(one), self._write_checkout_as_git_tree(other)
+            ).conflicts
 
         return self._run_cached_merge((one.content_hash, other.content_hash), one, merge)
 
@@ -185,7 +187,7 @@ class _TrialMerger:
         self.used_results[key] = self._known_results[key]
         return self.used_results[key]
 
-    def _write_tree(self, snapshot: GitSnapshot) -> str:
+    def _write_checkout_as_git_tree(self, snapshot: GitSnapshot) -> str:
         """Return the git tree id of a checkout's working files.
 
         Uncommitted files are read again, because the snapshot did not store their git objects.

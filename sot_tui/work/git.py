@@ -145,7 +145,7 @@ def find_repository(cwd: str) -> Repository:
     if not result.ok and "unknown switch" in result.error:  # -z came with git 2.36
         result = run(cwd, "worktree", "list", "--porcelain")
         trees = [
-            _add_locked_and_missing_flags(tree)
+            _flag_worktree_if_locked_or_missing(tree)
             for tree in worktrees.parse_worktree_list(worktrees.to_nul_separated(result.out))
         ]
     if not result.ok or not trees:
@@ -157,7 +157,7 @@ def find_repository(cwd: str) -> Repository:
     return Repository(main, tuple(trees[1:]))
 
 
-def _add_locked_and_missing_flags(tree: Worktree) -> Worktree:
+def _flag_worktree_if_locked_or_missing(tree: Worktree) -> Worktree:
     """Add the flags that git before 2.31 does not list: whether a worktree is locked or missing."""
     if not tree.bare and not os.path.lexists(f"{tree.path}/.git"):
         return tree._replace(missing=True)
@@ -194,14 +194,18 @@ def find_process_in_folder(path: str, ignored_rows: Collection[str] = ()) -> str
         return UNKNOWN_PROCESS
     for pid in pids:
         # Check twice, because a process in the middle of an exec shows a mix of its old and new details.
-        if _is_using_worktree(pid, ignored_rows) and _is_using_worktree(pid, ignored_rows):
+        if _counts_as_process_using_worktree(pid, ignored_rows) and _counts_as_process_using_worktree(
+            pid, ignored_rows
+        ):
             return str(pid)
     return ""
 
 
-def _is_using_worktree(pid: int, ignored_rows: Collection[str]) -> bool:
+def _counts_as_process_using_worktree(pid: int, ignored_rows: Collection[str]) -> bool:
     """Return whether a process counts as using a worktree. A dashboard's read-only git and gh commands do not."""
-    variables = processes.read_env_vars(pid, (processes.ROW_VARIABLE, "GIT_OPTIONAL_LOCKS", "GH_PROMPT_DISABLED"))
+    variables = processes.read_selected_env_vars(
+        pid, (processes.ROW_VARIABLE, "GIT_OPTIONAL_LOCKS", "GH_PROMPT_DISABLED")
+    )
     if variables is processes.UNKNOWN:
         return processes.find_row_id_of_process(pid) not in ignored_rows
     row, argv = variables.pop(processes.ROW_VARIABLE, None), processes.read_cmdline(pid)

@@ -55,7 +55,9 @@ def copy_ignored_files(source: str, top: str, names: Sequence[str]) -> tuple[str
         if os.path.realpath(f"{top}/{name}") == f"{top}/{name}" and not os.path.lexists(f"{top}/{name}")
     ]
     # A folder may ignore itself with a .gitignore of its own, as husky's does.
-    rule_files = [name for name in missing if name.endswith("/.gitignore") and _is_ignore_all_file(f"{source}/{name}")]
+    rule_files = [
+        name for name in missing if name.endswith("/.gitignore") and _is_catch_all_gitignore(f"{source}/{name}")
+    ]
     with open(f"{git.read_output(top, 'rev-parse', '--absolute-git-dir')}/{COPIED_LIST_FILE}", "ab", 0) as record:
 
         def copy_and_record(name: str) -> None:
@@ -77,7 +79,7 @@ def copy_ignored_files(source: str, top: str, names: Sequence[str]) -> tuple[str
     return tuple(errors)
 
 
-def _is_ignore_all_file(rule_file: str) -> bool:
+def _is_catch_all_gitignore(rule_file: str) -> bool:
     if not os.path.isfile(rule_file):
         return False
     with open(rule_file, "rb") as file:

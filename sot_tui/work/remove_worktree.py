@@ -58,7 +58,7 @@ def find_stacked_worktree_blocker(repo: Repository, tree: Worktree, target: str)
     return f"{child.path} is based on it" if child else ""
 
 
-def find_hidden_removal_blocker(path: str, ending: Collection[str] = ()) -> str:
+def find_blocker_not_shown_by_git_status(path: str, ending: Collection[str] = ()) -> str:
     """Return a reason to keep a worktree that neither `git status` nor the registry shows, or "".
 
     Processes in the agent terminals listed in `ending` are ignored.
@@ -76,7 +76,7 @@ def find_hidden_removal_blocker(path: str, ending: Collection[str] = ()) -> str:
     return f"process {pid} works in it" if pid else ""
 
 
-def save_commit_ref(folder: str, prefix: str, branch: str, commit: str) -> None:
+def save_commit_as_backup_ref(folder: str, prefix: str, branch: str, commit: str) -> None:
     """Save a commit as the ref `<prefix>/<branch>/<commit>`, never overwriting one. Raises RefusedError on failure."""
     ref = f"{prefix}/{branch}/{commit}"
     result = git.run(folder, "update-ref", ref, commit, "", detached=True)
@@ -95,7 +95,7 @@ def remove_worktree_and_branch(repo: Repository, tree: Worktree) -> str:
         stacked = _plan_new_bases_of_stacked_worktrees(repo, tree)
         if journal.read_entry() and not journal.is_worktree_complete():
             journal.discard_interrupted_worktree()
-            _record_new_bases(stacked)
+            _save_new_bases_of_stacked_worktrees(stacked)
             return ""
         status = git.read_nul_separated_output(
             tree.path, "status", "--porcelain=v1", "-z", "--ignored", "--untracked-files=normal"
@@ -112,7 +112,7 @@ def remove_worktree_and_branch(repo: Repository, tree: Worktree) -> str:
         if not removal.ok and journal.is_worktree_complete():
             journal.end_operation()
             raise RefusedError(removal.error)
-        _record_new_bases(stacked)
+        _save_new_bases_of_stacked_worktrees(stacked)
         if not removal.ok:
             try:
                 journal.discard_interrupted_worktree()
@@ -133,8 +133,8 @@ def remove_worktree_and_branch(repo: Repository, tree: Worktree) -> str:
 def _save_unreachable_commits(top: str, tree: Worktree) -> None:
     ref = git.to_full_ref_name(tree.branch)
     others = ("--not", "--branches", "--glob=refs/sot-tui/*")
-    if not worktree_journal.is_reachable_without_branch(top, tree.branch, tree.head):
-        save_commit_ref(top, SQUASHED_REFS, tree.branch, tree.head)
+    if not worktree_journal.is_commit_reachable_from_other_refs(top, tree.branch, tree.head):
+        save_commit_as_backup_ref(top, SQUASHED_REFS, tree.branch, tree.head)
     candidates = git.read_output(tree.path, "rev-list", "--walk-reflogs", "HEAD", ref, "--").split()
     candidates += git.read_output(tree.path, "for-each-ref", "--format=%(objectname)", "refs/worktree").split()
     unreachable = git.read_output(
@@ -142,7 +142,7 @@ def _save_unreachable_commits(top: str, tree: Worktree) -> None:
     )
     commits = [line.split() for line in unreachable.splitlines()]
     for tip in sorted({ids[0] for ids in commits} - {parent for ids in commits for parent in ids[1:]}):
-        save_commit_ref(top, REFLOG_REFS, tree.branch, tip)
+        save_commit_as_backup_ref(top, REFLOG_REFS, tree.branch, tip)
 
 
 def _plan_new_bases_of_stacked_worktrees(repo: Repository, tree: Worktree) -> dict[str, worktrees.WorktreeOrigin]:
@@ -161,7 +161,7 @@ def _plan_new_bases_of_stacked_worktrees(repo: Repository, tree: Worktree) -> di
     return stacked
 
 
-def _record_new_bases(origins: dict[str, worktrees.WorktreeOrigin]) -> None:
+def _save_new_bases_of_stacked_worktrees(origins: dict[str, worktrees.WorktreeOrigin]) -> None:
     for git_folder, origin in origins.items():
         with suppress(OSError):  # the old record still leads to the same base
             base_branch.write_worktree_origin(git_folder, origin)

@@ -50,7 +50,7 @@ def format_age(at: float, now: float) -> str:
     return f"{format_duration(now - at)} ago" if now - at >= 60 else "just now"
 
 
-def describe_notes(status: GitStatus) -> list[str]:
+def describe_git_status_notes(status: GitStatus) -> list[str]:
     """Return a checkout's status notes for display, with the short `NO_BASE` note spelled out."""
     return ["no branch to merge into" if note == NO_BASE else note for note in status.notes]
 
@@ -60,7 +60,10 @@ def build_git_summary_parts(status: GitStatus, now: float, pull_request: str = "
     amount = "" if status.totals is None else format_change_totals(status.totals)
     amount += f" ({format_age(status.at, now)})" if amount and now - status.at >= 60 else ""
     return list(
-        filter(None, (status.branch, amount, *describe_notes(status), pull_request, *describe_branch_status(status)))
+        filter(
+            None,
+            (status.branch, amount, *describe_git_status_notes(status), pull_request, *describe_branch_status(status)),
+        )
     )
 
 

@@ -215,12 +215,14 @@ class WorktreeJournal:
         repo = git.find_repository(self._top)
         if any(tree.branch == entry.branch for tree in (repo.main, *repo.linked)):
             return "it is checked out elsewhere"
-        if entry.operation == REMOVAL and not is_reachable_without_branch(self._top, entry.branch, entry.commit):
+        if entry.operation == REMOVAL and not is_commit_reachable_from_other_refs(
+            self._top, entry.branch, entry.commit
+        ):
             return "its merge has been undone since"
         return ""
 
 
-def is_reachable_without_branch(top: str, branch: str, commit: str) -> bool:
+def is_commit_reachable_from_other_refs(top: str, branch: str, commit: str) -> bool:
     """Return whether another local branch, or a ref that sot-tui has saved, contains `commit`."""
     others = (f"--exclude={branch}", "--branches", "--glob=refs/sot-tui/*")
     return not git.read_output(top, "rev-list", "-n1", commit, "--not", *others, "--")

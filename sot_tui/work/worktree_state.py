@@ -100,7 +100,7 @@ def _add_comparison_with_base(state: WorktreeState) -> WorktreeState:
     reader = GitReader(state.tree.path)
     head = reader.read_output_text("rev-parse", "--verify", "HEAD")
     comparison = landed.compare_with_target(reader, state.base, head, state.tree.branch)
-    base = refs.read_branch(reader, state.base)
+    base = refs.read_branch_refs(reader, state.base)
     ahead = len(comparison.unmerged)
     if comparison.squashed:
         ahead = int(
@@ -112,5 +112,5 @@ def _add_comparison_with_base(state: WorktreeState) -> WorktreeState:
         unsaved=len(comparison.unmerged) if ahead else None,
         reverted=len(comparison.reverted),
         base_ref=base.preferred_ref,
-        has_commits=bool(ahead or comparison.reverted) or landed.was_committed_to(reader, state.tree.branch),
+        has_commits=bool(ahead or comparison.reverted) or landed.has_commit_made_on_branch(reader, state.tree.branch),
     )

@@ -46,9 +46,9 @@ def look(folder, diff_range=DiffRange.SINCE_SEEN, *, writes=True):
     """Review a folder as the changes screen does, and with `writes` record it as seen."""
     reader, store = ReviewDiffReader(os.environ, writes=writes), ReviewStore(os.environ, str(folder))
     snapshot = reader.take_snapshot(str(folder))
-    found = reader.build_diff(snapshot, diff_range, store.load_seen_version())
+    found = reader.build_diff(snapshot, diff_range, store.load_last_reviewed_version())
     if writes:
-        store.save_seen_version(ReviewedVersion(snapshot.tree, snapshot.fork, snapshot.work_tree.branch))
+        store.save_last_reviewed_version(ReviewedVersion(snapshot.tree, snapshot.fork, snapshot.work_tree.branch))
     reader.close()
     return SimpleNamespace(
         snapshot=snapshot,

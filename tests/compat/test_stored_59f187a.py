@@ -51,7 +51,7 @@ def test_marks_and_comments_when_they_are_opened_then_each_keeps_its_state(store
     (row,) = stored.home.glob(f".local/state/sot/workspaces/ws-{WORKTREE}-*")
     mark = marks.for_agent(f"row:{row.name}")
     assert (mark.name, mark.note, mark.pinned) == ("Spring sale", "ask Ben about VAT", True)
-    assert "light" in marks.get_string("theme")
+    assert "light" in marks.get_saved_preference("theme")
     review = ReviewStore(os.environ, f"{stored.home}/src/worktrees/{WORKTREE}")
     comments, faults = review.load_comments()
     assert not review.is_worktree_removed()

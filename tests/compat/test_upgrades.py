@@ -16,9 +16,9 @@ from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.comm import names
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine import socket_client
-from sot_tui.engine.client import COMMANDS, CommandOutcome, CreateRow, SavedDraft, SnoozeNeed
+from sot_tui.engine.client import COMMANDS, CommandOutcome, CreateRow, SavedDraft, SnoozeWaitingAgent
 from sot_tui.engine.executors import GrowingThreadPool
-from sot_tui.engine.hosting import HostLock
+from sot_tui.engine.hosting import EngineWriteLock
 from sot_tui.engine.ops import fleet_deltas, json_values
 from sot_tui.engine.rows import run_folder
 from sot_tui.engine.rows.row import Row
@@ -43,8 +43,8 @@ def kinds(home):
     paths.make_folder(home.disk, run_folder.run_folder_path(state, "r"))
 
     def hosts():
-        hosting = HostLock(home, env, "")
-        stance = hosting.try_to_become_host().role
+        hosting = EngineWriteLock(home, env, "")
+        stance = hosting.try_lock_and_decide_role().role
         hosting.release()
         return stance is EngineRole.HOST
 
@@ -116,14 +116,14 @@ async def test_window_when_the_daemon_is_of_another_version_then_it_works_and_na
             window = await socket_client.connect(home, environ(), other.path, pool.run)
             try:
                 assert "sotd restart" in window.fleet.faults[-1].sentence
-                assert await window.run_command(SnoozeNeed("a")) == CommandOutcome(good=True)
-                monkeypatch.delitem(COMMANDS, SnoozeNeed.spec.name)  # as in a daemon from before that command
-                assert "sotd restart" in (await window.run_command(SnoozeNeed("a"))).sentence
+                assert await window.run_command(SnoozeWaitingAgent("a")) == CommandOutcome(good=True)
+                monkeypatch.delitem(COMMANDS, SnoozeWaitingAgent.spec.name)  # as in a daemon from before that command
+                assert "sotd restart" in (await window.run_command(SnoozeWaitingAgent("a"))).sentence
             finally:
                 await window.close()
             _, out, _ = await asyncio.to_thread(forks.run, ["sot-tui", "doctor"], None, "/", environ())
             assert b"sotd restart" in out
-    assert json_values.encode_command(SnoozeNeed("a")) == {"handle": "a"}
+    assert json_values.encode_command(SnoozeWaitingAgent("a")) == {"handle": "a"}
 
 
 def test_restart_when_a_row_runs_then_the_new_daemon_adopts_it(machine):

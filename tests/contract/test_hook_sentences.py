@@ -86,7 +86,7 @@ def test_turn_when_another_row_holds_the_handle_then_there_is_no_identity_to_hol
     session.book({"h": session.entry(workspace_id="ws-9")})
     session.mail("peer")
     here = session.who_am_i()
-    assert entry_updates.get_own_entry(here) is None
+    assert entry_updates.get_own_registry_entry(here) is None
     assert here.name == ""
 
 

@@ -270,7 +270,7 @@ def test_leave_when_the_registry_is_unreadable_then_nothing_is_removed(session: 
     failed = joining.LeaveFailure("FAILED: the registry could not be read; nothing was removed")
     session.claims("h\nrepo=alpha\nroot={root}\n").registry("broken")
     assert joining.leave(session.home, session.who_am_i()) == failed
-    assert joining.remove_entry(session.home, session.who_am_i(), "x") == failed
+    assert joining.remove_other_sessions_entry(session.home, session.who_am_i(), "x") == failed
     assert session.slot.exists()
     assert Path(session.home.registry_path).read_text() == "broken"
 
@@ -279,7 +279,7 @@ def test_leave_by_name_when_a_row_holds_it_then_it_is_refused(session: Session) 
     """HLD-16: unless a daemon clears it, removing a row's entry gets `REFUSING to remove @H`."""
     session.book({"h": held(session)})
     for here in (session.who_am_i(), session.in_row("ws-1").who_am_i()):
-        outcome = joining.remove_entry(session.home, here, "h")
+        outcome = joining.remove_other_sessions_entry(session.home, here, "h")
         assert outcome == joining.LeaveFailure("comm-leave.sh: REFUSING to remove @h: it is held by a row (row ws-9)")
     assert "h" in session.agents()
 
@@ -289,9 +289,9 @@ def test_leave_by_name_when_unbound_or_the_own_rows_then_only_the_entry_goes(ses
     session.in_row("ws-1").book({"h": None, "mine": held(session, "ws-1")})
     done = "Removed @{} from the registry (row only; comm-despawn.sh does full teardown)."
     for handle in ("h", "mine"):
-        assert joining.remove_entry(session.home, session.who_am_i(), handle) == joining.LeaveSuccess(
+        assert joining.remove_other_sessions_entry(session.home, session.who_am_i(), handle) == joining.LeaveSuccess(
             done.format(handle)
         )
     assert session.agents() == {}
     nothing = joining.LeaveSuccess("@h not in registry — nothing to do.")
-    assert joining.remove_entry(session.home, session.who_am_i(), "h") == nothing
+    assert joining.remove_other_sessions_entry(session.home, session.who_am_i(), "h") == nothing

@@ -199,7 +199,7 @@ def test_filing_when_a_dead_writer_left_a_partial_then_cut_back_first_and_logged
     put(home, LINE + b'{"from":"y","to":')
     outcome = inbox.append_lines(home, "h", LINE)
     assert content(home.inbox_path("h")) == LINE * 2
-    assert inbox.format_partial_line_note("h", outcome) == (
+    assert inbox.format_removed_partial_line_note("h", outcome) == (
         "note: cut 17 bytes of an unterminated line a dead writer left in @h's inbox"
     )
 

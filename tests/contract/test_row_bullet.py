@@ -45,7 +45,7 @@ def join(session: Session) -> list[str]:
 
 
 def leave(session: Session) -> list[str]:
-    outcome = joining.remove_entry(session.home, session.who_am_i(), "h", session.environ)
+    outcome = joining.remove_other_sessions_entry(session.home, session.who_am_i(), "h", session.environ)
     return [outcome.message] if isinstance(outcome, joining.LeaveFailure) else []
 
 

@@ -65,7 +65,7 @@ def refusal(handle: str, row: str) -> str:
 
 
 def leave(session: Session, handle: str) -> joining.LeaveSuccess | joining.LeaveFailure:
-    return joining.remove_entry(session.home, session.who_am_i(), handle, session.environ)
+    return joining.remove_other_sessions_entry(session.home, session.who_am_i(), handle, session.environ)
 
 
 # -- taking -----------------------------------------------------------------------------------------------------------

@@ -379,10 +379,12 @@ def test_status_when_a_row_binds_the_handle_meanwhile_then_the_look_under_the_lo
     run.book({"h": run.entry(workspace_id="ws-1")})
     before = run.agents()
     run.captured.readouterr()
-    assert status._write_status(CommHome(str(run.comm)), "h", "", facts.StatusSubcommand.WORKING, "x") == 1
+    assert status._write_status_to_registry(CommHome(str(run.comm)), "h", "", facts.StatusSubcommand.WORKING, "x") == 1
     assert run.captured.readouterr().err == "comm-status.sh: @h belongs to row ws-1; stamp discarded\n"
     assert run.agents() == before
-    assert status._write_status(CommHome(str(run.comm)), "h", "ws-1", facts.StatusSubcommand.WORKING, "x") == 0
+    assert (
+        status._write_status_to_registry(CommHome(str(run.comm)), "h", "ws-1", facts.StatusSubcommand.WORKING, "x") == 0
+    )
 
 
 def test_status_when_a_question_bears_its_calls_id_then_the_heartbeat_after_the_answer_finds_it(

@@ -32,8 +32,8 @@ def session(tmux):
 def test_select_when_the_session_is_in_its_pane_then_that_becomes_current(tmux, session):
     tmux_jump.select_pane(session)
     assert tmux("display-message", "-p", "#{pane_id}") == "%1"
-    assert tmux_jump.is_same_server(session, {"TMUX": f"{tmux.socket},12,0"})
-    assert not tmux_jump.is_same_server(session, {"TMUX": f"{tmux.socket}2,12,0"})
+    assert tmux_jump.is_in_same_tmux_server(session, {"TMUX": f"{tmux.socket},12,0"})
+    assert not tmux_jump.is_in_same_tmux_server(session, {"TMUX": f"{tmux.socket}2,12,0"})
 
 
 @pytest.mark.parametrize(

@@ -59,7 +59,7 @@ def acts(session: JoinedSession) -> dict[str, Act]:
     turn = turn_end.TurnEndEvent(KEY, held_before=False, transcript=str(session.transcript), last_message="")
 
     def stop(home: CommHome) -> object:
-        outcome = turn_end.decide_turn_end(home, here, turn)
+        outcome = turn_end.decide_whether_turn_may_end(home, here, turn)
         if isinstance(outcome, turn_end.TurnExtended):
             turn_end.commit_turn_extension(home, outcome)
         return outcome

@@ -20,7 +20,7 @@ def test_host_piece_when_made_then_as_observed(row: dict[str, Any]) -> None:
 
 @pytest.mark.parametrize("row", rows("name-reduction"), ids=lambda row: f"{row['name'][:30]!r}-{row['max']}")
 def test_name_when_reduced_then_as_observed(row: dict[str, Any]) -> None:
-    assert names.sanitize_name(row["name"], row["max"]) == row["reduced"]
+    assert names.sanitize_name_for_handle(row["name"], row["max"]) == row["reduced"]
 
 
 @pytest.mark.parametrize("row", rows("slug"), ids=lambda row: repr(row["label"]))

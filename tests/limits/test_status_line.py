@@ -33,7 +33,7 @@ def run(settings, given, shell="/bin/sh"):
 def test_own_line_when_wrapped_then_same_bytes_in_and_out(tmp_path, shell, has_folder):
     environ, own = {"XDG_STATE_HOME": f"{tmp_path}/it's $here"}, {"statusLine": OWN}
     if has_folder:
-        Path(claude_files.usage_folder(environ)).mkdir(parents=True)
+        Path(claude_files.usage_data_folder(environ)).mkdir(parents=True)
     for given in (b"", b'{"session_id":"../up"}', ' {\n "session_id": "a", "x": "é \\n %s $(id) *"}\n\n'.encode()):
         assert run(status_line.with_status_line(own, environ), given, shell) == run(own, given)
         for known in ("", "a"):

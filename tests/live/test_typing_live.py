@@ -61,10 +61,10 @@ class Typed:
         """Try until there is a result, and trust the folder if that is asked."""
 
         async def attempt():
-            if await keyboard.check_ready_for_prompt(self.rows, self.row, self.agent) == input_box.DIALOG:
+            if await keyboard.explain_why_prompt_must_wait(self.rows, self.row, self.agent) == input_box.DIALOG:
                 seen = await self.rows.read_screen(self.row)
                 if dialog.detect_dialog(seen.screen):
-                    await self.rows.type_if_unchanged(self.row, b"\r", seen)
+                    await self.rows.type_if_screen_unchanged(self.row, b"\r", seen)
                 return None
             delivery = await keyboard.type_prompt(self.rows, self.row, self.agent, text)
             return delivery.status is not DeliveryStatus.NOT_NOW and delivery

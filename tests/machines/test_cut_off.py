@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.engine.client import AnswerNeed, SetAway
+from sot_tui.engine.client import AnswerAgentRequest, SetAway
 from sot_tui.engine.machines import client as client_module
 from sot_tui.engine.ops import command_receipts
 from sot_tui.engine.ops.command_receipts import CommandReceipts, CommandRunStatus
@@ -38,13 +38,13 @@ async def test_answer_when_the_machine_is_back_at_once_then_the_result_is_the_tr
     hook, need = claude.ask(), open_request(atlas)
     lose_next(atlas, lost)
     async with atlas.client() as client:
-        outcome = await client.run_command(AnswerNeed(need, (1,)))
+        outcome = await client.run_command(AnswerAgentRequest(need, (1,)))
         assert not (atlas.folder / "fault").exists()
         assert outcome.good is (lost == "reply"), outcome
         if lost == "request":
             assert outcome.sentence == "the connection was lost before this reached atlas; nothing was answered"
             assert not hook.is_over()
-            assert (await client.run_command(AnswerNeed(need, (1,)))).good
+            assert (await client.run_command(AnswerAgentRequest(need, (1,)))).good
     assert hook.decision()["behavior"] == "allow"
     assert atlas.events().count("over ssh") == 1
 

@@ -10,7 +10,7 @@ import pytest
 from bench.shared.transcripts import write
 from sot_tui.base.user_input import RemoteEnvironment
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.engine.client import CreateSubstituteFolder, FolderSuggestions, ReadConversationPage
+from sot_tui.engine.client import CreateFolderForResume, FolderSuggestions, ReadConversationPage
 from sot_tui.screens.dialogs import set_up
 from sot_tui.screens.dialogs.spawn_form import StartAgentForm
 from tests.machines.test_one_list import dashboard
@@ -65,7 +65,7 @@ async def test_engine_opens_and_creates_only_what_belongs_to_a_conversation(atla
     (atlas.project / "notes.jsonl").write_bytes(answer("private"))
     async with atlas.client() as client:
         page = await client.run_command(ReadConversationPage("claude", f"{atlas.project}/notes.jsonl", "x"))
-        outcome = await client.run_command(CreateSubstituteFolder(f"{atlas.project}/new"))
+        outcome = await client.run_command(CreateFolderForResume(f"{atlas.project}/new"))
     assert (page.entries, outcome.good, (atlas.project / "new").exists()) == ((), False, False)
     assert "not a listed agent's conversation" in page.fault
 

@@ -36,8 +36,8 @@ with open(output, "w") as file:
 TYPE_A_KEY = (LANE_HELLO + b'{"id":2,"op":"type","data_b64":"MQ=="}\n').decode()
 REMOVAL_BLOCKER = """
 import sys
-from sot_tui.work.remove_worktree import find_hidden_removal_blocker
-print(find_hidden_removal_blocker(sys.argv[1], sys.argv[2:]), end="")
+from sot_tui.work.remove_worktree import find_blocker_not_shown_by_git_status
+print(find_blocker_not_shown_by_git_status(sys.argv[1], sys.argv[2:]), end="")
 """
 
 
@@ -157,7 +157,7 @@ def test_hook_trusts_the_engine_by_its_posix_lock(mac, claude):
         "import sys; from sot_tui.base.process_backends.posix_lock import find_lock_holder_pid; "
         "print(find_lock_holder_pid(sys.argv[1]))"
     )
-    assert run(mac, "python", "-c", ask, paths.daemon_owner_lock_path(os.environ)) == f"{mac.daemon.pid}\n"
+    assert run(mac, "python", "-c", ask, paths.daemon_pid_lock_path(os.environ)) == f"{mac.daemon.pid}\n"
 
 
 @pytest.mark.parametrize(

@@ -132,9 +132,9 @@ def test_merges_when_one_is_running_or_killed_then_the_next_waits_and_builds_on_
                 assert execute(project, "b", merge_id="mine", on_stage=lambda _: gate.close()).ok
             first.communicate()
     assert project.git("ls-files").split() == [".gitignore", "a", "b", "one"]
-    assert records.find_landed_merge(get_current_comm_home(), str(project.work), "mine").branch == "wt/b"
+    assert records.find_record_of_completed_merge(get_current_comm_home(), str(project.work), "mine").branch == "wt/b"
     project.git("reset", "--hard", "HEAD~")
-    assert records.find_landed_merge(get_current_comm_home(), str(project.work), "mine") is None
+    assert records.find_record_of_completed_merge(get_current_comm_home(), str(project.work), "mine") is None
 
 
 def has_no_reader(pipe):

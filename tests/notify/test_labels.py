@@ -63,7 +63,7 @@ def kept(base: Path) -> dict[str, Any]:
 
 def named(store: SessionLabelStore, event: NotifyEvent = PI_TURN) -> None:
     """Give the event's session its name, as its first exchange."""
-    plan = store.begin_update(event)
+    plan = store.count_turn_and_plan_update(event)
     assert plan.refresh
     assert store.finish_update(plan, LABEL) == LABEL
 
@@ -98,7 +98,7 @@ def test_digest_when_a_pair_is_named_then_the_references_own(pair: tuple[str, st
 def test_first_completion_when_planned_and_finished_then_a_private_record_of_nine_keys(
     base: Path, store: SessionLabelStore
 ) -> None:
-    plan = store.begin_update(PI_TURN)
+    plan = store.count_turn_and_plan_update(PI_TURN)
     assert (plan.label, plan.refresh) == ("", True)
     planned = {
         "version": 1,
@@ -124,7 +124,7 @@ def test_label_when_the_answer_leaves_it_out_then_it_is_kept_and_counts_as_given
     base: Path, store: SessionLabelStore
 ) -> None:
     named(store)
-    plans = [store.begin_update(turn(number)) for number in range(2, 6)]
+    plans = [store.count_turn_and_plan_update(turn(number)) for number in range(2, 6)]
     assert [plan.refresh for plan in plans] == [False, False, False, True]
     assert store.finish_update(plans[-1], "") == LABEL
     assert (kept(base)["label"], kept(base)["last_successful_refresh_exchange"]) == (LABEL, 5)
@@ -135,16 +135,16 @@ def test_plan_when_the_same_completion_comes_again_then_nothing_is_asked_or_writ
 ) -> None:
     named(store)
     before = seen(base)
-    assert store.begin_update(PI_TURN)[:2] == (LABEL, False)
+    assert store.count_turn_and_plan_update(PI_TURN)[:2] == (LABEL, False)
     assert seen(base) == before
 
 
 def test_plan_when_an_attempt_failed_then_other_words_are_tried_and_the_same_are_not(
     base: Path, store: SessionLabelStore
 ) -> None:
-    assert store.begin_update(turn(1)).refresh
-    assert not store.begin_update(turn(2)._replace(user="question 1")).refresh
-    assert store.begin_update(turn(3)).refresh
+    assert store.count_turn_and_plan_update(turn(1)).refresh
+    assert not store.count_turn_and_plan_update(turn(2)._replace(user="question 1")).refresh
+    assert store.count_turn_and_plan_update(turn(3)).refresh
     assert (kept(base)["exchange_count"], kept(base)["label"]) == (3, "")
 
 
@@ -153,8 +153,8 @@ def test_plan_when_words_were_never_tried_then_they_are_though_an_exchange_befor
 ) -> None:
     named(store, turn(1))
     for number in (2, 3, 4):
-        assert not store.begin_update(turn(number)).refresh
-    assert store.begin_update(turn(5)._replace(user="question 4")).refresh
+        assert not store.count_turn_and_plan_update(turn(number)).refresh
+    assert store.count_turn_and_plan_update(turn(5)._replace(user="question 4")).refresh
 
 
 def test_plan_when_the_counter_is_full_then_unavailable_and_nothing_written(
@@ -165,7 +165,7 @@ def test_plan_when_the_counter_is_full_then_unavailable_and_nothing_written(
     file_of(base).write_text(json.dumps(full))
     before = seen(base)
     with pytest.raises(LabelsUnavailable):
-        store.begin_update(turn(2))
+        store.count_turn_and_plan_update(turn(2))
     assert seen(base) == before
     assert labels.read_label_record(get_current_comm_home(), str(base), "pi", "session-1") is not None
 
@@ -173,8 +173,8 @@ def test_plan_when_the_counter_is_full_then_unavailable_and_nothing_written(
 def test_finish_when_a_later_completion_was_planned_then_the_record_stays_and_the_push_has_its_name(
     base: Path, store: SessionLabelStore
 ) -> None:
-    first = store.begin_update(turn(1))
-    store.begin_update(turn(2))
+    first = store.count_turn_and_plan_update(turn(1))
+    store.count_turn_and_plan_update(turn(2))
     before = seen(base)
     assert store.finish_update(first, LABEL) == LABEL
     assert seen(base) == before
@@ -235,7 +235,7 @@ def test_record_when_its_bytes_are_none_then_unavailable_and_left_as_it_is(
 def unavailable(base: Path, store: SessionLabelStore) -> None:
     """See that nobody reads or writes the labels, and that all stays as it is."""
     before = seen(base.parent)
-    for act in (lambda: store.begin_update(turn(2)), lambda: store.get_label(PI_TURN)):
+    for act in (lambda: store.count_turn_and_plan_update(turn(2)), lambda: store.get_label(PI_TURN)):
         with pytest.raises(LabelsUnavailable):
             act()
     assert seen(base.parent) == before
@@ -279,7 +279,7 @@ def test_store_when_any_step_on_the_disk_fails_then_unavailable_or_the_whole_rec
         if file_of(base).exists():
             assert kept(base)["label"] in {"", LABEL}
             assert (
-                not SessionLabelStore(get_current_comm_home(), str(base)).begin_update(PI_TURN).refresh
+                not SessionLabelStore(get_current_comm_home(), str(base)).count_turn_and_plan_update(PI_TURN).refresh
             )  # it stands, and is sound
         clean()
 
@@ -443,7 +443,7 @@ def test_session_metadata_when_there_is_a_record_then_known_or_unavailable_and_n
     base: Path, store: SessionLabelStore
 ) -> None:
     named(store)
-    store.begin_update(turn(2))
+    store.count_turn_and_plan_update(turn(2))
     words = ("--harness", "pi", "--session-id", "session-1", "--state-base", str(base))
     before = seen(base)
     code, out, err = metadata(*words)

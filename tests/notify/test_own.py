@@ -185,6 +185,6 @@ def test_waiting_when_the_topic_is_away_for_long_then_bounded() -> None:
 
 
 def test_push_when_it_is_logged_then_no_frame_would_take_its_event() -> None:
-    event = engine_pushes.make_placeholder_event(engine_pushes.MAIL, "k")
+    event = engine_pushes.make_placeholder_event_for_log(engine_pushes.MAIL, "k")
     assert (event.harness, event.source_event) == ("sot-tui", "Mail")
     assert event.user == event.assistant == event.message == ""

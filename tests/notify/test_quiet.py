@@ -102,13 +102,13 @@ def test_blocked_when_the_settings_let_it_pass_then_only_it_does() -> None:
 
 def test_digest_when_many_were_held_then_the_newest_are_told_the_others_counted_and_the_most_urgent_rules() -> None:
     many = [PushNotification(f"t{number} · box", "xy " * 200, DONE) for number in range(40)]
-    told = quiet.build_digest([*many, NEED], "box")
+    told = quiet.build_digest_of_held_pushes([*many, NEED], "box")
     assert told.title == "41 pushes held back in quiet hours · box"
     assert told.urgency == BLOCKED
     assert told.body.startswith("and 29 before these\nt29 · box: xy xy")
     assert told.body.endswith("\nb · box: Allow it?")
     assert len(told.body.encode()) < 4096
-    assert quiet.build_digest([TURN], "box") == PushNotification(
+    assert quiet.build_digest_of_held_pushes([TURN], "box") == PushNotification(
         "1 push held back in quiet hours · box", "a · box: built", DONE
     )
 
@@ -130,7 +130,7 @@ def test_kept_when_the_hours_end_then_one_digest_tells_all_and_nothing_is_left(r
     released = again.send_digest("box", taking(sent))
     assert released is not None
     assert (released.push_count, released.delivered) == (2, True)
-    assert sent == [quiet.build_digest([TURN, NEED], "box")]
+    assert sent == [quiet.build_digest_of_held_pushes([TURN, NEED], "box")]
     assert again.send_digest("box", taking(sent)) is None
     assert again.count_held_pushes() == 0
 
@@ -153,7 +153,7 @@ def test_kept_when_the_digest_is_not_delivered_then_it_stays_and_a_torn_line_spo
     assert telling.count_held_pushes() == 2
     told = telling.send_digest("box", lambda _notice: SendResult(delivered=True))
     assert told is not None
-    assert told.notice == quiet.build_digest([TURN, NEED], "box")
+    assert told.notice == quiet.build_digest_of_held_pushes([TURN, NEED], "box")
 
 
 def test_digest_when_two_tell_at_once_then_one_does(room: Path) -> None:

@@ -115,7 +115,7 @@ def test_last_push_when_the_log_ends_in_others_then_the_last_one_that_was_decide
     def log(outcome: str, reason: str, error: str = "", *, dry_run: bool = False) -> None:
         entry = DecisionLogEntry(outcome, reason, composition_error=error, dry_run=dry_run)
         assert decision_log.append_decision_log_entry(
-            home, base(), engine_pushes.make_placeholder_event(engine_pushes.MAIL, "k"), entry
+            home, base(), engine_pushes.make_placeholder_event_for_log(engine_pushes.MAIL, "k"), entry
         )
 
     def last() -> tuple[str, str] | None:
@@ -232,7 +232,7 @@ def test_pushes_when_they_stand_so_then_this(
 
 def test_frame_when_it_claims_to_be_the_engines_own_then_it_is_none() -> None:
     """The engine's own events are no frames, so a frame cannot be one of them."""
-    own_event = engine_pushes.make_placeholder_event(engine_pushes.MAIL, "k")
+    own_event = engine_pushes.make_placeholder_event_for_log(engine_pushes.MAIL, "k")
     with pytest.raises(frames.InvalidFrame):
         frames.decode_request_frame(line(fields(own_event)))
 

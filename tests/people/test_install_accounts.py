@@ -69,7 +69,7 @@ class Account:
         return [
             pid
             for pid in processes.list_all_pids()
-            if processes.read_env_vars(pid, ["HOME"]) == {"HOME": str(self.home)}
+            if processes.read_selected_env_vars(pid, ["HOME"]) == {"HOME": str(self.home)}
         ]
 
     def temporary(self):

@@ -10,7 +10,7 @@ import pytest
 from hypothesis import strategies as st
 
 from sot_tui.agents.report import BackgroundTask, StatusReport
-from sot_tui.agents.sessions.handle_links import HandleLink
+from sot_tui.agents.sessions.handle_links import HandleSessionLink
 from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.sessions.usage import RateLimitWindow, SessionUsage
 from sot_tui.base.git.status import ChangedFile, ChangeTotals, GitStatus, PredictedConflict
@@ -128,7 +128,7 @@ FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
     rows=mapping(ROW),
     unwoken=mapping(UNWOKEN),
     sessions=mapping(st.builds(Session, TEXT, TEXT, report=REPORT, usage=USAGE, finished=NUMBER)),
-    links=mapping(st.builds(HandleLink, TEXT, TEXT, st.booleans())),
+    links=mapping(st.builds(HandleSessionLink, TEXT, TEXT, st.booleans())),
     requests=mapping(REQUEST),
     git=mapping(GIT),
     pull_requests=mapping(st.builds(PullRequestStatus, st.none() | st.builds(PullRequest, COUNT, TEXT), TEXT, NUMBER)),

@@ -58,7 +58,7 @@ def test_labels_when_turns_come_and_end_in_any_order_then_they_stand_as_the_mode
                 assert isinstance(what, int)
                 number += which != 2
                 event = PI_TURN._replace(completion_id=f"c{number}", user=f"words {what}")
-                plan = store.begin_update(event)
+                plan = store.count_turn_and_plan_update(event)
                 assert plan[:2] == model.turn(event.completion_id, what)
                 if plan.refresh:
                     waiting.append((plan, event.completion_id, model.count))

@@ -74,7 +74,7 @@ def test_drawing_when_put_off_then_no_answer_or_title_is_late_and_the_screen_is_
             now += random.random() / 2
             long.feed(data, now)
             said = long.take_replies(), long.take_title_and_status_reports()
-            if short.defer_output(data, now):
+            if short.try_to_defer_output(data, now):
                 assert said == (b"", []), seed
                 continue
             short.enqueue_output(data)
@@ -85,11 +85,11 @@ def test_drawing_when_put_off_then_no_answer_or_title_is_late_and_the_screen_is_
 
 def test_drawing_when_a_turns_worth_or_a_resize_waits_then_it_is_not_put_off():
     emulation = QueuedEmulator(80, 24)
-    assert emulation.defer_output(b"x" * BATCH_BYTES, 0)
-    assert not emulation.defer_output(b"x", 0)
+    assert emulation.try_to_defer_output(b"x" * BATCH_BYTES, 0)
+    assert not emulation.try_to_defer_output(b"x", 0)
     emulation.feed_deferred_output()
     emulation.resize(9, 9)
-    assert not emulation.defer_output(b"x", 0)
+    assert not emulation.try_to_defer_output(b"x", 0)
 
 
 def test_log_when_it_scrolls_by_unseen_then_no_cell_is_made_for_it():

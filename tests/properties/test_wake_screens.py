@@ -55,10 +55,10 @@ def test_screen_when_anything_is_drawn_then_it_is_read_without_a_fault(text: str
     terminal = TerminalEmulator(columns, lines)
     terminal.feed(text.encode("utf-8", "replace"), 0.0)
     screen = terminal.snapshot(0.0)
-    prompt.read_codex_prompt(screen)
+    prompt.read_codex_input_box_state(screen)
     dialog.detect_dialog(screen)
     choices.parse_dialog(screen)
-    policy.extract_region_to_watch(screen)
+    policy.extract_region_that_must_be_still(screen)
 
 
 @given(st.lists(st.sampled_from(PIECES), max_size=30).map("".join))
@@ -68,7 +68,7 @@ def test_screen_when_it_is_taken_for_free_then_the_contract_s_words_hold_for_it(
     # A box below whatever is drawn, so that many of the screens come near to a free one.
     terminal.feed(f"{text}\x1b[0m\x1b[6;1H{RULE}\r\n❯\u00a0\r\n{RULE}\x1b[7;3H{text[-1:]}".encode(), 0.0)
     screen = terminal.snapshot(0.0)
-    seen = prompt.read_claude_prompt(screen)
+    seen = prompt.read_claude_input_box_state(screen)
     if seen.verdict is InputBoxVerdict.FREE:
         rows = prompt.read_screen_lines(screen)
         row = screen.rows[screen.cursor_y]

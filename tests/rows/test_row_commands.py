@@ -23,8 +23,8 @@ from sot_tui.engine.client import (
     ReadDialog,
     ReadEvents,
     ResumeRow,
-    RowDialog,
     StartRowResult,
+    TerminalDialogContent,
 )
 from sot_tui.engine.service import Engine
 from tests.rows.supervised import DEADLINE_S, until
@@ -76,9 +76,9 @@ async def started(engine: Engine, folder: Path, command: tuple[str, ...] = SHELL
     return done.row
 
 
-async def asked(engine: Engine, row: str) -> RowDialog:
+async def asked(engine: Engine, row: str) -> TerminalDialogContent:
     """Return the dialog of a row, once it is drawn."""
-    found = RowDialog()
+    found = TerminalDialogContent()
     for _ in range(100):
         found = await engine.run_command(ReadDialog(row))
         if found.lines:
@@ -210,7 +210,7 @@ async def test_answer_when_the_very_dialog_stands_then_its_key_is_typed_and_the_
     async with engine_on(comm_home) as engine:
         row = await started(engine, folder, ASKS)
         dialog = await asked(engine, row)
-        assert dialog == RowDialog(
+        assert dialog == TerminalDialogContent(
             ("Allow Bash?", "", "  rm -r build", "", "❯ 1. Yes", "  2. No"), ("1", "2"), effects=("allow", "deny")
         )
         other = await engine.run_command(AnswerDialog(row, "1", ("Allow Edit?", *dialog.lines[1:])))

@@ -44,7 +44,6 @@ from sot_tui.engine.client import (
     ReadWholeDialog,
     RecoverLock,
     ResumeCommandLine,
-    RowDialog,
     SavedDraft,
     SavedDraftList,
     SaveDraft,
@@ -52,6 +51,7 @@ from sot_tui.engine.client import (
     SendBroadcast,
     SendMessage,
     StartRowResult,
+    TerminalDialogContent,
     TerminalUnavailable,
     TerminalViewer,
 )
@@ -186,7 +186,7 @@ ROWS = {
     )
 }
 """A blocked one with a handle, a shell that nobody has joined from, one whose run is over, one that begins."""
-DIALOG = RowDialog(
+DIALOG = TerminalDialogContent(
     (
         "Bash command",
         "",

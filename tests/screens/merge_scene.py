@@ -3,13 +3,13 @@
 from itertools import product
 
 from sot_tui.engine.client import (
+    ConfirmedMergeDetails,
     MergeDescription,
     MergeOutput,
     MergePreview,
     MergePreviews,
     PlanMerges,
     ReadMergeOutput,
-    ShownMerge,
 )
 from sot_tui.fleet.merges import MergeProgress, MergeState
 from tests.screens.list.scenes import Scene
@@ -55,7 +55,7 @@ def preview(key):
     choices = product(("merge", "squash", "rebase"), (True, False), {False, bool(leftovers)})
     return MergePreview(
         key, f"shop/{name}", folder,
-        ShownMerge(key, name, folder, "/src/shop", f"wt/{name}", "1" * 40, "main", uncommitted=leftovers),
+        ConfirmedMergeDetails(key, name, folder, "/src/shop", f"wt/{name}", "1" * 40, "main", uncommitted=leftovers),
         descriptions=tuple(describe(name, *choice) for choice in choices), default_method="merge",
         commit_message="Update notes.md", branches=("main", "release/2.4", "wt/tax"), can_open_pull_request=True,
     )  # fmt: skip

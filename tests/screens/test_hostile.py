@@ -233,7 +233,7 @@ async def test_names_notes_and_wall_titles_when_hostile_then_nothing_acts(text):
     scene = Scene({"anna": f"* {said}", f"b{said}": "o"})
     scene.viewers = {row: terminal("$") for row in scene.viewers}  # a terminal may show a font's private signs
     async with cockpit(scene, (160, 30)) as opened:
-        opened.app.window_state.update_marks("row:anna", name=f"[b]N{text}", note=f"[i]n{text}")
+        opened.app.window_state.update_agent_marks("row:anna", name=f"[b]N{text}", note=f"[i]n{text}")
         opened.nav.select("anna-box")
         for keys in ("p", "w", "I", "N", "x", "v", ("ctrl+p", *"@anna")):
             await press(opened, *keys)

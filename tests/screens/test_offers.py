@@ -166,20 +166,20 @@ async def test_filter_when_it_fits_nobody_then_says_so_and_what_it_takes() -> No
 
 async def test_key_line_when_a_screen_opens_then_its_first_frame_has_the_keys_that_stay(monkeypatch):
     """The wall's keys moved after its first frame, so a click on `back` could land on `quit`."""
-    from sot_tui.screens.terminal.wall import WallScreen
-    from sot_tui.screens.widgets.status_lines import KeyLine
+    from sot_tui.screens.terminal.wall import TerminalGridScreen
+    from sot_tui.screens.widgets.status_lines import KeyHintLine
 
-    first, lay_out = [], WallScreen._refresh_layout
+    first, lay_out = [], TerminalGridScreen._refresh_layout
 
     def watched(screen, *given, **named):
-        first.append(list(screen.query_one(KeyLine)._shown))
+        first.append(list(screen.query_one(KeyHintLine)._shown))
         lay_out(screen, *given, **named)
 
-    monkeypatch.setattr(WallScreen, "_refresh_layout", watched)
+    monkeypatch.setattr(TerminalGridScreen, "_refresh_layout", watched)
     app = SotApp(FakeClient(fleet()))
     async with app.run_test(size=(120, 40)) as pilot:
         await pilot.pause()
         app.nav.action_wall()
         await pilot.pause()
         app.screen.update_key_hint_line()
-        assert first[0] == app.screen.query_one(KeyLine)._shown
+        assert first[0] == app.screen.query_one(KeyHintLine)._shown

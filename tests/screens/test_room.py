@@ -72,5 +72,5 @@ async def test_dialog_when_opened_at_any_size_then_is_centred_under_the_top_bar_
             assert 1 <= top < bottom <= height
             assert abs(left - (width - right)) <= 1
             assert abs(top - 1 - (height - bottom)) <= 1
-            for part in frame.query("Button, KeyLine"):
+            for part in frame.query("Button, KeyHintLine"):
                 assert frame.content_region.contains_region(part.region), (part, width)

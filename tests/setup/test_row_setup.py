@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from sot_tui.agents import catalog, poll_command
-from sot_tui.agents.doors.server_companion import is_mail_poll_request
+from sot_tui.agents.doors.server_companion import is_request_to_run_poll_command
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.hooks import row_setup
 from sot_tui.setup.checks import start_checks
@@ -213,4 +213,4 @@ def test_name_when_the_agent_could_shadow_it_then_only_the_full_path_is_safe(fir
 )
 def test_codex_request_when_it_is_the_bare_poll_then_only_that_is_approved(words, more, is_approved):
     params = {"command": shlex.join(words), "proposedExecpolicyAmendment": ["sot-tui", "poll"], **more}
-    assert is_mail_poll_request(params, os.environ, "/work/space") is is_approved
+    assert is_request_to_run_poll_command(params, os.environ, "/work/space") is is_approved

@@ -89,7 +89,7 @@ class Our:
         line = frames.encode_frame(OURS, to, "r", f'{OURS}-{self.filed} ü "q"', format_timestamp(self.home.clock.now()))
         outcome = inbox.append_lines(self.home, to, line, self.manager, 60)
         assert isinstance(outcome, inbox.MessagesAppended), outcome
-        self.cut += bool(inbox.format_partial_line_note(to, outcome))
+        self.cut += bool(inbox.format_removed_partial_line_note(to, outcome))
         with self.logs.joinpath(f"filed.{OURS}.{to}").open("ab") as file:
             file.write(line)
 

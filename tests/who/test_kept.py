@@ -92,7 +92,7 @@ async def test_drafts_and_marks_when_the_comm_home_has_moved_then_they_follow(co
     assert await told_at_start(new) == ""
     store = WindowStateStore(new, state)
     assert sorted(draft.text for draft in store.load_drafts().drafts) == ["before", "since"]
-    assert store.is_opened("me", 1, "1-1")
+    assert store.is_message_opened("me", 1, "1-1")
     assert (snoozes.read_snoozes(new, os.environ).by_handle, unopened_mail.read_unopened_messages(new, state)) == (
         aside,
         waits,

@@ -208,7 +208,7 @@ def test_start_when_the_lock_is_held_for_sixteen_seconds_then_it_joins_after_the
 
     home = session.home._replace(clock=Clock(NOW))
     began = home.clock.monotonic()
-    assert "You are @alpha-" in greeting.join_and_greet(
+    assert "You are @alpha-" in greeting.join_and_build_instructions(
         home, session.who_am_i(), session.environ, str(session.cwd), "startup"
     )
 

@@ -124,7 +124,7 @@ def test_tab_when_the_dashboard_is_in_tmux_then_the_status_reaches_the_outer_ter
 def test_status_when_the_pane_is_shown_again_then_it_is_repeated_only_in_tmux(environ, count):
     written = []
     tab = TerminalTab(written.append, environ)
-    tab.take_over()
+    tab.take_over_title_and_status()
     tab.show(TabContent("sot", NO_STATUS))
     tab.resend_status_in_tmux()
     tab.show(TabContent("sot", ProgramStatus("blocked")))
@@ -135,7 +135,7 @@ def test_status_when_the_pane_is_shown_again_then_it_is_repeated_only_in_tmux(en
 def test_dashboard_when_it_runs_in_a_listed_terminal_then_its_report_is_no_need():
     written = []
     tab = TerminalTab(written.append, {})
-    tab.take_over()
+    tab.take_over_title_and_status()
     tab.show(TabContent("", ProgramStatus("blocked", "1 needs you")))
     payload = written[-1].removeprefix("\x1b]7501;").removesuffix("\x1b\\")
     assert report.apply_osc_status_report(report.NO_REPORT, payload, 1.0) == report.NO_REPORT

@@ -10,7 +10,7 @@ from __future__ import annotations
 import os
 import re
 
-from sot_tui.agents.doors.effects import ALLOW_LASTING, ALLOW_ONCE, CHANGE_MODE, DENY, classify_option_label
+from sot_tui.agents.doors.effects import ALLOW_LASTING, ALLOW_ONCE, CHANGE_MODE, DENY, classify_effect_by_label
 from sot_tui.agents.doors.request_form import NO, YES, list_or_empty, string_or_empty
 from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
@@ -107,7 +107,7 @@ def _build_choice_from_label(
             return PermissionChoice(our_label, CHANGE_MODE, {**allow, "updatedPermissions": [change]})
     if is_plan:
         return None
-    if classify_option_label(label) == ALLOW_ONCE:
+    if classify_effect_by_label(label) == ALLOW_ONCE:
         return PermissionChoice(YES, ALLOW_ONCE, allow)
     changes = _extract_command_prefix_rule(label, event) or _predict_lasting_permission_changes(event, dialog)
     if not changes or not _LASTING_LABEL.match(label):

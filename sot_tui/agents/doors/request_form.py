@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 
-from sot_tui.agents.doors.effects import CHOICE, classify_option_label
+from sot_tui.agents.doors.effects import CHOICE, classify_effect_by_label
 from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
@@ -100,7 +100,7 @@ def build_permission_form(
         tuple(options),
         WHY_NOT,
         lambda chosen, free_text: FormReply(replies[chosen[0]]) if chosen else refusal(free_text),
-        effects=tuple(map(classify_option_label, options)),
+        effects=tuple(map(classify_effect_by_label, options)),
         refusal=refusal(""),
     )
 

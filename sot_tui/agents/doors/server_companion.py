@@ -46,7 +46,7 @@ def start_codex_server_helper(socket: str, pipe: int) -> None:
     subprocess.Popen(argv, stdin=devnull, stdout=devnull, stderr=devnull, start_new_session=True, pass_fds=[pipe])
 
 
-def is_mail_poll_request(params: Mapping[str, Any], environ: Mapping[str, str], workspace: str) -> bool:
+def is_request_to_run_poll_command(params: Mapping[str, Any], environ: Mapping[str, str], workspace: str) -> bool:
     """Return whether Codex asks to run exactly `sot-tui poll`, in the user's shell, with no extra permissions."""
     try:
         shell, option, line = shlex.split(get_nested_text(params, "command"))
@@ -93,7 +93,7 @@ class _CodexHelperClient:
             elif (
                 method == COMMAND
                 and isinstance(params, dict)
-                and is_mail_poll_request(params, os.environ, self._workspace)
+                and is_request_to_run_poll_command(params, os.environ, self._workspace)
             ):
                 self._server.send(id=message.get("id"), result={"decision": "accept"})
 

@@ -87,7 +87,7 @@ def _build_permission_form(
     return form._replace(effects=tuple(option.effect for option in unique.values()))
 
 
-def _build_terminal_only_form(kind: str, title: str, details: Sequence[str], refusal: FormReply) -> RequestForm:
+def _build_refuse_only_form(kind: str, title: str, details: Sequence[str], refusal: FormReply) -> RequestForm:
     """Build a form that can only be refused from the dashboard. Any other answer must be given in the terminal."""
     return RequestForm(kind, title, (*title.split("\n"), *details), (), "", lambda *_: refusal, refusal=refusal)
 
@@ -105,7 +105,7 @@ def _build_command_approval_form(fields: Mapping[str, Any], decisions: Sequence[
     known = [option for option in options if option]
     if len(known) < len(options):  # Codex's dialog may or may not number a decision that we do not know
         details = request_form.format_name_value_lines(fields)
-        return _build_terminal_only_form(PERMISSION, f"approve: {command}", details, FormReply(_DECLINE.result))
+        return _build_refuse_only_form(PERMISSION, f"approve: {command}", details, FormReply(_DECLINE.result))
     form = _build_permission_form("this command", {"command": None, **fields}, [*known, _CANCEL], _DECLINE)
     is_command = bool(command) and "kind" not in fields  # another kind is, for example, input for a running command
     return form._replace(
@@ -145,7 +145,7 @@ def _build_file_edit_form(fields: Mapping[str, Any], changes: Sequence[Any], fol
         get_nested_value(change, "kind", "type") not in ("add", "delete", "update") for change in changes
     ):
         title = "approve edits that only its terminal shows"
-        return _build_terminal_only_form(
+        return _build_refuse_only_form(
             PERMISSION, title, request_form.format_name_value_lines(fields), FormReply(_DECLINE.result)
         )
     names = (
@@ -222,7 +222,7 @@ def _build_mcp_input_form(fields: Mapping[str, Any]) -> RequestForm:
         title = string_or_empty(fields.get("message") or fields.get("title")) or "an MCP server asks for input"
         names = ", ".join(inputs) if isinstance(inputs, dict) and inputs else None
         details = request_form.format_name_value_lines({**shown, "message": None, "fields": names})
-        return _build_terminal_only_form(request_form.QUESTION, title, details, FormReply(decline.result))
+        return _build_refuse_only_form(request_form.QUESTION, title, details, FormReply(decline.result))
     accept = {"action": "accept", "content": {}}
     persist = get_nested_value(meta, "persist")
     lasting = [
@@ -241,7 +241,7 @@ def _build_question_form(questions: Sequence[Any]) -> RequestForm | None:
         return None
     if any(get_nested_value(question, "isSecret") for question in questions):
         title = "\n".join(string_or_empty(get_nested_value(question, "question")) for question in questions)
-        return _build_terminal_only_form(
+        return _build_refuse_only_form(
             request_form.QUESTION, title, ["The answer is a secret."], FormReply({"answers": {}})
         )
 

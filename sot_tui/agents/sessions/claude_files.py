@@ -43,7 +43,7 @@ if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import CachedFileReader
     from sot_tui.agents.transcripts.summaries.follower import TranscriptFollower
     from sot_tui.agents.transcripts.summaries.summary import ConversationSummary
-    from sot_tui.base.process_proof import ProcessInfo
+    from sot_tui.base.process_proof import ProcessInfoProvider
 
 FOLDER = "sessions"
 
@@ -67,13 +67,13 @@ class _ClaudeSessionFile(NamedTuple):
     began: float
 
 
-def usage_folder(environ: Mapping[str, str]) -> str:
+def usage_data_folder(environ: Mapping[str, str]) -> str:
     """Return the folder where sot-tui's status line command stores Claude Code's usage data, one file per session."""
     return f"{paths.tui_state_folder(environ)}/usage"
 
 
 def read_sessions(
-    files: CachedFileReader, logs: TranscriptFollower, procs: ProcessInfo, folder: str, usage_dir: str = ""
+    files: CachedFileReader, logs: TranscriptFollower, procs: ProcessInfoProvider, folder: str, usage_dir: str = ""
 ) -> Iterator[Session]:
     """Yield the sessions in a Claude Code config folder, except those whose process is known to have exited."""
     running = list(_read_running_sessions(files, procs, folder))
@@ -82,7 +82,7 @@ def read_sessions(
         session = stored
         if conversations.is_valid_conversation_id(session.id):
             session = (
-                _add_usage_figures(files, session, usage_dir, started_at) if usage_dir and session.pid else session
+                _add_usage_to_session(files, session, usage_dir, started_at) if usage_dir and session.pid else session
             )
             path = _find_transcript(files, folder, session)
             summary = logs.read_summary(path, claude_log.FORMAT)
@@ -102,7 +102,9 @@ def read_sessions(
         yield session
 
 
-def _read_running_sessions(files: CachedFileReader, procs: ProcessInfo, folder: str) -> Iterator[tuple[Session, float]]:
+def _read_running_sessions(
+    files: CachedFileReader, procs: ProcessInfoProvider, folder: str
+) -> Iterator[tuple[Session, float]]:
     """Yield each running session as its file describes it, with its process's start time."""
     is_ours = cache(partial(_is_same_pid_namespace, procs=procs))
     for name in files.list_folder(f"{folder}/{FOLDER}"):
@@ -128,7 +130,7 @@ def _find_transcript(files: CachedFileReader, folder: str, session: Session) -> 
     return f"{folder}/projects/{project}/{session.id}.jsonl"
 
 
-def _add_usage_figures(files: CachedFileReader, session: Session, usage_dir: str, started_at: float) -> Session:
+def _add_usage_to_session(files: CachedFileReader, session: Session, usage_dir: str, started_at: float) -> Session:
     """Add the stored usage figures to a session, unless they predate its process."""
     session_id, usage = files.read(f"{usage_dir}/{session.id}", _parse_usage_figures) or ("", NO_USAGE)
     written = files.get_cached_mtime(f"{usage_dir}/{session.id}")
@@ -196,7 +198,7 @@ def _parse_usage_figures(data: bytes) -> tuple[str, SessionUsage] | None:
     return (get_nested_text(fields, "session_id"), SessionUsage(model, context, 0.0, windows)) if fields else None
 
 
-def add_dialog_command_to_report(report: StatusReport, screen: str) -> StatusReport:
+def add_command_to_approve_to_report(report: StatusReport, screen: str) -> StatusReport:
     """Return `report` with its text naming the command that a dialog on `screen` asks the user to approve.
 
     The report is unchanged if the screen shows no such dialog.
@@ -250,7 +252,7 @@ def _parse_status(fields: dict[str, Any]) -> StatusReport:
     )
 
 
-def _is_same_pid_namespace(domain: str, procs: ProcessInfo) -> bool:
+def _is_same_pid_namespace(domain: str, procs: ProcessInfoProvider) -> bool:
     """Return whether a session file was written on this machine and in this pid namespace, so that its pid is usable.
 
     `domain` comes from the file. It names the operating system and, on Linux, the machine and pid namespace.

@@ -6,7 +6,12 @@ This reads the sub-agent's transcript, because no hook runs on a refusal.
 from __future__ import annotations
 
 from sot_tui.agents.doors.request_form import list_or_empty
-from sot_tui.agents.sessions.session import get_nested_text, get_nested_value, parse_records_containing, parse_timestamp
+from sot_tui.agents.sessions.session import (
+    get_nested_text,
+    get_nested_value,
+    iter_records_containing_bytes,
+    parse_timestamp,
+)
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -16,7 +21,7 @@ if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import CachedFileReader
 
 
-def is_request_resolved(files: CachedFileReader, event: Mapping[str, Any], since: float) -> bool:
+def has_requested_tool_call_finished(files: CachedFileReader, event: Mapping[str, Any], since: float) -> bool:
     """Return whether the tool call that a sub-agent asked permission for finished at or after the time `since`.
 
     Returns False if that is unknown.
@@ -38,7 +43,7 @@ def _parse_tool_calls(data: bytes) -> list[tuple[object, object, float]]:
     """Return each tool call's name, input and completion time (0 if it has no result yet)."""
     ended: dict[str, float] = {}
     calls: list[tuple[object, object, float]] = []
-    for record in parse_records_containing(data, b'"tool_use'):
+    for record in iter_records_containing_bytes(data, b'"tool_use'):
         for block in list_or_empty(get_nested_value(record, "message", "content")):
             if get_nested_value(block, "type") == "tool_result":
                 ended[get_nested_text(block, "tool_use_id")] = parse_timestamp(record.get("timestamp"))

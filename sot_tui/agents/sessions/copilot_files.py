@@ -17,13 +17,13 @@ if TYPE_CHECKING:
 
     from sot_tui.agents.sessions.session import CachedFileReader
     from sot_tui.agents.transcripts.summaries.follower import TranscriptFollower
-    from sot_tui.base.process_proof import ProcessInfo
+    from sot_tui.base.process_proof import ProcessInfoProvider
 
 FOLDER = "session-state"
 
 
 def read_sessions(
-    files: CachedFileReader, logs: TranscriptFollower, procs: ProcessInfo, folder: str
+    files: CachedFileReader, logs: TranscriptFollower, procs: ProcessInfoProvider, folder: str
 ) -> Iterator[Session]:
     """Yield the open sessions in a Copilot CLI config folder."""
     for name in files.list_folder(f"{folder}/{FOLDER}"):
@@ -56,7 +56,7 @@ def read_sessions(
                 yield summary.apply_to_session(session._replace(report=report, transcript=log), 0.0)
 
 
-def _is_copilot_process(procs: ProcessInfo, pid: int) -> bool:
+def _is_copilot_process(procs: ProcessInfoProvider, pid: int) -> bool:
     argv = processes.read_cmdline(pid)
     return procs.start_time(pid) is not None and (not argv or any(copilot.TABLE.program in arg for arg in argv))
 

@@ -188,7 +188,7 @@ class SessionScanner:
             location = f"tmux {tmux_pane.window}"
             if claude_files.DIALOGS.get(session.report.says) == "permission":  # as for a teammate in another pane
                 screen = tmux_panes.capture_pane_text(socket, pane, self._environ)
-                session = session._replace(report=claude_files.add_dialog_command_to_report(session.report, screen))
+                session = session._replace(report=claude_files.add_command_to_approve_to_report(session.report, screen))
         else:  # it runs in another terminal that was launched from that pane
             pane = socket = ""
         return session._replace(row=row, door=channel, terminal=terminal, pane=pane, place=location, tmux_socket=socket)
@@ -202,7 +202,7 @@ class SessionScanner:
 
     def _read_claude_sessions(self, folder: str) -> Iterable[Session]:
         self.watched_folders.add(f"{folder}/{claude_files.FOLDER}")
-        figures = claude_files.usage_folder(self._environ)
+        figures = claude_files.usage_data_folder(self._environ)
         for session in claude_files.read_sessions(self._files, self._logs, self._home.procs, folder, figures):
             report = session.report
             may_have_some = report.parts or report.kind == MENU  # the session file cannot report both at once
@@ -238,7 +238,7 @@ class SessionScanner:
         by_pid: dict[int, Session] = {}
         # A client keeps the locks of threads it has left, so use the thread that changed last.
         for session in sorted(by_file.values(), key=lambda session: (session.report.is_blocked, session.report.since)):
-            if codex.SERVER in holders[session.pid] and not codex.socket_from_argv(holders[session.pid]):
+            if codex.SERVER in holders[session.pid] and not codex.socket_path_from_argv(holders[session.pid]):
                 served.append(session)
             else:
                 by_pid[session.pid] = session
@@ -299,7 +299,7 @@ class SessionScanner:
             processes.read_stdin_terminal(pid): pid for pid in candidates if processes.read_cwd(pid) == session.folder
         }
         free = [pid for terminal, pid in clients.items() if terminal not in taken]
-        free = [pid for pid in free if not codex.socket_from_argv(processes.read_cmdline(pid))]
+        free = [pid for pid in free if not codex.socket_path_from_argv(processes.read_cmdline(pid))]
         threads = [other.id for other in served if other.folder == session.folder]
         newest = max(
             (other for other in served if other.folder == session.folder), key=lambda other: other.report.since
@@ -357,7 +357,7 @@ class SessionScanner:
         ):
             self._unannounced[pid] = process
         table = catalog.find_agent_by_program(program, _TABLES)
-        variables = processes.read_env_vars(pid, ("HOME", table.folder_variable)) if table else {}
+        variables = processes.read_selected_env_vars(pid, ("HOME", table.folder_variable)) if table else {}
         if variables is processes.UNKNOWN:  # its sessions can still be found if it uses the default folder
             variables = {} if processes.belongs_to_other_account(pid) else {"HOME": paths.home_folder(self._environ)}
         if table is None or variables.get("HOME") != paths.home_folder(self._environ):
@@ -374,7 +374,7 @@ def _find_private_codex_servers(pids: Iterable[int]) -> dict[str, int]:
     servers: dict[str, int] = {}
     for pid in pids:
         argv = processes.read_cmdline(pid)
-        socket = codex.socket_from_argv(argv) if codex.SERVER in argv else ""
+        socket = codex.socket_path_from_argv(argv) if codex.SERVER in argv else ""
         if socket and (socket not in servers or pid not in processes.iter_ancestors(servers[socket])):
             servers[socket] = pid
     return servers
@@ -423,7 +423,7 @@ def _find_process_terminal(pid: int) -> _ProcessLocation:
         if terminal and processes.read_stdin_terminal(other) not in {"", terminal}:
             break  # it has a terminal of its own
         ancestors.append(other)
-    tmux = processes.read_env_vars(pid, ("TMUX", "TMUX_PANE")) or {}
+    tmux = processes.read_selected_env_vars(pid, ("TMUX", "TMUX_PANE")) or {}
     return _ProcessLocation(
         tuple(ancestors), terminal, tmux.get("TMUX_PANE", ""), tmux_panes.parse_tmux_socket(tmux.get("TMUX", "")), row
     )

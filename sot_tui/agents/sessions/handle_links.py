@@ -29,7 +29,7 @@ QUESTION_CHARS = 200
 """The length of the prefix by which a question is recognised."""
 
 
-class HandleLink(NamedTuple):
+class HandleSessionLink(NamedTuple):
     """The agent session and process that use a mail address (handle)."""
 
     session: str = ""
@@ -132,7 +132,7 @@ def _is_codex_thread_open(server: int, thread: object) -> bool:
 
     Returns True if that is unknown, so that the thread does not lose its mail address.
     """
-    variables = processes.read_env_vars(server, ("HOME", codex.TABLE.folder_variable))
+    variables = processes.read_selected_env_vars(server, ("HOME", codex.TABLE.folder_variable))
     if variables is processes.UNKNOWN:
         return True
     return os.path.exists(f"{codex.TABLE.config_folder(variables)}/{codex.LOCKS}/{thread}.lock")
@@ -140,7 +140,7 @@ def _is_codex_thread_open(server: int, thread: object) -> bool:
 
 def read_handle_links(
     home: CommHome, environ: Mapping[str, str], handles: Mapping[str, object]
-) -> dict[str, HandleLink]:
+) -> dict[str, HandleSessionLink]:
     """Read which session and process use each of the given addresses (handles).
 
     An agent in a container runs no hooks. Its session is taken from the conversation id stored for its terminal (row).
@@ -157,11 +157,11 @@ def read_handle_links(
                 pid = pid if isinstance(pid, int) and stored.get("domain") == domain else 0
                 worktree = str(stored.get("worktree", ""))
                 worktree = worktree if os.path.isabs(worktree) and os.path.exists(f"{worktree}/.git") else ""
-                links[handle] = HandleLink(
+                links[handle] = HandleSessionLink(
                     str(stored.get("session", "")), str(stored.get("asked", "")), gone, pid, worktree
                 )
     for handle, entry in handles.items():
-        link = links.get(handle, HandleLink())
+        link = links.get(handle, HandleSessionLink())
         if (link.gone or not link.session) and (
             session := _read_row_conversation_id(home, environ, getattr(entry, "workspace_id", ""))
         ):

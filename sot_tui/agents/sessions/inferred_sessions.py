@@ -70,7 +70,7 @@ def read_interactive_agent_process(
 
     Returns None if its HOME differs from this process's, if it is not interactive, or if its parent is the same agent.
     """
-    argv, variables = processes.read_cmdline(pid), processes.read_env_vars(pid, _VARIABLES) or {}
+    argv, variables = processes.read_cmdline(pid), processes.read_selected_env_vars(pid, _VARIABLES) or {}
     parent = next(processes.iter_ancestors(pid), 0)
     if variables.get("HOME") != paths.home_folder(environ) or not processes.read_stdin_terminal(pid):
         return None
@@ -163,13 +163,13 @@ class InferredSessionReader:
                 stored = [
                     conversation
                     for conversation in stored
-                    if not self._is_old_log_modified_without_resume(conversation, group)
+                    if not self._is_old_unresumed_conversation(conversation, group)
                 ]
             for agent_process, conversation in match_conversations_to_processes(group, stored).items():
                 if session := self._build_session(agent_process, conversation):
                     yield session
 
-    def _is_old_log_modified_without_resume(
+    def _is_old_unresumed_conversation(
         self, conversation: StoredConversation, running: Sequence[InteractiveAgentProcess]
     ) -> bool:
         """Return whether a conversation is older than the running agents and none of them has resumed it.

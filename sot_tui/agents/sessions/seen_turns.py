@@ -18,7 +18,7 @@ FIRST_START_SECS = 600.0
 _MAX_SESSIONS = 1000
 
 
-class SeenTurns(NamedTuple):
+class SeenTurnCutoffs(NamedTuple):
     """The times up to which the user has seen finished turns, overall and per session."""
 
     before: float
@@ -32,16 +32,16 @@ class SeenTurns(NamedTuple):
         return session.finished > max(self.before, self.sessions.get(_session_key(session), 0.0))
 
 
-def read_seen_turns(home: CommHome, environ: Mapping[str, str]) -> SeenTurns:
+def read_seen_turns(home: CommHome, environ: Mapping[str, str]) -> SeenTurnCutoffs:
     """Read which finished turns the user has seen.
 
     If the file is missing or damaged, all turns older than `FIRST_START_SECS` count as seen.
     """
     return _get_seen_turns_file(home, environ).read_or_default(
-        lambda fields: SeenTurns(
+        lambda fields: SeenTurnCutoffs(
             float(fields["before"]), {key: float(time) for key, time in fields["sessions"].items()}
         ),
-        SeenTurns(home.clock.now() - FIRST_START_SECS, {}, is_stored=False),
+        SeenTurnCutoffs(home.clock.now() - FIRST_START_SECS, {}, is_stored=False),
     )
 
 

@@ -153,7 +153,7 @@ def iter_records_newest_first(data: bytes) -> Iterator[dict[str, Any]]:
     return filter(None, map(parse_json_object, reversed(data.split(b"\n"))))
 
 
-def parse_records_containing(data: bytes, marker: bytes) -> Iterator[dict[str, Any]]:
+def iter_records_containing_bytes(data: bytes, marker: bytes) -> Iterator[dict[str, Any]]:
     """Yield the records of a JSON Lines log whose line contains the bytes `marker`, last first.
 
     Other lines are not parsed.

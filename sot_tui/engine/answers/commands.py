@@ -17,8 +17,8 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Fleet
 
 
-@command_handler(needs.AnswerNeed, log=EventTopic.ANSWER)
-async def _answer_agent_request(context: CommandContext, command: needs.AnswerNeed) -> CommandOutcome:
+@command_handler(needs.AnswerAgentRequest, log=EventTopic.ANSWER)
+async def _answer_agent_request(context: CommandContext, command: needs.AnswerAgentRequest) -> CommandOutcome:
     """Answer an agent's request by id. Search pending requests, then mailed questions, then on-screen dialogs."""
     core = context.core
     return (
@@ -36,12 +36,14 @@ async def _answer_dialog(context: CommandContext, command: needs.AnswerDialog) -
 
 
 @command_handler(needs.ReadDialog, rescan=False)
-async def _read_dialog(context: CommandContext, command: needs.ReadDialog) -> needs.RowDialog:
+async def _read_dialog(context: CommandContext, command: needs.ReadDialog) -> needs.TerminalDialogContent:
     return await context.dialogs.read(context.require_row_supervisor(), command.row, enlarge=False)
 
 
 @command_handler(needs.ReadWholeDialog)
-async def _read_whole_dialog(context: CommandContext, command: needs.ReadWholeDialog) -> needs.RowDialog:
+async def _enlarge_and_read_dialog(
+    context: CommandContext, command: needs.ReadWholeDialog
+) -> needs.TerminalDialogContent:
     return await context.dialogs.read(context.require_row_supervisor(), command.row, enlarge=True)
 
 
@@ -56,12 +58,12 @@ async def _read_key_only_dialogs(context: CommandContext, _command: needs.ReadKe
 
 
 @command_handler(needs.SetAway, log=EventTopic.OPERATOR)
-async def _set_away(context: CommandContext, command: needs.SetAway) -> CommandOutcome:
+async def _set_away_mode(context: CommandContext, command: needs.SetAway) -> CommandOutcome:
     return await away.set_away(context.core, away=command.away)
 
 
 @command_handler(needs.MarkTurnSeen, log=EventTopic.DONE)
-async def _mark_seen(context: CommandContext, command: needs.MarkTurnSeen) -> CommandOutcome:
+async def _mark_turn_seen(context: CommandContext, command: needs.MarkTurnSeen) -> CommandOutcome:
     """Mark an agent's finished turn as seen.
 
     For a remote agent, its own machine records this. For a local one, it goes to the seen-turns file or the registry.
@@ -100,15 +102,15 @@ async def _mark_seen(context: CommandContext, command: needs.MarkTurnSeen) -> Co
     return CommandOutcome(good=True, sentence=f"marked {row.label if row else rules.label_or_address(agent)} as seen")
 
 
-@command_handler(needs.SnoozeNeed, log=EventTopic.ASIDE, rescan=False)
-async def _snooze_waiting_agent(context: CommandContext, command: needs.SnoozeNeed) -> CommandOutcome:
+@command_handler(needs.SnoozeWaitingAgent, log=EventTopic.ASIDE, rescan=False)
+async def _snooze_waiting_agent(context: CommandContext, command: needs.SnoozeWaitingAgent) -> CommandOutcome:
     core, fleet, handle = context.core, context.core.fleet, command.handle
     agent = rules.find_agent(fleet, handle)
     if agent is None or (command.aside and rules.get_attention_item(fleet, agent, core.home.clock.now()) is None):
         return CommandOutcome.failure(f"@{handle} does not need you")
     name, marks = (
         rules.format_agent_name(agent),
-        {key: mark for key, mark in fleet.aside.items() if _may_snooze_still_apply(fleet, key)},
+        {key: mark for key, mark in fleet.aside.items() if _should_keep_snooze(fleet, key)},
     )
     if command.aside:
         marks[handle] = rules.make_snooze(fleet, agent)
@@ -122,7 +124,7 @@ async def _snooze_waiting_agent(context: CommandContext, command: needs.SnoozeNe
     )
 
 
-def _may_snooze_still_apply(fleet: Fleet, handle: str) -> bool:
+def _should_keep_snooze(fleet: Fleet, handle: str) -> bool:
     """Return whether an agent's snooze may still apply. Until its unread mail is counted, assume that it does."""
     agent = rules.find_agent(fleet, handle)
     if agent is None:

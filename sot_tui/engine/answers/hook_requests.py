@@ -159,7 +159,7 @@ class _HookRequest:
 
     @property
     def has_answer_options(self) -> bool:
-        return self._pending.shown_form.is_answerable
+        return self._pending.form_to_display.is_answerable
 
     async def build_pending_request(self, hook_pid: int, dialog: claude_choices.PermissionDialogContext) -> None:
         self._hook_pid, self._dialog = hook_pid, dialog
@@ -274,7 +274,7 @@ class _HookRequest:
 
     def _has_subagent_result(self) -> bool:
         self._files.evict_files_unused_in_last_scan()
-        return claude_subagents.is_request_resolved(self._files, self._event, self._since)
+        return claude_subagents.has_requested_tool_call_finished(self._files, self._event, self._since)
 
     def _read_session_state(self) -> StatusReport | None:
         """Return the status that Claude Code reports for the session.

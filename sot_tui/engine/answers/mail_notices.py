@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 from sot_tui.agents import codex
 from sot_tui.agents.definition import DAY_S
 from sot_tui.agents.doors import mail_signals
-from sot_tui.agents.sessions.claude_files import usage_folder
+from sot_tui.agents.sessions.claude_files import usage_data_folder
 from sot_tui.agents.sessions.session import BY_SERVER, BY_SIGNAL_FILE
 from sot_tui.base import processes, runner
 from sot_tui.comm import inbox
@@ -42,7 +42,7 @@ QUEUE_SECS = 20.0
 
 
 @dataclass(slots=True)
-class _UnannouncedMail:
+class _MailNoticeState:
     """One agent session's unread mail, and the attempts made to tell the session about it."""
 
     session: str
@@ -59,7 +59,7 @@ class MailNoticeService:
 
     def __init__(self, core: EngineCore, sessions: SessionWatcher, blocking: ThreadRunner) -> None:
         self._core, self._home, self._sessions, self._blocking = core, core.home, sessions, blocking
-        self._batches: dict[str, _UnannouncedMail] = {}
+        self._batches: dict[str, _MailNoticeState] = {}
         self._tasks: dict[str, asyncio.Task[None]] = {}
 
     async def run(self, mark_healthy: Callable[[], None]) -> None:
@@ -72,7 +72,7 @@ class MailNoticeService:
             while True:
                 if self._home.clock.now() >= sweep_at:
                     sweep_at, known = self._home.clock.now() + DAY_S, {item.id for item in core.fleet.sessions.values()}
-                    for folder in (mail_signals.mail_signal_folder(core.environ), usage_folder(core.environ)):
+                    for folder in (mail_signals.mail_signal_folder(core.environ), usage_data_folder(core.environ)):
                         await self._blocking(
                             partial(mail_signals.remove_ended_session_files, self._home, core.environ, known, folder)
                         )
@@ -99,16 +99,16 @@ class MailNoticeService:
             await cancel_and_wait(*self._tasks.values())
 
     async def _notify_if_due(self, handle: str, session: Session) -> None:
-        fleet, batch = self._core.fleet, self._batches.setdefault(handle, _UnannouncedMail(session.id))
+        fleet, batch = self._core.fleet, self._batches.setdefault(handle, _MailNoticeState(session.id))
         count = await self._blocking(
-            partial(self._count_unannounced_mail, handle, session, batch, fleet.get_mail(handle).total)
+            partial(self._count_mail_needing_notice, handle, session, batch, fleet.get_mail(handle).total)
         )
         if count is None or handle not in fleet.agents:
             batch.idle_since, batch.tries, batch.not_before = None, 0, 0.0
             return
         now = self._home.clock.monotonic()
         batch.idle_since = batch.idle_since or now
-        is_typed = notice_policy.is_notified_by_typing(fleet, fleet.agents[handle])
+        is_typed = notice_policy.is_notified_by_typed_prompt(fleet, fleet.agents[handle])
         if now < batch.not_before or (is_typed and now - batch.idle_since < notice_policy.FALLBACK_AFTER_SECS):
             return
         if session.door != BY_SIGNAL_FILE:  # no hook checks again, and the last scan may be seconds old
@@ -128,8 +128,8 @@ class MailNoticeService:
                 LogEvent(EventTopic.WAKE, f"@{handle}: {description}, {count.unread} unread", succeeded)
             )
 
-    def _count_unannounced_mail(
-        self, handle: str, session: Session, batch: _UnannouncedMail, total: int
+    def _count_mail_needing_notice(
+        self, handle: str, session: Session, batch: _MailNoticeState, total: int
     ) -> inbox.UnreadCount | None:
         """Return a session's unread count if it is idle and has mail that it was not notified of, otherwise None."""
         signal_files = mail_signals.get_mail_signal_file(self._home, self._core.environ, session.id)
@@ -138,16 +138,16 @@ class MailNoticeService:
         if (
             batch.total == total
             and batch.count
-            and not announced_mail.has_unannounced_mail(self._home, session.id, batch.count)
+            and not announced_mail.has_mail_since_last_notice(self._home, session.id, batch.count)
         ):
             return None  # avoid recounting the same unread mail every second
         count = inbox.count_unread(self._home, handle)
         if not isinstance(count, inbox.UnreadCount):
             return None
-        if batch.count and not announced_mail.has_unannounced_mail(self._home, session.id, batch.count):
+        if batch.count and not announced_mail.has_mail_since_last_notice(self._home, session.id, batch.count):
             batch.tries, batch.not_before = 0, 0.0
         batch.total, batch.count = total, count
-        return count if announced_mail.has_unannounced_mail(self._home, session.id, count) else None
+        return count if announced_mail.has_mail_since_last_notice(self._home, session.id, count) else None
 
     async def _send_mail_notice(self, session: Session, count: inbox.UnreadCount) -> str:
         """Tell an agent session that it has new mail, and return a description for the log. Raises OSError."""
@@ -159,7 +159,7 @@ class MailNoticeService:
         by_server = session.door == BY_SERVER
 
         def queue() -> str:
-            if not announced_mail.claim_mail_notice(self._home, session.id, count):
+            if not announced_mail.claim_right_to_send_notice(self._home, session.id, count):
                 return ""
             try:
                 if not (
@@ -171,7 +171,7 @@ class MailNoticeService:
             except TimeoutError:
                 return "queued a notice that Codex has not confirmed yet"
             except OSError:
-                announced_mail.release_mail_notice(self._home, session.id)
+                announced_mail.forget_last_mail_notice(self._home, session.id)
                 raise
             return "told it by its server" if by_server else "told it by codex queue"
 
@@ -191,7 +191,7 @@ def queue_via_codex_cli(session: Session, message: str) -> bool:
     Return whether it succeeded.
     """
     program = processes.read_executable(session.pid)
-    environ = processes.read_env_vars(session.pid, ("HOME", codex.TABLE.folder_variable))
+    environ = processes.read_selected_env_vars(session.pid, ("HOME", codex.TABLE.folder_variable))
     if not program or os.path.basename(program) != codex.TABLE.program or environ is processes.UNKNOWN:
         return False
     argv = [program, "queue", "--thread", session.id, "--message", message]

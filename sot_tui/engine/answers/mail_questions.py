@@ -11,8 +11,8 @@ from sot_tui.agents.doors.request_form import DECLINED
 from sot_tui.base.errors import SotError
 from sot_tui.comm import questions
 from sot_tui.engine.answers.requests import parse_choices
-from sot_tui.engine.client import AnswerNeed, CommandOutcome
-from sot_tui.engine.fleet_events import MailCounted
+from sot_tui.engine.client import AnswerAgentRequest, CommandOutcome
+from sot_tui.engine.fleet_events import UnreadCountsUpdated
 from sot_tui.fleet import open_questions
 from sot_tui.session import replying
 
@@ -23,7 +23,9 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Fleet
 
 
-async def answer_mail_question(core: EngineCore, mailroom: MailService, command: AnswerNeed) -> CommandOutcome | None:
+async def answer_mail_question(
+    core: EngineCore, mailroom: MailService, command: AnswerAgentRequest
+) -> CommandOutcome | None:
     """Send the user's answer to a question that an agent asked by mail. Return None if the question id is unknown."""
     home, operator = core.home, core.fleet.operator
 
@@ -48,19 +50,19 @@ async def answer_mail_question(core: EngineCore, mailroom: MailService, command:
     if outcome:  # recount first, so the need is gone when the answer is confirmed
         handles = core.fleet.agents
         core.apply_event(
-            MailCounted(
-                await core.run_in_thread("count", lambda: mailroom.count_changed_inboxes(handles, (), operator))
+            UnreadCountsUpdated(
+                await core.run_in_thread("count", lambda: mailroom.count_mail_in_changed_inboxes(handles, (), operator))
             )
         )
     return outcome
 
 
-def parse_quoted_answer(fleet: Fleet, message: SendMessage) -> AnswerNeed | None:
+def parse_quoted_answer(fleet: Fleet, message: SendMessage) -> AnswerAgentRequest | None:
     """Convert an outgoing message into an answer if it quotes an open question from its recipient."""
     quote = re.search(rf"(?m)^(?:@\S+ wrote.*:\n)?> \[question ({questions.ID_PATTERN}).*(?:\n>.*)*", message.text)
     reply_text = message.text.replace(quote[0], "", 1).strip() if quote else ""
     for question in fleet.get_mail(fleet.operator).questions:
         if quote and reply_text and (question.id, question.session) == (quote[1], message.to):
             numbers = (int(reply_text),) if re.fullmatch("[1-9]", reply_text) else ()
-            return AnswerNeed(question.id, numbers, "" if numbers else reply_text)
+            return AnswerAgentRequest(question.id, numbers, "" if numbers else reply_text)
     return None

@@ -1,8 +1,8 @@
 """Pushes agents' requests to the user's phone with answer buttons, and turns taps into answers.
 
 Pushing and answering run concurrently, so a slow push server does not delay a tap. A tap becomes an ordinary
-`AnswerNeed` command, with the same checks: the request must still be pending, and an on-screen dialog is read again
-before any key is typed.
+`AnswerAgentRequest` command, with the same checks: the request must still be pending, and an on-screen dialog is read
+again before any key is typed.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, NamedTuple, Protocol, TypeVar
 from sot_tui.base import config, paths
 from sot_tui.base.json_file import DamagedFileError, JsonFile
 from sot_tui.base.text import sanitize_line
-from sot_tui.engine.client import AnswerNeed, Command, EventTopic, ReadKeyOnlyDialogs
+from sot_tui.engine.client import AnswerAgentRequest, Command, EventTopic, ReadKeyOnlyDialogs
 from sot_tui.engine.core import SHUTDOWN_SECS
 from sot_tui.engine.fleet_events import LogEvent
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
@@ -129,7 +129,7 @@ class PhoneButtonService:
         needs = [
             AgentRequest(request, agent)
             for agent in agents
-            for request in rules.pending_requests_without_dialogs(fleet, agent)
+            for request in rules.list_pending_non_dialog_requests(fleet, agent)
         ]
         needs += [need for need in self._dialogs.values() if isinstance(need, AgentRequest)]
         for request in fleet.get_mail(fleet.operator).questions:
@@ -156,7 +156,7 @@ class PhoneButtonService:
             if (
                 agent
                 and unhooked_needs.is_showing_dialog(fleet, agent)
-                and not rules.pending_requests_without_dialogs(fleet, agent)
+                and not rules.list_pending_non_dialog_requests(fleet, agent)
             ):
                 verdict = rules.get_state_with_source(fleet, agent, self._home.clock.now())
                 unread = Request(f"{verdict.since}", row.id, KEYS, 0.0, "", verdict.summary, (verdict.summary,), ())
@@ -223,7 +223,9 @@ class PhoneButtonService:
             mark_healthy()
             # A dialog that has not been read yet may have been pushed already.
             has_unread_dialogs = not all(isinstance(dialog, AgentRequest) for dialog in self._dialogs.values())
-            outdated = self._offers.pushes_to_remove_from_phone(self._collect_pending_requests().keys() | self._missed)
+            outdated = self._offers.list_pushes_to_remove_from_phone(
+                self._collect_pending_requests().keys() | self._missed
+            )
             if outdated and not (has_work or has_unread_dialogs) and self._home.clock.monotonic() >= self._remove_at:
                 await self._remove_phone_notification(outdated[0])
                 continue
@@ -242,7 +244,9 @@ class PhoneButtonService:
         else:
             self._remove_at = self._home.clock.monotonic() + REMOVE_RETRY_SECS
 
-    def _compose_push(self, need: AgentRequest, envelope: PushEnvelope, *, confirming: bool) -> buttons.PushContent:
+    def _build_push_content(
+        self, need: AgentRequest, envelope: PushEnvelope, *, confirming: bool
+    ) -> buttons.PushContent:
         """Build a push's text and buttons from the current files and settings. Blocks on disk reads."""
         environ = self._core.environ
         user_allow_list = config.load_config(environ, self._home.disk).get_lines("phone_allow")
@@ -264,7 +268,7 @@ class PhoneButtonService:
         )
         envelope = self._make_push_envelope(title, tag)
         body, labels = await self._core.run_in_thread(
-            "desk", partial(self._compose_push, need, envelope, confirming=confirming)
+            "desk", partial(self._build_push_content, need, envelope, confirming=confirming)
         )
         offer, codes = self._offers.add(key, title, labels, self._home.clock.now())
         offer.tag, offer.confirms = tag, confirming
@@ -351,7 +355,7 @@ class PhoneButtonService:
         else:
             await self._save_offered_buttons()
             need = waiting[offer.need]
-            outcome = await self._run_command(AnswerNeed(need.request.id, (number,)))
+            outcome = await self._run_command(AnswerAgentRequest(need.request.id, (number,)))
             self._dialogs = {key: dialog for key, dialog in self._dialogs.items() if dialog != need}
             self._offers.finish_button_tap(
                 offer, "" if outcome.good else f"Too late or refused: {sanitize_line(outcome.sentence, 400)}"
@@ -365,12 +369,12 @@ class PhoneButtonService:
         A symlink or the allow-list may have changed since the notification was sent.
         """
         compose = partial(
-            self._compose_push, need, self._make_push_envelope(offer.title, offer.tag), confirming=offer.confirms
+            self._build_push_content, need, self._make_push_envelope(offer.title, offer.tag), confirming=offer.confirms
         )
         return number in (await self._core.run_in_thread("desk", compose)).labels
 
 
-async def run_phone_buttons(
+async def run_phone_button_service(
     core: EngineCore, run_command: EngineCommandRunner, pusher: PushService, mark_healthy: Callable[[], None]
 ) -> None:
     """Run the phone button service until its setup changes. If it fails, pushes are sent without buttons."""

@@ -62,7 +62,7 @@ class CodexPlanRequests:
 
     async def _read_plan_menu(self, row: str) -> ParsedDialog | None:
         rows = self._rows()
-        menu = await self._dialogs.read_options(rows, row, enlarge=False) if rows else None
+        menu = await self._dialogs.read_parsed_dialog(rows, row, enlarge=False) if rows else None
         return (
             menu
             if isinstance(menu, ParsedDialog) and menu.kind == DialogKind.PLAN.value and not menu.is_truncated

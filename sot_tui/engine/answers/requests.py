@@ -18,7 +18,7 @@ from sot_tui.fleet.values import Request
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from sot_tui.engine.client import AnswerNeed
+    from sot_tui.engine.client import AnswerAgentRequest
     from sot_tui.engine.core import EngineCore
 
 TOO_LATE = "too late: it was answered at its terminal first, or has ended; your answer was not used"
@@ -51,14 +51,14 @@ class PendingRequest:
     former_ids: tuple[str, ...] = ()
 
     @property
-    def shown_form(self) -> RequestForm:
+    def form_to_display(self) -> RequestForm:
         """The question and options to display. The options are left out if the request cannot be shown in full."""
         return self.form if self.form.fits_size_limits else self.form.as_read_only()
 
     @property
     def dashboard_request(self) -> Request:
         """This request as the immutable value that the dashboard displays."""
-        form = self.shown_form
+        form = self.form_to_display
         return Request(
             self.id, self.session, self.door, self.since, form.kind,
             title=" ".join(form.title[:TEXT_LIMIT].split()),
@@ -104,7 +104,7 @@ class PendingRequests:
         pending.id, pending.form = new_id, form
         self._publish_to_fleet()
 
-    async def answer(self, command: AnswerNeed) -> CommandOutcome | None:
+    async def answer(self, command: AnswerAgentRequest) -> CommandOutcome | None:
         """Answer a request. Return None if the id is unknown; raise RefusedError if the answer is invalid for it."""
         pending = next((pending for pending in self._unanswered_requests() if pending.id == command.id), None)
         if pending is None:
@@ -122,7 +122,7 @@ class PendingRequests:
             (
                 rules.format_agent_name(item)
                 for item in rules.list_agents(fleet)
-                if request in rules.pending_requests_without_dialogs(fleet, item)
+                if request in rules.list_pending_non_dialog_requests(fleet, item)
             ),
             "a session",
         )
@@ -164,7 +164,7 @@ class PendingRequests:
         )
 
 
-def parse_choices(request: Request, command: AnswerNeed) -> list[int]:
+def parse_choices(request: Request, command: AnswerAgentRequest) -> list[int]:
     """Validate an answer and return the chosen options as zero-based indexes.
 
     The result is empty for a text answer, and `REFUSAL` if the user chose 0 to deny the request. Raises RefusedError if

@@ -11,7 +11,7 @@ from sot_tui.fleet import needs, state as rules
 from sot_tui.fleet.values import Request, State
 
 if TYPE_CHECKING:
-    from sot_tui.engine.client import AnswerNeed
+    from sot_tui.engine.client import AnswerAgentRequest
     from sot_tui.engine.rows.dialogs import TerminalDialogs
     from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.fleet.values import Agent, Fleet
@@ -29,7 +29,7 @@ async def read_screen_requests(
         row, verdict = rules.find_terminal(fleet, agent), rules.get_state_with_source(fleet, agent, now)
         if row is None or verdict.state is not State.BLOCKED or rules.list_answerable_requests(fleet, agent, now):
             return None
-        dialog = await dialogs.read_options(rows, row.id, enlarge=True)
+        dialog = await dialogs.read_parsed_dialog(rows, row.id, enlarge=True)
         if isinstance(dialog, str):
             return None
         request_id, kind = (
@@ -59,7 +59,7 @@ async def read_screen_requests(
 
 
 async def answer_with_keys(
-    dialogs: TerminalDialogs, rows: RowManager, fleet: Fleet, now: float, command: AnswerNeed
+    dialogs: TerminalDialogs, rows: RowManager, fleet: Fleet, now: float, command: AnswerAgentRequest
 ) -> CommandOutcome:
     """Type the answer to the on-screen dialog whose id is in `command`, or explain why it cannot be answered.
 

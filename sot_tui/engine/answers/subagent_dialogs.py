@@ -37,7 +37,7 @@ class SubagentDialogCloser:
         fleet, rows = self._core.fleet, self._rows()
         row = next((line.row for line in fleet.sessions.values() if line.id == session and line.row), None)
         count = sum((request.session, request.asker) == (session, subagent) for request in fleet.requests.values())
-        offer = await self._dialogs.read_options(rows, row, enlarge=True) if rows and row and count == 1 else None
+        offer = await self._dialogs.read_parsed_dialog(rows, row, enlarge=True) if rows and row and count == 1 else None
         if row is None or not isinstance(offer, ParsedDialog) or offer.option_effects[-1] != DENY:
             return None
         details = [line.split() for line in offer.lines[1:] if line.strip()]

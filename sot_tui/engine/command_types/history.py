@@ -144,7 +144,7 @@ class ListFinishedWork(UsesCallerEnvironment, Command[FinishedWork], name="list_
 
 
 @frozen
-class ResumeFolders(ResultWithError):
+class ResumeFolderOptions(ResultWithError):
     """Other folders in which to resume a past conversation, if its original folder is gone or not allowed."""
 
     repository: str = ""
@@ -155,7 +155,7 @@ class ResumeFolders(ResultWithError):
 
 
 @frozen
-class FindResumeFolders(Command[ResumeFolders], name="find_resume_folders", access=READS):
+class FindResumeFolders(Command[ResumeFolderOptions], name="find_resume_folders", access=READS):
     """Return the folders in which a past conversation could be resumed instead of its original one."""
 
     folder: str
@@ -163,7 +163,7 @@ class FindResumeFolders(Command[ResumeFolders], name="find_resume_folders", acce
 
 
 @frozen
-class CreateSubstituteFolder(Command[CommandOutcome], name="create_substitute_folder", access=WRITES):
+class CreateFolderForResume(Command[CommandOutcome], name="create_substitute_folder", access=WRITES):
     """Create the folder that `FindResumeFolders` proposed for resuming a conversation outside its original folder."""
 
     folder: str

@@ -94,7 +94,7 @@ class MessagePage(CommandResult):
     total: int = 0
     """The number of complete lines in the inbox."""
     batch: int = 0
-    """Identifies the batch that a poll read, for `AdvanceCursor`; 0 after a peek or if nothing was new."""
+    """Identifies the batch that a poll read, for `AdvanceInboxCursor`; 0 after a peek or if nothing was new."""
     notes: tuple[str, ...] = ()
     """Warnings for the reader, such as a cursor that was moved back or a lock error."""
     busy: bool = False
@@ -110,7 +110,7 @@ class ReadInbox(Command[MessagePage], name="open_mail", access=READS):
     """Read an inbox, without marking anything as read.
 
     With `poll`, which is allowed only on the user's own inbox, the result also identifies the batch of new messages, so
-    that `AdvanceCursor` can mark them as read later.
+    that `AdvanceInboxCursor` can mark them as read later.
     """
 
     handle: str
@@ -295,7 +295,7 @@ class CollectEditorFile(Command[MessageBody], name="take_up", access=WRITES, if_
 
 
 @frozen
-class AdvanceCursor(Command[CommandOutcome], name="listed", access=WRITES):
+class AdvanceInboxCursor(Command[CommandOutcome], name="listed", access=WRITES):
     """Mark a fetched batch of messages as read, once all of them are on screen.
 
     This moves the inbox's read position (cursor) to a value computed from the fetched bytes, not from the current

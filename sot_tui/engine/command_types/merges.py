@@ -8,7 +8,7 @@ from sot_tui.engine.command_types.rows import UsesCallerEnvironment
 
 
 @frozen
-class ShownMerge:
+class ConfirmedMergeDetails:
     """The details of a merge plan as the user confirmed them. The merge is refused if they change before it runs."""
 
     agent: str
@@ -68,7 +68,7 @@ class MergePreview:
     agent: str
     name: str
     folder: str = ""
-    shown: ShownMerge | None = None
+    shown: ConfirmedMergeDetails | None = None
     error: str = ""
     descriptions: tuple[MergeDescription, ...] = ()
     default_method: str = ""
@@ -103,10 +103,10 @@ class PlanMerges(UsesCallerEnvironment, Command[MergePreviews], name="plan_merge
 
 
 @frozen
-class MergeRequest:
+class MergeToQueue:
     """One confirmed merge: the plan that was shown, and the user's choices."""
 
-    shown: ShownMerge
+    shown: ConfirmedMergeDetails
     choices: MergeChoices
 
 
@@ -116,7 +116,7 @@ class QueueMerges(UsesCallerEnvironment, Command[CommandOutcome], name="queue_me
 
     batch: str
     """Chosen by the sender, so that repeating a command whose reply was lost queues nothing twice."""
-    requests: tuple[MergeRequest, ...]
+    requests: tuple[MergeToQueue, ...]
 
 
 @frozen

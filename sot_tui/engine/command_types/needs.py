@@ -23,7 +23,7 @@ class MarkTurnSeen(Command[CommandOutcome], name="clear_done", access=WRITES):
 
 
 @frozen
-class SnoozeNeed(Command[CommandOutcome], name="set_aside", access=WRITES):
+class SnoozeWaitingAgent(Command[CommandOutcome], name="set_aside", access=WRITES):
     """Snooze an agent that is waiting for the user until its situation changes, or end the snooze."""
 
     handle: str
@@ -38,7 +38,7 @@ class RemoveStaleHandle(Command[CommandOutcome], name="leave", access=WRITES):
 
 
 @frozen
-class RowDialog(ResultWithError):
+class TerminalDialogContent(ResultWithError):
     """The dialog that an agent shows in its terminal (row)."""
 
     lines: tuple[str, ...] = ()
@@ -56,14 +56,14 @@ class RowDialog(ResultWithError):
 
 
 @frozen
-class ReadWholeDialog(Command[RowDialog], name="read_whole_dialog", access=READS):
+class ReadWholeDialog(Command[TerminalDialogContent], name="read_whole_dialog", access=READS):
     """Return the full text of a dialog that is cut off on screen, by briefly making the agent's terminal taller."""
 
     row: str
 
 
 @frozen
-class ReadDialog(Command[RowDialog], name="read_dialog", access=READS):
+class ReadDialog(Command[TerminalDialogContent], name="read_dialog", access=READS):
     """Return the dialog on an agent's screen."""
 
     row: str
@@ -77,11 +77,13 @@ class AnswerDialog(Command[CommandOutcome], name="answer_dialog", access=USER_ON
     key: str
     """`1` to `9`, or `0` to refuse."""
     seen: tuple[str, ...]
-    """`RowDialog.lines` as the user saw them."""
+    """`TerminalDialogContent.lines` as the user saw them."""
 
 
 @frozen
-class AnswerNeed(Command[CommandOutcome], name="answer_need", access=USER_ONLY, if_refused="nothing was answered"):
+class AnswerAgentRequest(
+    Command[CommandOutcome], name="answer_need", access=USER_ONLY, if_refused="nothing was answered"
+):
     """Answer the agent's request with this id, by option numbers or with free text."""
 
     id: str

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from sot_tui.comm import frames
 from sot_tui.wire import versions
-from sot_tui.wire.client import PROTOCOL, format_payload
+from sot_tui.wire.client import PROTOCOL, format_payload_for_error
 
 if TYPE_CHECKING:
     from sot_tui.wire.client import DaemonFrame
@@ -138,17 +138,17 @@ def parse_hello(frame: DaemonFrame) -> ClientHello | HandshakeRejection:
     payload = frame.payload
     try:
         return ClientHello(
-            client_id=_get_string(payload, "client_id", required=True),
-            protocol=_get_integer(payload, "protocol"),
-            role=_get_role(payload),
-            host=_get_string(payload, "host"),
-            os_user=_get_string(payload, "os_user"),
-            name=_get_string(payload, "name"),
-            app_version=_get_string(payload, "app_version"),
-            instance=_get_string(payload, "instance"),
-            session_id=_get_string(payload, "session_id"),
-            last_seen_revision=_get_integer(payload, "last_seen_revision"),
-            comm_home=_get_string(payload, "comm_home"),
+            client_id=_parse_string_field(payload, "client_id", required=True),
+            protocol=_parse_integer_field(payload, "protocol"),
+            role=_parse_client_role(payload),
+            host=_parse_string_field(payload, "host"),
+            os_user=_parse_string_field(payload, "os_user"),
+            name=_parse_string_field(payload, "name"),
+            app_version=_parse_string_field(payload, "app_version"),
+            instance=_parse_string_field(payload, "instance"),
+            session_id=_parse_string_field(payload, "session_id"),
+            last_seen_revision=_parse_integer_field(payload, "last_seen_revision"),
+            comm_home=_parse_string_field(payload, "comm_home"),
             lenient=payload.get("lenient") is True,
             remote=payload.get("remote") is True,
         )
@@ -169,7 +169,7 @@ def _reject_unauthenticated(message: str) -> HandshakeRejection:
     return HandshakeRejection("unauthenticated", message)
 
 
-def _get_string(payload: dict[str, Any], key: str, *, required: bool = False) -> str:
+def _parse_string_field(payload: dict[str, Any], key: str, *, required: bool = False) -> str:
     value = payload.get(key)
     if value is None and not required:
         return ""
@@ -178,7 +178,7 @@ def _get_string(payload: dict[str, Any], key: str, *, required: bool = False) ->
     return value
 
 
-def _get_integer(payload: dict[str, Any], key: str) -> int:
+def _parse_integer_field(payload: dict[str, Any], key: str) -> int:
     value = payload.get(key)
     if value is None:
         return 0
@@ -187,9 +187,9 @@ def _get_integer(payload: dict[str, Any], key: str) -> int:
     return value
 
 
-def _get_role(payload: dict[str, Any]) -> ClientRole:
+def _parse_client_role(payload: dict[str, Any]) -> ClientRole:
     value = payload.get("role", ClientRole.CLI)
     try:
         return ClientRole(value)
     except ValueError:
-        raise _InvalidHelloField(f"there is no role {format_payload(value)}") from None
+        raise _InvalidHelloField(f"there is no role {format_payload_for_error(value)}") from None

@@ -75,7 +75,7 @@ def probe_socket(home: CommHome, path: str) -> ControlSocketState:
 def open_control_socket(home: CommHome, path: str) -> ControlSocketListener:
     """Bind and listen at a path; raises RefusedError on failure. The caller must hold the daemon lock."""
     folder = os.path.dirname(path)
-    for parent in (os.path.dirname(folder), folder) if _is_default_location(path) else (folder,):
+    for parent in (os.path.dirname(folder), folder) if _is_in_default_socket_folder(path) else (folder,):
         _make_private_folder(home, parent)
     state = probe_socket(home, path)
     if state is ControlSocketState.LIVE:
@@ -148,7 +148,7 @@ def close_control_socket(home: CommHome, listener: ControlSocketListener) -> Non
             home.disk.unlink(listener.path)
 
 
-def _is_default_location(path: str) -> bool:
+def _is_in_default_socket_folder(path: str) -> bool:
     """Return whether the path is in the default `sessions` folder, whose parent must be created too."""
     return os.path.basename(os.path.dirname(path)) == "sessions"
 

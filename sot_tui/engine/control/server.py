@@ -512,7 +512,7 @@ class ControlServer:
         if action in _WIRE_ACTIONS:
             self.broadcast_event("workspace.changed", row_ops.build_row_changed_event(action, row))
 
-    async def get_link_status(self) -> LinkStatus:
+    async def get_hub_link_status(self) -> LinkStatus:
         """Return the status of this machine's connection to the mail relay (hub), and of those from other machines."""
         linked = self._hub.linked_hosts()
         shown = tuple(sanitize_line(host, links.MAX_REASON_CHARS) for host in linked)

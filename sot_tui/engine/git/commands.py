@@ -20,7 +20,7 @@ from sot_tui.engine.commands import CommandContext, command_handler
 
 @command_handler(RefreshGitStatus, rescan=False)
 async def _refresh_git_status(context: CommandContext, command: RefreshGitStatus) -> CommandOutcome:
-    context.running.git.select_folder(command.folder)
+    context.running.git.prioritize_selected_folder(command.folder)
     return CommandOutcome(good=True)
 
 
@@ -48,7 +48,7 @@ async def _save_review_comment(context: CommandContext, command: SaveReviewComme
 @command_handler(MarkChangesSeen, rescan=False)
 async def _mark_changes_seen(context: CommandContext, command: MarkChangesSeen) -> CommandOutcome:
     version = command.version._replace(at=context.home.clock.now())
-    await context.running.reviews.update_review(command.folder, lambda store: store.save_seen_version(version))
+    await context.running.reviews.update_review(command.folder, lambda store: store.save_last_reviewed_version(version))
     return CommandOutcome(good=True)
 
 

@@ -61,14 +61,14 @@ class ReviewService:
         self._store_thread.close()
 
     @property
-    def _may_write(self) -> bool:
+    def _can_save_reviews(self) -> bool:
         return self._core.fleet.stance is EngineRole.HOST
 
     # -- diffs ---------------------------------------------------------------------------------------------------------
 
     async def read_diff(self, command: ReadDiff) -> DiffResult:
         """Take a snapshot of the folder, publish it as its git status, and return the requested diff."""
-        reader, folder = self._readers[self._may_write], command.folder
+        reader, folder = self._readers[self._can_save_reviews], command.folder
         last = self._git.snapshots.get(folder)
         snapshot: GitSnapshot | None = None
         if command.quick and last and last.files and last.status_secs > _SLOW_STATUS_SECS:
@@ -87,7 +87,7 @@ class ReviewService:
         return DiffResult(status, shown, diff)
 
     async def read_file_lines(self, command: ReadFileLines) -> FileLines:
-        reader, last = self._readers[self._may_write], self._git.snapshots.get(command.folder)
+        reader, last = self._readers[self._can_save_reviews], self._git.snapshots.get(command.folder)
 
         def read() -> FileLines:
             work_tree = last.work_tree if last and last.work_tree.top else checkout.find_checkout(command.folder)
@@ -97,7 +97,7 @@ class ReviewService:
         return await self._run_git(read)
 
     async def _run_git(self, function: Callable[[], T]) -> T:
-        return await self._git.pool.run(partial(_call_or_raise_refusal, function))
+        return await self._git.pool.run(partial(_call_with_errors_as_refusals, function))
 
     # -- comments and marks --------------------------------------------------------------------------------------------
 
@@ -108,14 +108,14 @@ class ReviewService:
         """
         store = ReviewStore(self._core.environ, folder)
         if await self._run_in_store_thread(store.is_worktree_removed):
-            if self._may_write:
+            if self._can_save_reviews:
                 await self._end_review(store)
             return StoredReview()
 
         def load() -> StoredReview:
             comments, damaged_paths = store.load_comments()
             return StoredReview(
-                comments, store.load_seen_version(), store.load_viewed_marks(), "".join(damaged_paths[:1])
+                comments, store.load_last_reviewed_version(), store.load_viewed_marks(), "".join(damaged_paths[:1])
             )
 
         return await self._run_in_store_thread(load)
@@ -128,7 +128,7 @@ class ReviewService:
             await self._run_in_store_thread(partial(update, ReviewStore(self._core.environ, folder)))
 
     async def _run_in_store_thread(self, function: Callable[[], T]) -> T:
-        return await self._store_thread.run(partial(_call_or_raise_refusal, function))
+        return await self._store_thread.run(partial(_call_with_errors_as_refusals, function))
 
     # -- removed worktrees ---------------------------------------------------------------------------------------------
 
@@ -171,7 +171,7 @@ class ReviewService:
             self._core.apply_event(LogEvent(EventTopic.NOTICE, notice))
 
 
-def _call_or_raise_refusal(function: Callable[[], T]) -> T:
+def _call_with_errors_as_refusals(function: Callable[[], T]) -> T:
     """Call a function, and raise a git or disk error as RefusedError, which becomes the command's failed result."""
     try:
         return function()

@@ -37,7 +37,7 @@ _THREADS = 8
 _MID_TURN = (State.WORKING, State.BLOCKED)
 
 
-class _AgentTurn(NamedTuple):
+class _AgentFolderAndActivity(NamedTuple):
     """An agent's working folder and current activity, used to notice when its turn ends."""
 
     folder: str
@@ -58,7 +58,7 @@ class GitStatusService:
         """The folder that a dashboard has selected most recently."""
         self.pool = GrowingThreadPool("git", _THREADS)
         self._listeners: list[Callable[[str, GitSnapshot], None]] = []
-        self._turns: dict[str, _AgentTurn] = {}
+        self._turns: dict[str, _AgentFolderAndActivity] = {}
         self._folders: set[str] = set()
         self._pending_folders: dict[str, None] = {}
         self._unpublished: set[str] = set()
@@ -78,7 +78,7 @@ class GitStatusService:
         """Start or stop running git, depending on whether a dashboard is open."""
         (self.watched.set if watched else self.watched.clear)()
 
-    def select_folder(self, folder: str) -> None:
+    def prioritize_selected_folder(self, folder: str) -> None:
         """Read the folder that the user has just selected, ahead of all others."""
         self.selected = folder
         self._selection_changed.set()
@@ -126,13 +126,13 @@ class GitStatusService:
         finally:
             stop_listening()
 
-    def _list_agent_folders(self) -> dict[str, _AgentTurn]:
+    def _list_agent_folders(self) -> dict[str, _AgentFolderAndActivity]:
         fleet, now, turns = self._core.fleet, self._core.home.clock.now(), {}
         for agent in rules.list_agents(fleet):
             if agent.root and agent.handle != fleet.operator and rules.is_local(fleet, agent):
                 session = rules.find_session(fleet, agent)
                 turn = (agent.status_at, session and session.finished)
-                turns[agent.handle] = _AgentTurn(
+                turns[agent.handle] = _AgentFolderAndActivity(
                     get_agent_work_folder(fleet, agent), rules.get_state(fleet, agent, now), turn
                 )
         return turns

@@ -9,12 +9,12 @@ from sot_tui.engine.client import (
     CommandOutcome,
     ConversationPage,
     ConversationSearchResults,
-    CreateSubstituteFolder,
+    CreateFolderForResume,
     FindResumeFolders,
     FinishedWork,
     ListFinishedWork,
     ReadConversationPage,
-    ResumeFolders,
+    ResumeFolderOptions,
     SearchConversations,
 )
 from sot_tui.engine.commands import CommandContext, command_handler
@@ -44,12 +44,12 @@ async def _list_finished_work(context: CommandContext, command: ListFinishedWork
 
 
 @command_handler(FindResumeFolders, rescan=False)
-async def _find_resume_folders(context: CommandContext, command: FindResumeFolders) -> ResumeFolders:
+async def _find_resume_folders(context: CommandContext, command: FindResumeFolders) -> ResumeFolderOptions:
     _, repository = await context.in_thread(partial(merge_status.locate_removed_worktree, command.folder))
-    return ResumeFolders(repository, substitute_folder.path_for_conversation(context.environ, command.past))
+    return ResumeFolderOptions(repository, substitute_folder.path_for_conversation(context.environ, command.past))
 
 
-@command_handler(CreateSubstituteFolder, rescan=False)
-async def _create_substitute_folder(context: CommandContext, command: CreateSubstituteFolder) -> CommandOutcome:
+@command_handler(CreateFolderForResume, rescan=False)
+async def _create_folder_for_resume(context: CommandContext, command: CreateFolderForResume) -> CommandOutcome:
     await context.in_thread(partial(substitute_folder.create_folder, context.environ, command.folder))
     return CommandOutcome(good=True)

@@ -49,10 +49,10 @@ class _RunningSearch:
 
     def _collect_results(self, request: SearchConversations) -> None:
         for hit in search.search_conversations(self.archive, request.terms, may_index=request.may_index):
-            if not request.includes_headless and self.archive.is_headless(hit.file):
+            if not request.includes_headless and self.archive.is_headless_conversation(hit.file):
                 self.hidden_headless += 1
                 continue
-            self.found.append(_describe_hit(hit))
+            self.found.append(_to_found_conversation(hit))
             if len(self.found) == CONVERSATIONS_LIMIT:
                 return
 
@@ -133,7 +133,7 @@ class HistoryService:
             return await self._search_pool.run(partial(_collect_finished_work, archive, request))
 
 
-def _describe_hit(hit: search.ConversationHit) -> FoundConversation:
+def _to_found_conversation(hit: search.ConversationHit) -> FoundConversation:
     file, source = hit.file, hit.file.source
     log = (source.format.table.key, file.id, file.path, source.folder, file.modified_at)
     return FoundConversation(*log, hit.folder, hit.title, hit.text, hit.line, hit.at)
@@ -142,17 +142,17 @@ def _describe_hit(hit: search.ConversationHit) -> FoundConversation:
 def _collect_finished_work(archive: TranscriptArchive, request: ListFinishedWork) -> FinishedWork:
     groups = finished.list_finished_turns(archive, period_starts=(request.today_start, request.week_start))
     files = {turn.hit.file.path: turn.hit.file for group in groups for turn in group.turns}
-    headless = {path for path, file in files.items() if archive.is_headless(file)}
+    headless = {path for path, file in files.items() if archive.is_headless_conversation(file)}
     described, room = [], FINISHED_TASKS_LIMIT
     for group in groups:
         turns = group.turns[: max(0, room)]
         room -= len(group.turns)
-        if tasks := tuple(_describe_turn(turn, is_headless=turn.hit.file.path in headless) for turn in turns):
+        if tasks := tuple(_to_finished_task(turn, is_headless=turn.hit.file.path in headless) for turn in turns):
             described.append(FinishedTaskGroup(group.period, group.period == finished.TODAY, group.project, tasks))
     return FinishedWork(tuple(described), max(0, -room), archive.describe_skipped_files())
 
 
-def _describe_turn(turn: finished.FinishedTurn, *, is_headless: bool) -> FinishedTask:
+def _to_finished_task(turn: finished.FinishedTurn, *, is_headless: bool) -> FinishedTask:
     is_saved = turn.state in {merge_status.MERGED, merge_status.COMMITTED}
     work = (turn.answer, turn.ended, turn.secs, turn.branch, turn.files)
-    return FinishedTask(_describe_hit(turn.hit), *work, turn.state, is_saved, turn.summary, is_headless)
+    return FinishedTask(_to_found_conversation(turn.hit), *work, turn.state, is_saved, turn.summary, is_headless)

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.rows.row import Row
 
 
-def check_account_change(row: Row, account: str, environ: Mapping[str, str]) -> str:
+def explain_account_change_refusal(row: Row, account: str, environ: Mapping[str, str]) -> str:
     """Return why an agent cannot switch to an account, or "" if it can."""
     if not catalog.get_agent_definition(row.agent).accounts:
         return f"Only {catalog.DEFAULT.name} can change its account here"

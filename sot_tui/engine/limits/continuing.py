@@ -76,7 +76,9 @@ class UsageLimitHandler:
         core, row = self._core, rows.find(command.row)
         if row is None:
             return CommandOutcome(good=False, sentence="That agent is gone")
-        if error := await self._blocking(partial(accounts.check_account_change, row, command.account, core.environ)):
+        if error := await self._blocking(
+            partial(accounts.explain_account_change_refusal, row, command.account, core.environ)
+        ):
             return CommandOutcome(good=False, sentence=error)
         agent = rules.find_agent(core.fleet, rules.terminal_list_key(row.id))
         was_limited = agent and rules.get_state(core.fleet, agent, core.home.clock.now()) is State.LIMITED

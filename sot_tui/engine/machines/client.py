@@ -60,7 +60,7 @@ _INLINE_CHARS = 2000
 """Longer JSON is decoded in a thread."""
 
 
-class MachineNotice(NamedTuple):
+class LateCommandResultNotice(NamedTuple):
     """A notice that tells the user the outcome of a command whose reply was lost with the connection."""
 
     text: str
@@ -107,7 +107,7 @@ class RemoteEngineClient:
         self._terminals: dict[int, RemoteTerminal] = {}
         self._last_channel = 0
         self._listeners: list[Callable[[], None]] = []
-        self._notice_listeners: list[Callable[[MachineNotice], None]] = []
+        self._notice_listeners: list[Callable[[LateCommandResultNotice], None]] = []
         self._pool = GrowingThreadPool("machine", 2)
         self._log_thread = GrowingThreadPool("machine-log", 1)
         self._tasks: set[asyncio.Task[Any]] = set()
@@ -154,7 +154,7 @@ class RemoteEngineClient:
         self._listeners.append(changed)
         return lambda: self._listeners.remove(changed)
 
-    def listen_for_notices(self, show: Callable[[MachineNotice], None]) -> Callable[[], None]:
+    def listen_for_notices(self, show: Callable[[LateCommandResultNotice], None]) -> Callable[[], None]:
         """Call `show` once the outcome of a command whose reply was lost is known. Return an unsubscribe function."""
         self._notice_listeners.append(show)
         return lambda: self._notice_listeners.remove(show)
@@ -237,9 +237,9 @@ class RemoteEngineClient:
             if terminal := self._terminals.get(payload.get("channel", 0)):
                 terminal.receive(payload)
         elif op == "tui.delta":
-            await self._apply_delta_part(payload)
+            await self._receive_fleet_delta_part(payload)
 
-    async def _apply_delta_part(self, payload: dict[str, Any]) -> None:
+    async def _receive_fleet_delta_part(self, payload: dict[str, Any]) -> None:
         text, now = payload.get("json"), untrusted.sanitize_json_value(payload.get("now"))
         if not isinstance(text, str) or not text:
             raise ValueError("a change holds no text")
@@ -340,7 +340,7 @@ class RemoteEngineClient:
             await asyncio.wait([asking], timeout=FATE_WAIT_SECS)
         finally:
             if not asking.done():
-                asking.add_done_callback(partial(self._announce_late_result, sent.command))
+                asking.add_done_callback(partial(self._notify_user_of_late_result, sent.command))
         if asking.done() and not asking.cancelled():
             return asking.result()[1]
         return sent.command.build_failure(
@@ -368,7 +368,9 @@ class RemoteEngineClient:
                     return await self._connection.request("tui.fate", {"once": sent.id, "age": age})
             await asyncio.sleep(RECONNECT_PAUSES[0])
 
-    def _announce_late_result(self, command: Command[Any], asking: asyncio.Task[tuple[bool | None, object]]) -> None:
+    def _notify_user_of_late_result(
+        self, command: Command[Any], asking: asyncio.Task[tuple[bool | None, object]]
+    ) -> None:
         if asking.cancelled():
             return
         ran, result = (None, None) if asking.exception() else asking.result()
@@ -381,7 +383,7 @@ class RemoteEngineClient:
         else:
             text = f"{subject} did not arrive, and nothing was done"
         for show in tuple(self._notice_listeners):
-            show(MachineNotice(text, bool(ran and getattr(result, "good", True)), command, ran))
+            show(LateCommandResultNotice(text, bool(ran and getattr(result, "good", True)), command, ran))
 
     def _start_task(self, work: Any) -> asyncio.Task[Any]:
         task = asyncio.create_task(work, name="sot-machine-task")

@@ -102,7 +102,7 @@ class SshDaemonConnection:
             self._transports.append((await loop.connect_read_pipe(lambda made=protocol: made, pipe))[0])  # type: ignore[misc]
         self._tasks = [
             asyncio.create_task(self._read_frames(), name="sot-ssh-in"),
-            asyncio.create_task(self._watch_for_silence(), name="sot-ssh-watch"),
+            asyncio.create_task(self._ping_and_abort_on_timeout(), name="sot-ssh-watch"),
         ]
 
     def send_request(self, op: str, payload: Mapping[str, Any]) -> asyncio.Future[dict[str, Any]]:
@@ -119,7 +119,8 @@ class SshDaemonConnection:
     async def request(self, op: str, payload: Mapping[str, Any]) -> RemoteReply:
         """Send a request and collect all parts of its reply. Raises MachineUnreachable or its subclass RequestNotSent.
 
-        There is no timeout, because a merge may take minutes. `_watch_for_silence` detects a dead connection instead.
+        There is no timeout, because a merge may take minutes. `_ping_and_abort_on_timeout` detects a dead connection
+        instead.
         """
         first = part = await self.send_request(op, payload)
         texts: list[str] = []
@@ -215,7 +216,7 @@ class SshDaemonConnection:
         elif frame.kind == "evt" and not self.lost.is_set():
             await self._on_event(frame.op, frame.payload)
 
-    async def _watch_for_silence(self) -> None:
+    async def _ping_and_abort_on_timeout(self) -> None:
         """Ping the daemon regularly, and end the connection if it sends nothing for too long.
 
         The timeout counts loop iterations rather than clock time, so that time this process spends suspended is

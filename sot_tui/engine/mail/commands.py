@@ -38,15 +38,15 @@ async def _read_inbox(context: CommandContext, command: mail.ReadInbox) -> mail.
         await context.core.wait_for_user_registration()
     if context.core.fleet.stance is not EngineRole.HOST:  # only the engine that hosts may move a cursor
         command = replace(command, poll=False)
-    page = await context.core.run_in_thread("inbox", lambda: context.mailroom.open_inbox(command))
+    page = await context.core.run_in_thread("inbox", lambda: context.mailroom.read_inbox_page(command))
     if (wakes := context.running.wakes()) is not None:
         page = replace(
             page, letters=tuple(replace(message, rung=wakes.was_woken_for_message(message)) for message in page.letters)
         )
-    return await _mark_announced_messages(context, page)
+    return await _flag_messages_agent_was_told_of(context, page)
 
 
-async def _mark_announced_messages(context: CommandContext, page: mail.MessagePage) -> mail.MessagePage:
+async def _flag_messages_agent_was_told_of(context: CommandContext, page: mail.MessagePage) -> mail.MessagePage:
     """Flag the unread messages that the agent has already been notified of, for example by a hook."""
     agent = context.core.fleet.agents.get(page.handle)
     if agent is None or (session := rules.find_session(context.core.fleet, agent)) is None:
@@ -76,14 +76,14 @@ async def _search_mail(context: CommandContext, command: mail.SearchMail) -> mai
     )
 
 
-@command_handler(mail.AdvanceCursor, log=EventTopic.MAIL)
-async def _advance_inbox_cursor(context: CommandContext, command: mail.AdvanceCursor) -> CommandOutcome:
+@command_handler(mail.AdvanceInboxCursor, log=EventTopic.MAIL)
+async def _advance_inbox_cursor(context: CommandContext, command: mail.AdvanceInboxCursor) -> CommandOutcome:
     return await context.core.run_in_thread("inbox", lambda: context.mailroom.advance_cursor(command.batch))
 
 
 @command_handler(mail.MarkMessageOpened)
 async def _mark_message_opened(context: CommandContext, command: mail.MarkMessageOpened) -> CommandOutcome:
-    return await _write_window_state(context, lambda: context.store.mark_opened(command.letter))
+    return await _write_window_state(context, lambda: context.store.mark_message_opened(command.letter))
 
 
 @command_handler(mail.LoadDrafts, rescan=False)

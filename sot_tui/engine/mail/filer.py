@@ -55,7 +55,7 @@ class DeliveryRequest(NamedTuple):
     offered: bool = False
     """Whether the hub offered it over the link. If so, it is filed only for a handle on this machine."""
 
-    def forward_payload(self) -> dict[str, object]:
+    def to_forwarding_payload(self) -> dict[str, object]:
         """Return the payload for forwarding this message to another daemon."""
         return {"from": self.sender, "to": self.to, "text": self.text, "broadcast": self.broadcast, "forwarded": True}
 
@@ -79,7 +79,7 @@ async def refuse_remote_delivery(request: DeliveryRequest) -> InboxDeliverySucce
 
 
 @dataclass(frozen=True, slots=True)
-class _UnlistedRecipient:
+class _RecipientNotInRegistry:
     """Routing result: the recipient is not in the local session registry."""
 
     may_offer: bool
@@ -100,7 +100,7 @@ class _AppendLocally:
     wait_s: float
 
 
-_Outcome = InboxDeliverySuccess | InboxDeliveryFailure | _UnlistedRecipient | _ForwardToHub
+_Outcome = InboxDeliverySuccess | InboxDeliveryFailure | _RecipientNotInRegistry | _ForwardToHub
 
 
 class _PendingInboxDelivery(NamedTuple):
@@ -139,11 +139,11 @@ class InboxDeliverer:
         outcome = await self._submit_to_batch(request, started_at)
         if isinstance(outcome, _ForwardToHub):
             outcome = await self._in_thread(partial(self._forward_to_hub, request, started_at, outcome.wait_s))
-        if isinstance(outcome, _UnlistedRecipient):
+        if isinstance(outcome, _RecipientNotInRegistry):
             if not outcome.may_offer or request.forwarded:
                 outcome = _build_unknown_address_failure(request.to)
             else:
-                late = self._check_sender_timeout(FORWARD_DEADLINE_SECS, started_at)
+                late = self._fail_if_sender_timed_out(FORWARD_DEADLINE_SECS, started_at)
                 outcome = late or await self.offers(request)
         if isinstance(outcome, InboxDeliveryFailure) and outcome.code == "file_failed":
             self._log(f"mail to @{request.to} was not filed: {outcome.sentence}", False)
@@ -191,17 +191,17 @@ class InboxDeliverer:
         if not isinstance(route, _AppendLocally):
             return [route] * len(waiting)
         timeout_s = FORWARD_DEADLINE_SECS if waiting[0].request.forwarded else APPEND_DEADLINE_SECS
-        late = [self._check_sender_timeout(timeout_s, pending.started_at) for pending in waiting]
+        late = [self._fail_if_sender_timed_out(timeout_s, pending.started_at) for pending in waiting]
         in_time = [pending.request for pending, refused in zip(waiting, late, strict=True) if refused is None]
         outcome = self._append_messages(in_time, route, notes) if in_time else InboxDeliverySuccess()
         return [refused or outcome for refused in late]
 
     def _choose_route(
         self, request: DeliveryRequest
-    ) -> InboxDeliveryFailure | _UnlistedRecipient | _ForwardToHub | _AppendLocally:
+    ) -> InboxDeliveryFailure | _RecipientNotInRegistry | _ForwardToHub | _AppendLocally:
         """Decide whether to append a message locally, forward it or refuse it (docs/reference/socket.md, Filing)."""
         home = self._home
-        unroutable = self._check_routable(request)
+        unroutable = self._refuse_if_unroutable(request)
         if unroutable is not None:
             return unroutable
         try:
@@ -224,10 +224,10 @@ class InboxDeliverer:
             )
         refused = self._check_recipient(request.to)
         if refused == _UNLISTED:
-            return _UnlistedRecipient(may_offer=is_hub)
+            return _RecipientNotInRegistry(may_offer=is_hub)
         return refused if isinstance(refused, InboxDeliveryFailure) else _AppendLocally(own_manager, wait_s)
 
-    def _check_routable(self, request: DeliveryRequest) -> InboxDeliveryFailure | None:
+    def _refuse_if_unroutable(self, request: DeliveryRequest) -> InboxDeliveryFailure | None:
         """Refuse a message if the mail folder is missing, or if the hub sent it for another machine's agent."""
         with suppress(OSError):  # the next step reports the error
             if not self._home.disk.exists(self._home.path):
@@ -237,7 +237,7 @@ class InboxDeliverer:
             return _build_unknown_address_failure(request.to)
         return refused if isinstance(refused, InboxDeliveryFailure) else None
 
-    def _check_sender_timeout(self, timeout_s: float, started_at: float) -> InboxDeliveryFailure | None:
+    def _fail_if_sender_timed_out(self, timeout_s: float, started_at: float) -> InboxDeliveryFailure | None:
         """Return a failure if more than `timeout_s` has passed, since the sender would miss the response."""
         if self._home.clock.monotonic() - started_at <= timeout_s:
             return None
@@ -285,7 +285,7 @@ class InboxDeliverer:
         self, request: DeliveryRequest, started_at: float, wait_s: float
     ) -> InboxDeliverySuccess | InboxDeliveryFailure:
         """Forward a message to the hub machine, without retrying, and return the hub's result."""
-        late = self._check_sender_timeout(FORWARD_DEADLINE_SECS, started_at)
+        late = self._fail_if_sender_timed_out(FORWARD_DEADLINE_SECS, started_at)
         if late is not None:
             return late
         if request.forwarded:
@@ -300,7 +300,13 @@ class InboxDeliverer:
         caller = wire.ClientIdentity(self._host, f"sotd-{self._host}", "cli")
         seconds = wait_s + FORWARD_GRACE_SECS
         answer = wire.send_request(
-            self._home.clock, endpoint, caller, "comm.file", request.forward_payload(), seconds, daemon_name="the hub"
+            self._home.clock,
+            endpoint,
+            caller,
+            "comm.file",
+            request.to_forwarding_payload(),
+            seconds,
+            daemon_name="the hub",
         )
         if isinstance(answer, wire.NoResponse):
             return _build_delivery_failure(answer.reason)
@@ -308,7 +314,7 @@ class InboxDeliverer:
             return InboxDeliveryFailure(answer.error_code or "file_failed", answer.error)
         if answer.payload.get("ok") is not True:
             return _build_delivery_failure(
-                f"the hub answered neither ok nor a refusal: {wire.format_payload(answer.payload)}"
+                f"the hub answered neither ok nor a refusal: {wire.format_payload_for_error(answer.payload)}"
             )
         return InboxDeliverySuccess()
 

@@ -115,7 +115,7 @@ class MailHub:
         seconds = (
             inbox_lock.timeout_from_env(inbox_lock.WRITE_TIMEOUT_VARIABLE, self._environ) + links.FORWARD_GRACE_SECS
         )
-        payload = request.forward_payload()
+        payload = request.to_forwarding_payload()
         size = len(wire.encode_frame(_MAX_REQUEST_ID, "req", OP, payload)) - 1 if self._links else 0
         if size > wire.FRAME_LIMIT:
             return InboxDeliveryFailure("file_failed", f"frame envelope is {size} bytes; cap is {wire.FRAME_LIMIT}")

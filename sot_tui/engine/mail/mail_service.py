@@ -55,7 +55,7 @@ class MailService:
         # Start at a random number, so that a batch id from a window's previous engine cannot move a cursor here.
         self._last_batch = int.from_bytes(os.urandom(5))
 
-    def count_changed_inboxes(
+    def count_mail_in_changed_inboxes(
         self, handles: Collection[str], due: Collection[str], user_handle: str = ""
     ) -> dict[str, Mail]:
         """Return the message counts of the inboxes whose contents or read position changed since the last call.
@@ -141,7 +141,7 @@ class MailService:
         error = identity.send_refusal_reason(sender)
         return f"FAILED -> {target}: {error}" if error else sender
 
-    def open_inbox(self, command: ReadInbox) -> MessagePage:
+    def read_inbox_page(self, command: ReadInbox) -> MessagePage:
         """Return a page of an inbox.
 
         With `command.poll`, read the user's own inbox so that its new messages can be marked as read afterwards.
@@ -192,7 +192,7 @@ class MailService:
             number = self._last_batch = self._last_batch + 1
             self._batches = {number: (handle, batch)}
         notes = tuple(note for note in (batch.warning, batch.note) if note)
-        stale = _find_stale_unopened_entries(self._store.get_unopened_messages(handle), (*old, *fresh), batch.total)
+        stale = _find_stale_unopened_flags(self._store.get_unopened_messages(handle), (*old, *fresh), batch.total)
         if stale:
             self._store.remove_unopened_messages(handle, stale)
         return MessagePage(
@@ -254,7 +254,7 @@ class MailService:
         return extract_message_text(peeked.lines[0].line)
 
 
-def _find_stale_unopened_entries(
+def _find_stale_unopened_flags(
     waits: Sequence[UnopenedMessage], messages: Sequence[InboxMessage], total: int
 ) -> list[UnopenedMessage]:
     """Return the saved "unopened" flags that no longer apply, because the inbox was truncated or their line changed."""

@@ -22,7 +22,7 @@ def parse_message(store: WindowStateStore, inbox: str, number: int, line: bytes,
     """Parse line `number` of an inbox into a message for display."""
     frame = frames.parse_inbox_line(line)
     line_hash = cursor.compute_line_checksum(line)
-    opened = store.is_opened(inbox, number, line_hash)
+    opened = store.is_message_opened(inbox, number, line_hash)
     if frame is None:
         text = line.decode("utf-8", "replace")
         kind, sender, to, repo, timestamp = MessageKind.UNPARSED, "", "", "", ""

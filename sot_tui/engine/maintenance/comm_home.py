@@ -34,7 +34,9 @@ class CommHomeInitializer:
         home, environ, now = self._home, self._environ, self._home.clock.now()
         events: list[FleetFieldsUpdated | ServiceFailed] = []
         try:
-            for number, leftover in enumerate(former_names.find_orphaned_data(home, environ, self._core.fleet.host), 1):
+            for number, leftover in enumerate(
+                former_names.find_data_left_under_old_names(home, environ, self._core.fleet.host), 1
+            ):
                 events.append(
                     ServiceFailed(
                         f"{former_names.FINDING_LABEL} {number} (see sot-tui doctor)", ": ".join(leftover), now

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.core import EngineCore
 
 
-async def track_conversations(core: EngineCore, mark_healthy: Callable[[], None]) -> None:
+async def record_conversation_switches(core: EngineCore, mark_healthy: Callable[[], None]) -> None:
     """Record each switch to another conversation (as by `/clear`) until cancelled.
 
     The first conversation seen for an agent may be a guess, so it is not recorded.

@@ -59,7 +59,7 @@ class RegistryHeartbeats:
         self._phone = enabled
         (self._reachable.set if self._window or enabled else self._reachable.clear)()
 
-    def publish_absent_user_handle(self) -> None:
+    def publish_unregistered_user_address(self) -> None:
         """While the user is absent, publish their configured mail address to dashboards without registering it."""
         self._core.update_fleet(
             operator=from_registry.operator_handle(self._core.fleet.host, self._config) if self._core.fleet.host else ""
@@ -95,7 +95,7 @@ class RegistryHeartbeats:
             while not await wait_for_event(self._unlisted, self._interval_s):
                 if not self._reachable.is_set():
                     self._mailroom.user = None
-                    self.publish_absent_user_handle()
+                    self.publish_unregistered_user_address()
                     break
                 if await self._should_skip_heartbeat((user.handle,), self._interval_s):
                     continue

@@ -62,7 +62,7 @@ async def _handle_push_preview(context: CommandContext, command: PreviewPushSetu
 @command_handler(ApplyPushSetup, rescan=False)
 async def _handle_push_setup(context: CommandContext, command: ApplyPushSetup) -> CommandOutcome:
     environ = await context.callers.get_environment(context.origin, command.asker)
-    return await context.in_thread(partial(_save_and_test_push, context.home, environ, command))
+    return await context.in_thread(partial(_save_topic_and_send_test_push, context.home, environ, command))
 
 
 def _format_agent_names(targets: list[InstallTarget]) -> str:
@@ -117,7 +117,7 @@ def _apply_hook_setup(home: CommHome, environ: Mapping[str, str], command: Apply
 
 
 def _find_targets_without_push_hooks(home: CommHome, environ: Mapping[str, str]) -> list[InstallTarget]:
-    targets = missing_steps.find_targets_without_hooks(home, environ, notify=True)
+    targets = missing_steps.find_accounts_without_hooks(home, environ, notify=True)
     return [target for target in targets if target.table.push_hooks]
 
 
@@ -131,7 +131,9 @@ def _preview_push_setup(home: CommHome, environ: Mapping[str, str]) -> PushSetup
     )
 
 
-def _save_and_test_push(home: CommHome, environ: Mapping[str, str], command: ApplyPushSetup) -> CommandOutcome:
+def _save_topic_and_send_test_push(
+    home: CommHome, environ: Mapping[str, str], command: ApplyPushSetup
+) -> CommandOutcome:
     from sot_tui.notify import sample_push  # noqa: PLC0415  (most users do not use push notifications)
 
     if reason := missing_steps.explain_unavailable_push_setup(environ):

@@ -50,7 +50,7 @@ def apply_folder_move(home: CommHome, environ: Mapping[str, str], old: str, new:
         move.update_registry()
         move.update_identity_files()
         move.update_terminal_records()
-        move.link_old_drafts()
+        move.symlink_old_drafts_to_new_home()
     finally:
         daemon_lock.release(home, held)
     if not move.found:
@@ -110,7 +110,7 @@ class _FolderMove:
             if root := self._path_after_move(row.root):
                 store.save(replace(row, root=root))
 
-    def link_old_drafts(self) -> None:
+    def symlink_old_drafts_to_new_home(self) -> None:
         """If the mail folder moved too, create a symlink so that the engine still finds the user's drafts and flags."""
         comm = self._home.disk.real_path(self._home.path)
         if f"{comm}/".startswith(f"{self._new}/"):

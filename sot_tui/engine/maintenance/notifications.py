@@ -120,7 +120,7 @@ class NotificationServices:
             if pusher.switch:
                 from sot_tui.engine.answers import phone  # noqa: PLC0415  (off for most users)
 
-                await phone.run_phone_buttons(self._core, self._do, pusher, mark_healthy)
+                await phone.run_phone_button_service(self._core, self._do, pusher, mark_healthy)
             mark_healthy()
             await pusher.switched.wait()
 

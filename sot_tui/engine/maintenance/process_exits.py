@@ -23,7 +23,7 @@ class ProcessExitWatcher:
         self._exited: set[int] = set()
         """Processes that were reported. One that its parent has not reaped would otherwise be reported without end."""
 
-    def watch_only(self, pids: set[int]) -> bool:
+    def set_watched_pids(self, pids: set[int]) -> bool:
         """Watch these processes and no others. Return False if some cannot be watched, so the caller must poll."""
         self._exited &= pids
         for pid in self._descriptors.keys() - pids:
@@ -37,7 +37,7 @@ class ProcessExitWatcher:
         return self._descriptors.keys() == pids
 
     def close(self) -> None:
-        self.watch_only(set())
+        self.set_watched_pids(set())
 
     def _report_exit(self, pid: int) -> None:
         self._stop_watching(pid)

@@ -107,7 +107,7 @@ def restart_daemon(home: CommHome, environ: Mapping[str, str]) -> str:
     command, old = _find_daemon_command(), daemon_lock.find_current_lock_holder(home, environ)
     if old.pid and os.path.isdir(old.home) and os.path.realpath(old.home) != os.path.realpath(home.path):
         raise RefusedError(f"the daemon serves {old.home}: set SOT_COMM_HOME to that, or run `sotd stop` first")
-    if manager_command := _service_restart_command(old):
+    if manager_command := _find_service_restart_command(old):
         _run_command_or_raise(manager_command)
         return "The daemon's service was restarted. Your agents keep running"
     args = _build_daemon_arguments(home, environ, old)
@@ -160,11 +160,11 @@ def _replace_daemon(home: CommHome, environ: Mapping[str, str], old: DaemonLockH
             "it is this container's main process, so your agents would end with it; restart the container"
         )
     requests = _count_open_requests(home, environ)
-    if manager_command := _service_restart_command(old):
+    if manager_command := _find_service_restart_command(old):
         service = services.build_service_file(environ, command)
         text = services.inspect_service_file(home.disk, service).text
         is_this_install = lineage and os.path.realpath(command) in map(os.path.realpath, lineage[0][:3])
-        if not is_this_install or (text and services.find_missing_settings(home.disk, service, text)):
+        if not is_this_install or (text and services.find_missing_keep_alive_settings(home.disk, service, text)):
             raise RefusedError(f"its service needs an update: run `sot-tui service install`, then `{versions.RESTART}`")
         _run_command_or_raise(manager_command)
     else:
@@ -234,7 +234,7 @@ def _build_daemon_arguments(home: CommHome, environ: Mapping[str, str], old: Dae
     ]
 
 
-def _service_restart_command(old: DaemonLockHolder) -> tuple[str, ...]:
+def _find_service_restart_command(old: DaemonLockHolder) -> tuple[str, ...]:
     """Return the command that restarts the daemon through its service manager; empty if it has none."""
     if old.process_kind != "daemon":
         return ()
@@ -243,7 +243,7 @@ def _service_restart_command(old: DaemonLockHolder) -> tuple[str, ...]:
         with suppress(RefusedError, OSError):
             if f"\tpid = {old.pid}\n" in _run_command_or_raise(("launchctl", "print", job)):
                 return ("launchctl", "kickstart", "-k", job)
-    variables = processes.read_env_vars(int(old.pid), ["SYSTEMD_EXEC_PID", "WATCHDOG_PID"]) or {}
+    variables = processes.read_selected_env_vars(int(old.pid), ["SYSTEMD_EXEC_PID", "WATCHDOG_PID"]) or {}
     return ("systemctl", "--user", "restart", "sotd.service") if old.pid in variables.values() else ()
 
 

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 
 async def _run_task_in_worker(context: CommandContext, caller_pid: int, **task: object) -> Any:
     environ, handlers = (
-        await context.merges.resolve_environment(caller_pid),
+        await context.merges.resolve_caller_environment(caller_pid),
         {"occupants": context.merges.list_folder_occupants},
     )
     return await run_worker(context.in_thread, environ, {"home": context.home.path, **task}, handlers)

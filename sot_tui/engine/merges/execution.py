@@ -12,7 +12,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError, SotError
-from sot_tui.engine.merges.previews import summarize_plan
+from sot_tui.engine.merges.previews import extract_details_to_confirm
 from sot_tui.work import git
 from sot_tui.work.merge import locking, plan as plans, records, steps, uncommitted, undo, wording
 from sot_tui.work.merge.context import MergeFailure, MergeResult, MergeStoppedError
@@ -73,7 +73,7 @@ class ConfirmedMerge:
         shown, choices = self._shown, self._choices
         own_commit = self._find_commit_from_earlier_attempt()
         plan = self._plan_with_confirmed_cleanup()
-        current = summarize_plan(plan, shown.agent, shown.name)
+        current = extract_details_to_confirm(plan, shown.agent, shown.name)
         commit_message = "" if own_commit else choices.commit_message
         if (current.branch, current.head) != (shown.branch, own_commit or shown.head):
             raise RefusedError(f"{shown.branch} has changed since you looked. Look again")
@@ -114,7 +114,7 @@ class ConfirmedMerge:
         common = git.find_common_git_folder(shown.repository)
         with suppress(MergeStoppedError), locking.lock_repository(context, common):
             pass  # that worker may still be running
-        record = records.find_landed_merge(context.home, shown.repository, self._job.id)
+        record = records.find_record_of_completed_merge(context.home, shown.repository, self._job.id)
         if record is None:
             self._refuse_if_merge_was_undone(common)
             return None

@@ -9,7 +9,7 @@ from itertools import product
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.base.errors import SotError, UnreadableError
-from sot_tui.engine.command_types.merges import MergeDescription, MergePreview, MergeUndoPreview, ShownMerge
+from sot_tui.engine.command_types.merges import ConfirmedMergeDetails, MergeDescription, MergePreview, MergeUndoPreview
 from sot_tui.work import changes, gh, git
 from sot_tui.work.merge import dry_run, messages, plan as plans, undo, wording
 from sot_tui.work.review.store import ReviewStore
@@ -120,7 +120,7 @@ def _predict_conflicts_in_queue(planned: dict[AgentFolder, MergePlan], *, commit
         try:
             head = _make_trial_commit(plan) if commits else plan.source.head
             onto = tips.get(target, plan.commits.start)
-            result = dry_run.try_merge(plan.checkout, onto, head, list(plan.commits.earlier_tips))
+            result = dry_run.compute_trial_merge(plan.checkout, onto, head, list(plan.commits.earlier_tips))
             if not result.tree:
                 names = (changed_by.get((plan.common, path), "the others") for path in result.conflicts)
                 culprits = join_truncated(list(dict.fromkeys(names)), 3) or "the others"
@@ -147,10 +147,10 @@ def _make_trial_commit(plan: MergePlan) -> str:
     return git.read_output(plan.checkout, *_TRIAL_IDENTITY, *commit)
 
 
-def summarize_plan(plan: MergePlan, agent: str, name: str) -> ShownMerge:
+def extract_details_to_confirm(plan: MergePlan, agent: str, name: str) -> ConfirmedMergeDetails:
     """Return the details of a merge plan that the user confirms, and that must be unchanged when the merge runs."""
     source, settings = plan.source, plan.settings
-    return ShownMerge(
+    return ConfirmedMergeDetails(
         agent, name, source.path, plan.repo.main.path, source.branch, source.head, plan.target,
         commit_count=len(plan.commit_subjects), check=settings.check, setup=settings.setup,
         uncommitted=plan.uncommitted_fingerprint if plan.uncommitted_files else "",
@@ -169,7 +169,7 @@ def _build_preview(agent: AgentFolder, plan: MergePlan) -> MergePreview:
     try:
         return MergePreview(
             *agent,
-            shown=summarize_plan(plan, agent.key, agent.name),
+            shown=extract_details_to_confirm(plan, agent.key, agent.name),
             descriptions=tuple(_describe_merge(plan, options) for options in all_options),
             default_method=plan.default_method,
             commit_message=commit_message,

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 
     from sot_tui.agents.occupant import FolderOccupant
-    from sot_tui.engine.client import Command, MergeRequest
+    from sot_tui.engine.client import Command, MergeToQueue
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.executors import ThreadRunner
 
@@ -51,10 +51,10 @@ class MergeQueue:
 
     # -- commands ------------------------------------------------------------------------------------------------------
 
-    async def add(self, batch: str, requests: Sequence[MergeRequest], asked_by: str, caller_pid: int) -> None:
+    async def add(self, batch: str, requests: Sequence[MergeToQueue], asked_by: str, caller_pid: int) -> None:
         """Store merges at the end of the queue, all or none. Raises SotError."""
         await self._load_jobs_once()
-        environ, now = await self.resolve_environment(caller_pid), self._core.home.clock.now()
+        environ, now = await self.resolve_caller_environment(caller_pid), self._core.home.clock.now()
         async with self._saving:
             if any(job.progress.batch == batch for job in self._jobs.values()):
                 return
@@ -135,7 +135,7 @@ class MergeQueue:
     def has_pending_merge(self, repository: str) -> bool:
         return self._next_job(repository) is not None
 
-    async def resolve_environment(self, caller_pid: int) -> Mapping[str, str]:
+    async def resolve_caller_environment(self, caller_pid: int) -> Mapping[str, str]:
         """Return the environment for git and the project's commands, taken from the requesting dashboard."""
         core = self._core
         return await self._in_thread(
@@ -183,9 +183,9 @@ class MergeQueue:
             self._set_state(job.id, MergeState.RUNNING, "Starting")
             try:
                 try:
-                    result = await self._run_in_worker(job.id)
+                    result = await self._run_job_in_worker(job.id)
                 except WorkerDiedError:  # a second worker finds out whether the first one landed the merge
-                    result = await self._run_in_worker(job.id)
+                    result = await self._run_job_in_worker(job.id)
             except SotError as error:
                 result = {"ok": False, "message": error.message, "fix_prompt": "", "commit": ""}
             await self._record_result(self._jobs[job.id], **result)
@@ -196,7 +196,7 @@ class MergeQueue:
         pending = (job for job in self._jobs.values() if job.progress.is_pending)
         return next((job for job in pending if job.progress.repository == repository), None)
 
-    async def _run_in_worker(self, job_id: str) -> Any:
+    async def _run_job_in_worker(self, job_id: str) -> Any:
         async def show_progress(report: Mapping[str, Any]) -> None:
             if report["output"] is not None:
                 self._update_job(job_id, output=tuple(report["output"]))
@@ -218,7 +218,7 @@ class MergeQueue:
         await self._save_jobs()
         return await run_worker(
             self._in_thread,
-            self._environments.get(job.progress.batch) or await self.resolve_environment(0),
+            self._environments.get(job.progress.batch) or await self.resolve_caller_environment(0),
             {"task": "merge", "home": self._core.home.path, "job": job},
             {
                 "progress": show_progress,

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.base.json_file import JsonFile
-from sot_tui.engine.command_types.merges import MergeRequest  # noqa: TC001  (decoding uses the annotations)
+from sot_tui.engine.command_types.merges import MergeToQueue  # noqa: TC001  (decoding uses the annotations)
 from sot_tui.engine.ops import json_values
 from sot_tui.fleet.merges import MergeProgress  # noqa: TC001  (as above)
 
@@ -25,7 +25,7 @@ class MergeJob(NamedTuple):
     """One merge in the queue, with everything that is needed to continue it after a restart."""
 
     progress: MergeProgress
-    request: MergeRequest
+    request: MergeToQueue
     asked_by: str
     """Who confirmed it and where, for the event log."""
     queued_at: float = 0.0

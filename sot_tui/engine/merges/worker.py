@@ -36,7 +36,7 @@ OUTPUT_LINES, _OUTPUT_BYTES = 500, 1 << 16
 _REPORT_SECS = 0.1
 
 
-class EngineLink:
+class MergeWorkerConnection:
     """The merge worker's end of its socket to the engine. Every call waits for the engine's reply."""
 
     def __init__(self, connection: socket.socket) -> None:
@@ -72,7 +72,7 @@ class EngineLink:
 class ProgressReporter:
     """Sends a merge's step and output to the engine, whose reply says whether to stop."""
 
-    def __init__(self, engine: EngineLink) -> None:
+    def __init__(self, engine: MergeWorkerConnection) -> None:
         self._engine = engine
         self._step, self._output = "Starting", b""
         self._is_output_new = self._is_cancelled = False
@@ -100,7 +100,7 @@ class ProgressReporter:
             self._is_cancelled = True
 
 
-def _run_merge_task(engine: EngineLink, task: dict[str, Any]) -> object:
+def _run_merge_task(engine: MergeWorkerConnection, task: dict[str, Any]) -> object:
     home = CommHome(task["home"])
     # The engine logs the result, with who asked for it.
     context = MergeContext(
@@ -126,9 +126,9 @@ def _run_merge_task(engine: EngineLink, task: dict[str, Any]) -> object:
     return {"ok": result.ok, "message": result.message, "fix_prompt": result.fix_prompt, "commit": result.commit}
 
 
-def serve_one_task(run_task: Callable[[EngineLink, dict[str, Any]], object]) -> None:
+def serve_one_task(run_task: Callable[[MergeWorkerConnection, dict[str, Any]], object]) -> None:
     """Receive a task from the engine on standard input, run it, and send back its result or error."""
-    engine = EngineLink(socket.socket(fileno=os.dup(0)))
+    engine = MergeWorkerConnection(socket.socket(fileno=os.dup(0)))
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)  # git and the check must not inherit the socket
     # A service manager stops the check together with us, and that must not be reported as the branch's failure.
     signal.signal(signal.SIGTERM, engine.disconnect)

@@ -56,7 +56,7 @@ async def describe_daemon(context: OpContext, _request: OpRequest) -> OpReply:
             "daemon": about,
             "clients": [_describe_client(peer) for peer in context.roster.list_clients()],
             "disconnected": disconnected,
-            "links": (await context.roster.get_link_status())._asdict(),
+            "links": (await context.roster.get_hub_link_status())._asdict(),
         }
     )
 
@@ -118,11 +118,11 @@ async def record_user_presence(_context: OpContext, request: OpRequest) -> OpRep
 
 async def record_displayed_sessions(_context: OpContext, request: OpRequest) -> OpReply:
     """Record which agent sessions the calling user interface (frontend) displays."""
-    request.peer.sessions = _parse_sessions(request.as_dict().get("sessions"))
+    request.peer.sessions = _parse_displayed_sessions(request.as_dict().get("sessions"))
     return OpReply({"ok": True})
 
 
-def _parse_sessions(value: object) -> Sequence[Mapping[str, str]]:
+def _parse_displayed_sessions(value: object) -> Sequence[Mapping[str, str]]:
     if not isinstance(value, list) or len(value) > SESSIONS_LIMIT:
         raise InvalidRequestPayload(f"`sessions` is no list of up to {SESSIONS_LIMIT}")
     parsed = []

@@ -29,14 +29,14 @@ def compute_delta(old: Fleet, newer: Fleet, *, by_field: bool = False) -> dict[s
             if change := _compute_mapping_delta(before, after, by_field=by_field):
                 result[name] = change
         elif _values_differ(before, after):
-            if by_field and _is_record(before) and _is_record(after):
+            if by_field and _is_named_tuple(before) and _is_named_tuple(after):
                 result.setdefault("patch", {})[name] = _compute_record_patch(before, after)
             else:
                 result[name] = json_values.encode_value(after)
     return result
 
 
-def _is_record(value: object) -> bool:
+def _is_named_tuple(value: object) -> bool:
     return isinstance(value, tuple) and hasattr(value, "_fields")
 
 
@@ -46,7 +46,7 @@ def _compute_record_patch(before: Any, after: Any) -> dict[str, Any]:
 
 
 def _apply_record_patch(before: Any, patch: Any) -> Any:
-    if not _is_record(before) or not isinstance(patch, dict):
+    if not _is_named_tuple(before) or not isinstance(patch, dict):
         raise JsonDecodingError("it is no change of a record")
     record_type: Any = type(before)
     kinds = json_values.get_field_types(record_type)
@@ -67,7 +67,7 @@ def _compute_mapping_delta(before: Mapping[str, Any], after: Mapping[str, Any], 
     put = {key: value for key, value in after.items() if key not in before or _values_differ(before[key], value)}
     gone = [key for key in before if key not in after]
     delta: dict[str, Any] = {}
-    if by_field and (patched := [key for key, value in put.items() if key in before and _is_record(value)]):
+    if by_field and (patched := [key for key, value in put.items() if key in before and _is_named_tuple(value)]):
         delta["patch"] = {key: _compute_record_patch(before[key], put.pop(key)) for key in patched}
     if put:
         delta["put"] = {key: json_values.encode_value(value) for key, value in put.items()}

@@ -20,7 +20,7 @@ from sot_tui.engine.ops.request import (
     get_bool_field,
     get_string_field,
 )
-from sot_tui.engine.ops.window_ops import get_peer_origin
+from sot_tui.engine.ops.window_ops import build_command_origin
 from sot_tui.session import operators
 
 if TYPE_CHECKING:
@@ -48,7 +48,7 @@ async def refuse_impersonation(context: OpContext, request: OpRequest, name: str
         return None
     reason = await context.in_thread(lambda: operators.explain_operator_handle_refusal(context.home, handle, pid))
     if reason:
-        context.client.log_refusal(f"acting as @{handle}", get_peer_origin(request.peer), reason)
+        context.client.log_refusal(f"acting as @{handle}", build_command_origin(request.peer), reason)
     return build_error_reply("not_a_person", reason) if reason else None
 
 

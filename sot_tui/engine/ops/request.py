@@ -169,7 +169,7 @@ class ConnectedClientRegistry(Protocol):
     def broadcast_event(self, op: str, payload: Mapping[str, object]) -> None:
         """Send an event to every connection."""
 
-    async def get_link_status(self) -> LinkStatus:
+    async def get_hub_link_status(self) -> LinkStatus:
         """Return the status of this daemon's links to other machines."""
 
 
@@ -215,10 +215,10 @@ class OpRequest(NamedTuple):
 
     def as_dict(self) -> dict[str, Any]:
         """Return the payload as a dict. Raises InvalidRequestPayload if it is not a JSON object."""
-        return require_object(self.payload)
+        return require_json_object(self.payload)
 
 
-def require_object(payload: object) -> dict[str, Any]:
+def require_json_object(payload: object) -> dict[str, Any]:
     """Return the payload as a dict. Raises InvalidRequestPayload if it is not a JSON object."""
     if not isinstance(payload, dict):
         raise InvalidRequestPayload("it is no object")
@@ -236,7 +236,7 @@ def get_bool_field(payload: object, key: str) -> bool:
 
 
 def _get_field(payload: object, key: str, kind: type[Any], type_name: str, default: object) -> Any:
-    value = require_object(payload).get(key)
+    value = require_json_object(payload).get(key)
     if value is None:
         value = default
     if value is None:

@@ -27,7 +27,7 @@ from sot_tui.engine.ops.request import (
     build_error_reply,
     build_row_error_reply,
 )
-from sot_tui.engine.ops.window_ops import get_peer_origin, refuse_unless_user
+from sot_tui.engine.ops.window_ops import build_command_origin, refuse_unless_user
 from sot_tui.engine.rows.row import NewTerminalSpec, Row, TerminalPhase, TerminalRequestRefused
 from sot_tui.fleet import prompts
 from sot_tui.session import start_defaults, user_check
@@ -119,7 +119,7 @@ async def create_row(context: OpContext, request: OpRequest) -> OpReply:
         except SotError as error:
             context.log(error.message, False)
     created = {"workspace_id": row.id, "slug": row.slug, "label": row.label, "project_root": row.root}
-    return OpReply({**created, "session_name": row.session_name}, context.roster.revision)
+    return OpReply({**created, "session_name": row.legacy_session_name}, context.roster.revision)
 
 
 def _parse_agent_arguments(request: OpRequest) -> tuple[str, ...]:
@@ -211,7 +211,7 @@ class TypeIntoTerminalOp:
             denied := await refuse_unless_user(context, request.peer)
         ):
             context.client.log_refusal(
-                f"typing into '{row.slug}'", get_peer_origin(request.peer), str(denied.payload["error"])
+                f"typing into '{row.slug}'", build_command_origin(request.peer), str(denied.payload["error"])
             )
             return denied
         result = await context.rows.type_input(row.id, data, enter=request.get_bool("enter"))
@@ -295,7 +295,7 @@ def _describe_terminal(context: OpContext, row: Row, parsed_registry: Registry |
         "slug": row.slug,
         "label": row.label,
         "project_root": row.root,
-        "session_name": row.session_name,
+        "session_name": row.legacy_session_name,
         "kernel_running": False,
         "is_default": False,
         "autostart_claude": row.agent == catalog.DEFAULT.key,
@@ -303,9 +303,9 @@ def _describe_terminal(context: OpContext, row: Row, parsed_registry: Registry |
         "agent_name": handle or row.agent_name,
         "agent_handle": row.agent_handle,
         "task": row.task,
-        "agent_state": _get_string(entry, "state"),
-        "agent_summary": _get_string(entry, "summary"),
-        "agent_status_at": _get_string(entry, "status_at"),
+        "agent_state": _get_string_or_empty(entry, "state"),
+        "agent_summary": _get_string_or_empty(entry, "summary"),
+        "agent_status_at": _get_string_or_empty(entry, "status_at"),
         "repl_state": "not_started",
         "runtime": "capsule",
         "state_dir": paths.row_folder(context.environ, row.id),
@@ -315,6 +315,6 @@ def _describe_terminal(context: OpContext, row: Row, parsed_registry: Registry |
     }
 
 
-def _get_string(entry: dict[str, object], key: str) -> str:
+def _get_string_or_empty(entry: dict[str, object], key: str) -> str:
     value = entry.get(key)
     return value if isinstance(value, str) else ""

@@ -114,10 +114,10 @@ class TerminalRelay:
 
 async def open_terminal(context: OpContext, request: OpRequest) -> OpReply:
     """Open a channel to an agent's terminal. If it is not running, return the reason and its last screen instead."""
-    peer, row, channel = request.peer, request.get_string("row"), _get_number(request, "channel")
+    peer, row, channel = request.peer, request.get_string("row"), _require_whole_number_field(request, "channel")
     if refusal := await window_ops.refuse_unless_user(context, peer):
         context.client.log_refusal(
-            "opening a terminal", window_ops.get_peer_origin(peer), str(refusal.payload["error"])
+            "opening a terminal", window_ops.build_command_origin(peer), str(refusal.payload["error"])
         )
         return refusal
     streams = await _connect_to_terminal(context, row)
@@ -138,13 +138,13 @@ def handle_terminal_event(request: OpRequest) -> None:
 
     Raises InvalidRequestPayload.
     """
-    relay = request.peer.terminals.get(_get_number(request, "channel"))
+    relay = request.peer.terminals.get(_require_whole_number_field(request, "channel"))
     if relay is None:
         return
     if data := request.get_string("data", ""):
         relay.forward_input(data)
     if "shown" in request.as_dict():
-        relay.acknowledge_screens(_get_number(request, "shown"))
+        relay.acknowledge_screens(_require_whole_number_field(request, "shown"))
     if request.get_bool("closed"):
         relay.close()
 
@@ -176,7 +176,7 @@ async def _describe_stopped_terminal(context: OpContext, peer: ConnectedClient, 
     return OpReply({"reason": stopped.sentence, "ended": stopped.ended, **window_ops.split_long_reply(peer, screen)})
 
 
-def _get_number(request: OpRequest, key: str) -> int:
+def _require_whole_number_field(request: OpRequest, key: str) -> int:
     value = request.as_dict().get(key)
     if not isinstance(value, int) or value < 0:
         raise InvalidRequestPayload(f"`{key}` is not a whole number")

@@ -92,7 +92,7 @@ async def get_user_reachability(context: OpContext, _request: OpRequest) -> OpRe
     return OpReply({"window": is_open, "phone": bool(phone), "live": is_live, "pushes": pushes})
 
 
-def get_peer_origin(peer: ConnectedClient) -> CommandOrigin:
+def build_command_origin(peer: ConnectedClient) -> CommandOrigin:
     """Return who is sending commands on a connection, based on the pid that the kernel reports for it."""
     return CommandOrigin(
         CommandChannel.WINDOW if peer.window else CommandChannel.SOCKET,
@@ -126,9 +126,9 @@ def _subscribe_to_fleet(context: OpContext, peer: ConnectedClient, newest: Fleet
 
 async def register_window(context: OpContext, request: OpRequest) -> OpReply:
     """Register the connection as a window. The user counts as present while it is open."""
-    reason = await _find_non_user_reason(context, request.peer)
+    reason = await _explain_why_peer_is_not_user(context, request.peer)
     if reason:
-        context.client.log_refusal("opening a window", get_peer_origin(request.peer), reason)
+        context.client.log_refusal("opening a window", build_command_origin(request.peer), reason)
         return build_error_reply("not_a_person", reason)
     if not request.peer.window:
         request.peer.window = True
@@ -163,7 +163,7 @@ async def run_command(context: OpContext, request: OpRequest) -> OpReply:
         )
     except json_values.JsonDecodingError as error:
         return build_error_reply("bad_command", f"{name}: {error}")
-    origin = get_peer_origin(request.peer)
+    origin = build_command_origin(request.peer)
     denied = await refuse_unless_user(context, request.peer) if command.is_user_only() else None
     denied = denied or await refuse_if_run_by_agent(context, request.peer, name)
     if denied:
@@ -189,7 +189,7 @@ def get_command_id(request: OpRequest) -> str:
 
 async def refuse_if_run_by_agent(context: OpContext, peer: ConnectedClient, action: str) -> OpReply | None:
     """Return a refusal if the peer runs under an agent or in an agent's terminal."""
-    reason = await _find_non_user_reason(context, peer)
+    reason = await _explain_why_peer_is_not_user(context, peer)
     return build_error_reply("not_a_person", f"{action} is not done for {reason}") if reason else None
 
 
@@ -257,7 +257,7 @@ def split_long_reply(peer: ConnectedClient, text: str, ticket: int = 0) -> dict[
     return {"json": text[:PART_CHARS], "more": ticket}
 
 
-async def _find_non_user_reason(context: OpContext, peer: ConnectedClient) -> str:
+async def _explain_why_peer_is_not_user(context: OpContext, peer: ConnectedClient) -> str:
     """Return why the peer is not one of the user's own processes; empty if it is."""
     pid = peer.pid
     reason = (

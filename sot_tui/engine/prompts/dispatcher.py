@@ -249,10 +249,10 @@ class PromptDispatcher:
             runner, agent = self._get_or_create_runner(key), agents.get(key)
             session = agent and rules.find_session(fleet, agent)
             plugin = self.plugins.route_for_pid(session.pid) if session else None
-            evidence = (queue, agent and rules.collect_state_evidence(fleet, agent), session, plugin and plugin.state)
+            evidence = (queue, agent and rules.collect_state_inputs(fleet, agent), session, plugin and plugin.state)
             runner.agent = agent
             if agent:
-                runner.conversation = rules.outside_conversation_key(fleet, agent)
+                runner.conversation = rules.get_external_conversation_key(fleet, agent)
             if evidence != runner.evidence:
                 runner.evidence = evidence
                 runner.wake.set()

@@ -67,7 +67,7 @@ class _TypingAborted(Exception):
         self.delivery = DeliveryResult(status, reason)
 
 
-async def check_ready_for_prompt(rows: RowManager, row_id: str, agent: str) -> str:
+async def explain_why_prompt_must_wait(rows: RowManager, row_id: str, agent: str) -> str:
     """Return why a prompt cannot be typed now, or "" if the agent's input box is empty and accepts keys.
 
     The result is also "" if the agent's kind of input box is unknown, as waiting would not help. `type_prompt` then
@@ -100,7 +100,7 @@ async def close_usage_limit_dialog(rows: RowManager, row_id: str) -> None:
         if shown_dialog is None or shown_dialog.kind is not dialog.DialogKind.LIMIT:
             return
         if not pressed and not _is_user_typing(snapshot):
-            pressed = await rows.type_if_unchanged(row_id, _ESC, snapshot) in {"", None}
+            pressed = await rows.type_if_screen_unchanged(row_id, _ESC, snapshot) in {"", None}
 
 
 async def _detect_input_box_style(rows: RowManager, row_id: str, agent: str) -> InputBoxStyle:
@@ -178,7 +178,7 @@ class _TypingAttempt:
         await self._paste_into_empty_box(first)
         for data in more:
             await self._write_when_screen_matches(data, lambda _: True)
-        if names := pastes.list_menu_names_for_command(self._text, self._style):
+        if names := pastes.list_slash_command_name_and_alias(self._text, self._style):
             await self._submit_slash_command(names)
         else:
             await self._write_when_screen_matches(_ENTER, self._input_box_has_prompt)
@@ -207,7 +207,7 @@ class _TypingAttempt:
                 continue
             _started.add(client)
             self._before, self._inputs = snapshot.screen, snapshot.inputs
-            refused = await self._rows.type_if_unchanged(self._row_id, b"" if is_long else data, snapshot)
+            refused = await self._rows.type_if_screen_unchanged(self._row_id, b"" if is_long else data, snapshot)
             if refused is None:
                 raise _TypingAborted(DeliveryStatus.FAILED, "its terminal did not answer: check its input box")
             if not refused:
@@ -287,7 +287,7 @@ class _TypingAttempt:
             since = (since or now()) if condition(snapshot) else None
             if since is None or now() - since < SETTLE_SECS:
                 continue
-            refused = await self._rows.type_if_unchanged(self._row_id, data, snapshot)
+            refused = await self._rows.type_if_screen_unchanged(self._row_id, data, snapshot)
             if refused is None:
                 raise _TypingAborted(
                     DeliveryStatus.UNKNOWN if data == _ENTER else DeliveryStatus.FAILED, "its terminal did not answer"

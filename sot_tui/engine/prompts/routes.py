@@ -57,7 +57,7 @@ class TypingRoute:
         """Return whether the agent can accept a prompt, judging by its reported state and its screen."""
         if self.report.state == WORKING:
             return PromptReadiness(busy=True)
-        obstacle = await keyboard.check_ready_for_prompt(self.rows, self.row, self.agent)
+        obstacle = await keyboard.explain_why_prompt_must_wait(self.rows, self.row, self.agent)
         if self.plugin:
             return replace(await self.plugin.check_readiness(), obstacle=obstacle)
         snapshot = await self.rows.read_screen(self.row)
@@ -134,7 +134,7 @@ class PromptRouter:
             )
         if session and channel == prompts.SERVER and (direct := self._choose_codex_route(session, row, prompt)):
             return direct
-        report = rules.collect_state_evidence(fleet, agent).best_status_report
+        report = rules.collect_state_inputs(fleet, agent).best_status_report
         is_expected = channel == prompts.PLUGIN or (channel == prompts.SERVER and session is None)
         in_container = session is not None and session.elsewhere  # no plugin of ours runs in a container
         if (
@@ -163,7 +163,9 @@ class PromptRouter:
             return server_route.CodexServerRoute(self._sessions, session.id)
         return server_route.CodexQueueRoute(session, self._work)
 
-    async def recover_delivery(self, agent: Agent, prompt: StoredPrompt, waited: float) -> DeliveryResult | None:
+    async def recover_interrupted_delivery(
+        self, agent: Agent, prompt: StoredPrompt, waited: float
+    ) -> DeliveryResult | None:
         """Return the result of a delivery that an earlier engine started, or None if it should be retried later."""
         session, result = rules.find_session(self._core.fleet, agent), None
         may_reconnect = (

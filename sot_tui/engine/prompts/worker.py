@@ -67,7 +67,7 @@ class PromptQueueWorker:
             return TICK_SECS
         prompt = queue.prompts[0]
         if prompt.attempt:
-            return await self._recover_delivery(agent, prompt)
+            return await self._recover_interrupted_delivery(agent, prompt)
         if rules.describe_how_program_ended(rules.find_terminal(self._core.fleet, agent)):
             self.readiness = PromptReadiness(busy=True)
             if not prompt.first_task:  # a first task waits for the agent's restart
@@ -102,7 +102,7 @@ class PromptQueueWorker:
         verdict = rules.get_state_with_source(self._core.fleet, agent, self._clock.now())
         is_text_question = verdict.fact == "question" or verdict.source == MAIL
         # Outside our terminals, rejecting Codex's plan leaves no trace. Only the next prompt clears the request.
-        requests = rules.pending_requests_without_dialogs(self._core.fleet, agent)
+        requests = rules.list_pending_non_dialog_requests(self._core.fleet, agent)
         is_text_question |= bool(requests) and all(request.door == KEYS and not request.options for request in requests)
         if verdict.state is State.BLOCKED and not is_text_question:
             return PromptReadiness(busy=True, obstacle="a question is open")
@@ -154,9 +154,11 @@ class PromptQueueWorker:
         await self._record_delivery(begun, delivery)
         return RETRY_SECS if delivery.status is DeliveryStatus.NOT_NOW else 0.0
 
-    async def _recover_delivery(self, agent: Agent, prompt: StoredPrompt) -> float:
+    async def _recover_interrupted_delivery(self, agent: Agent, prompt: StoredPrompt) -> float:
         self._recovering_since = self._recovering_since or self._clock.monotonic()
-        delivery = await self._routes.recover_delivery(agent, prompt, self._clock.monotonic() - self._recovering_since)
+        delivery = await self._routes.recover_interrupted_delivery(
+            agent, prompt, self._clock.monotonic() - self._recovering_since
+        )
         if delivery is None:
             return RETRY_SECS
         await self._record_delivery(prompt, delivery)

@@ -39,7 +39,7 @@ def _find_agent_folder(context: CommandContext, key: str) -> str:
 
 
 async def _publish_pull_request_statuses(context: CommandContext, _: PullRequestJob | None = None) -> None:
-    await context.running.pull_requests.publish_cache()
+    await context.running.pull_requests.publish_cached_statuses()
 
 
 @command_handler(PlanPullRequest, rescan=False)

@@ -85,7 +85,7 @@ class PullRequestJobs:
         for task in self._tasks.values():
             task.cancel()
 
-    def _publish(self, job: PullRequestJob) -> None:
+    def _publish_job_update(self, job: PullRequestJob) -> None:
         if job != self._jobs[job.id]:
             self._jobs[job.id] = job
             self._changed[job.id].set()
@@ -95,7 +95,7 @@ class PullRequestJobs:
             raise RefusedError("Cancelled")
         job = self._jobs[job_id]
         output = job.output if progress["output"] is None else tuple(progress["output"][-_OUTPUT_LINES:])
-        self._publish(replace(job, sentence=progress["step"], output=output))
+        self._publish_job_update(replace(job, sentence=progress["step"], output=output))
 
     async def _run_job(
         self,
@@ -115,7 +115,7 @@ class PullRequestJobs:
         }
         result = PullRequestJob.failure("That did not work, because of an error in sot-tui")
         try:
-            environ = await self._merges.resolve_environment(asker)
+            environ = await self._merges.resolve_caller_environment(asker)
             data = await run_worker(self._in_thread, environ, request, handlers, "sot_tui.engine.pulls.worker")
             result = decode_value(PullRequestJob, data, lenient=True)
         except RefusedError as error:
@@ -124,6 +124,6 @@ class PullRequestJobs:
             try:
                 await on_done(result)
             finally:
-                self._publish(replace(result, id=job_id))
+                self._publish_job_update(replace(result, id=job_id))
                 self._cancelled.discard(job_id)
                 del self._tasks[job_id]

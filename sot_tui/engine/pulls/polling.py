@@ -58,7 +58,7 @@ class PullRequestPoller:
 
     async def run(self, mark_healthy: Callable[[], None]) -> None:
         """Follow pull requests until cancelled."""
-        stop_listening = self._git_status.subscribe_to_snapshots(self._queue_folder)
+        stop_listening = self._git_status.subscribe_to_snapshots(self._queue_folder_for_matching)
         try:
             async with asyncio.TaskGroup() as group:
                 request: asyncio.Task[None] | None = None
@@ -67,7 +67,7 @@ class PullRequestPoller:
                     if not self._has_gh and (self._to_examine or self._core.fleet.pull_requests):
                         self._has_gh = await self._pool.run(gh.is_installed)
                     await self._match_folders_to_pull_requests()
-                    await self.publish_cache()
+                    await self.publish_cached_statuses()
                     if (request is None or request.done()) and (git_dir := self._find_clone_due_for_poll()):
                         request = group.create_task(self._poll_clone(git_dir))
                     mark_healthy()
@@ -76,7 +76,7 @@ class PullRequestPoller:
             stop_listening()
             self._pool.close()
 
-    async def publish_cache(self) -> None:
+    async def publish_cached_statuses(self) -> None:
         """Read the pull request cache if its file has changed, and publish its contents to the dashboards."""
         cache = self._tracker.cache
         async with self._publishing:
@@ -84,7 +84,7 @@ class PullRequestPoller:
                 self._contents, self._file_version = await self._pool.run(cache.read), version
                 self._core.update_fleet(pull_requests=self._contents.status_by_folder())
 
-    def _queue_folder(self, folder: str, snapshot: GitSnapshot) -> None:
+    def _queue_folder_for_matching(self, folder: str, snapshot: GitSnapshot) -> None:
         if self._core.fleet.stance is EngineRole.HOST and snapshot.work_tree.top:
             self._to_examine[folder] = snapshot.work_tree
             self._wake.set()
@@ -98,14 +98,14 @@ class PullRequestPoller:
             self._to_examine.clear()
         while self._to_examine:
             folder, checkout = self._to_examine.popitem()
-            pushes = await self._pool.run(partial(self._link_folder_and_fingerprint_pushes, folder, checkout))
+            pushes = await self._pool.run(partial(self._match_folder_and_get_lookup_key, folder, checkout))
             cause = (checkout.branch, pushes, self._get_last_pull_request_mention_time(folder))
             if not pushes:
                 self._to_look_up.pop(folder, None)
             elif self._looked_up.get(folder) != cause:
                 self._to_look_up[folder], self._looked_up[folder] = checkout, cause
 
-    def _link_folder_and_fingerprint_pushes(self, folder: str, checkout: Checkout) -> str:
+    def _match_folder_and_get_lookup_key(self, folder: str, checkout: Checkout) -> str:
         """Match a folder to its cached pull request, and return a fingerprint of its branch's pushes.
 
         The result is "" if no lookup is needed: the branch was never pushed, or its pull request is known and not
@@ -142,7 +142,7 @@ class PullRequestPoller:
         was_asked = True
         with suppress(SotError, OSError):  # the clone is not on GitHub, or the cache cannot be written
             was_asked = await self._pool.run(partial(self._poll_github_and_link_folders, git_dir, unlinked))
-        await self.publish_cache()
+        await self.publish_cached_statuses()
         cached = self._contents.repositories.get(git_dir)
         for folder in unlinked if was_asked else ():
             self._to_look_up.pop(folder, None)

@@ -29,13 +29,13 @@ from sot_tui.work.pulls.plan import PullRequestStep, plan_pull_request
 from sot_tui.work.pulls.tracking import PullRequestTracker
 
 if TYPE_CHECKING:
-    from sot_tui.engine.merges.worker import EngineLink
+    from sot_tui.engine.merges.worker import MergeWorkerConnection
     from sot_tui.work.pulls.plan import PullRequestPlan
 
 _MAX_SUBJECT_CHARS = 200
 
 
-def build_preview(plan: PullRequestPlan) -> PullRequestPreview:
+def build_pull_request_preview(plan: PullRequestPlan) -> PullRequestPreview:
     """Convert a pull request plan to its preview for the dialog. Raises RefusedError if it has too many commits."""
 
     def format_plan_details(*, clean: bool) -> tuple[tuple[str, str], ...]:
@@ -64,7 +64,9 @@ def build_preview(plan: PullRequestPlan) -> PullRequestPreview:
     )
 
 
-def _run_confirmed_step(engine: EngineLink, home: CommHome, folder: str, command: RunPullRequestStep) -> PullRequestJob:
+def _run_confirmed_step(
+    engine: MergeWorkerConnection, home: CommHome, folder: str, command: RunPullRequestStep
+) -> PullRequestJob:
     plan = plan_pull_request(home, folder, engine.list_folder_occupants(), command.into)
     if steps.fingerprint_plan(plan) != command.fingerprint:
         raise RefusedError(steps.describe_outdated_plan(plan))
@@ -84,7 +86,7 @@ def _run_confirmed_step(engine: EngineLink, home: CommHome, folder: str, command
     )
 
 
-def _run_pull_request_task(engine: EngineLink, task: dict[str, Any]) -> PullRequestJob:
+def _run_pull_request_task(engine: MergeWorkerConnection, task: dict[str, Any]) -> PullRequestJob:
     home, folder = CommHome(task["home"]), task["folder"]
     if task["task"] == "run":
         return _run_confirmed_step(
@@ -95,7 +97,7 @@ def _run_pull_request_task(engine: EngineLink, task: dict[str, Any]) -> PullRequ
         return PullRequestJob(done=True, feedback=FeedbackPreview(*prompt))
     conversation = description.summarize_conversation(decode_value(Session | None, task["session"], lenient=True))
     plan = plan_pull_request(home, folder, engine.list_folder_occupants(), task["into"], conversation)
-    return PullRequestJob(done=True, plan=build_preview(plan))
+    return PullRequestJob(done=True, plan=build_pull_request_preview(plan))
 
 
 if __name__ == "__main__":

@@ -131,7 +131,7 @@ class AgentProcess:
         self.flush_input()
         return True
 
-    def send_reply(self, data: bytes) -> None:
+    def send_terminal_query_reply(self, data: bytes) -> None:
         """Send the emulator's reply to a terminal query, unless too much input is pending."""
         if data and len(self.pending_input) < _REPLIES_LIMIT:
             self.queue_input(data)

@@ -136,7 +136,7 @@ def start_capsule(args: CapsuleArgs) -> CapsuleStartReport:
     if os.fork():
         os.close(writer)
         os.close(lock)
-        return _read_child_report(reader)
+        return _read_start_report_from_child(reader)
     os.close(reader)
     _detach_process()
     systemd_scope.enter_systemd_scope(disk, SystemClock(), environ, os.path.basename(args.row))
@@ -162,7 +162,7 @@ def _try_lock_row(disk: Disk, descriptor: int) -> bool:
     return False
 
 
-def _read_child_report(reader: int) -> CapsuleStartReport:
+def _read_start_report_from_child(reader: int) -> CapsuleStartReport:
     """Read the start result that the forked child writes to the pipe."""
     output = b""
     with suppress(OSError):

@@ -142,7 +142,7 @@ class AgentRun:
         if self.should_read_output:
             self.read_output()
         if self.emulation.has_queued_output:
-            self.child.send_reply(self.emulation.feed(self.clock.monotonic()))
+            self.child.send_terminal_query_reply(self.emulation.feed(self.clock.monotonic()))
         if (
             self.emulation.has_queued_output
             or self.is_mid_frame()
@@ -184,7 +184,7 @@ class AgentRun:
         elif data:
             self._is_ready = True
             self._quiet_since = now
-            is_deferred = unseen and self.emulation.defer_output(data, now)
+            is_deferred = unseen and self.emulation.try_to_defer_output(data, now)
             self.recording.record_output(data, later=is_deferred)
             self.foreground.record_activity()
             if is_deferred:
@@ -196,7 +196,7 @@ class AgentRun:
         """Do the work that is due: feed the emulator, send stop signals, and detect and record the agent's exit."""
         now = self.clock.monotonic()
         if self.emulation.has_queued_output:
-            self.child.send_reply(self.emulation.feed(now))
+            self.child.send_terminal_query_reply(self.emulation.feed(now))
         if self.emulation.error_count != self._emulator_errors:
             self._emulator_errors = self.emulation.error_count
             self.child.request_redraw()

@@ -133,7 +133,7 @@ class CapsuleManager:
                 lines=lines,
                 resumes=resumes,
             )
-            started = await self._starting(lambda: capsule_start.start(self._home.disk, request))
+            started = await self._starting(lambda: capsule_start.start_capsule_process(self._home.disk, request))
         except launch.AgentUnavailable as unavailable:
             started = capsule_start.CapsuleStartFailure(str(unavailable))
         except OSError as error:

@@ -260,7 +260,7 @@ class CapsuleRequestHandler:
         if part == "whole":
             yield self._queue_agent_input(keys.encode_paste(text, modes))
         elif part == "first":
-            begin, end = keys.paste_markers(modes)
+            begin, end = keys.get_bracketed_paste_markers(modes)
             response = self._queue_agent_input(begin + keys.sanitize_paste(text))
             self._pasting = _PasteInProgress(viewer, end, self._run.clock.monotonic() + PASTE_TIMEOUT_SECS)
             yield response

@@ -71,7 +71,7 @@ def initial_terminal_size(size: tuple[int, int] | None) -> tuple[int, int]:
     return min(size[0], capsule_protocol.COLUMNS[1]), min(size[1], capsule_protocol.LINES[1])
 
 
-def start(disk: Disk, request: CapsuleStartRequest) -> CapsuleStarted | CapsuleStartFailure:
+def start_capsule_process(disk: Disk, request: CapsuleStartRequest) -> CapsuleStarted | CapsuleStartFailure:
     """Start a terminal host process, and block for at most `START_SECS` until it reports success or failure."""
     program = f"{os.path.dirname(os.path.abspath(sys.executable))}/{processes.CAPSULE_PROGRAM}"
     flags = ["--run", request.run, "--cols", str(request.columns), "--lines", str(request.lines)]

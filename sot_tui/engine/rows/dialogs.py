@@ -16,7 +16,7 @@ from weakref import WeakValueDictionary
 
 from sot_tui.agents.doors.effects import NO_NUMBER
 from sot_tui.base.errors import RefusedError
-from sot_tui.engine.client import AnswerDialog, CommandOutcome, RowDialog
+from sot_tui.engine.client import AnswerDialog, CommandOutcome, TerminalDialogContent
 from sot_tui.engine.rows import capsule_protocol
 from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable
 from sot_tui.engine.rows.row import TerminalPhase
@@ -52,12 +52,12 @@ class TerminalDialogs:
         self._clock = clock
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
-    async def read(self, rows: RowManager, key: str, *, enlarge: bool = False) -> RowDialog:
+    async def read(self, rows: RowManager, key: str, *, enlarge: bool = False) -> TerminalDialogContent:
         """Return the dialog on an agent's screen. With `enlarge`, make the terminal taller if the dialog is cut off."""
-        dialog = await self.read_options(rows, key, enlarge=enlarge)
+        dialog = await self.read_parsed_dialog(rows, key, enlarge=enlarge)
         if isinstance(dialog, str):
-            return RowDialog(fault=dialog)
-        return RowDialog(
+            return TerminalDialogContent(fault=dialog)
+        return TerminalDialogContent(
             dialog.lines,
             dialog.option_number_keys,
             "",
@@ -66,7 +66,7 @@ class TerminalDialogs:
             dialog.option_effects,
         )
 
-    async def read_options(self, rows: RowManager, key: str, *, enlarge: bool) -> ParsedDialog | str:
+    async def read_parsed_dialog(self, rows: RowManager, key: str, *, enlarge: bool) -> ParsedDialog | str:
         """Return the dialog on an agent's screen, parsed with all of its options, or an error message."""
         client = _get_capsule_client(rows, key)
         if isinstance(client, str):

@@ -76,12 +76,12 @@ class QueuedEmulator:
         self._queue.append(data)
         self.lag += len(data)
 
-    def defer_output(self, data: bytes, now: float) -> bool:
+    def try_to_defer_output(self, data: bytes, now: float) -> bool:
         """Hold back output until `feed_deferred_output` is called, and return whether it was held back.
 
         Only output that does nothing but draw on the screen is held back, and at most `BATCH_BYTES` of it.
         """
-        if self._queue or self.lag + len(data) > BATCH_BYTES or not self._model.would_output_only_draw(data):
+        if self._queue or self.lag + len(data) > BATCH_BYTES or not self._model.is_drawing_only_output(data):
             return False
         self._deferred.append((data, now))
         self.lag += len(data)
@@ -94,7 +94,7 @@ class QueuedEmulator:
         """
         for data, received_at in self._deferred:
             self.lag -= len(data)
-            self._reset_emulator_on_error(partial(self._model.feed, data, received_at), None)
+            self._call_or_reset_emulator(partial(self._model.feed, data, received_at), None)
         self._deferred.clear()
 
     def resize(self, columns: int, lines: int) -> None:
@@ -113,14 +113,14 @@ class QueuedEmulator:
             item = self._queue.popleft()
             if isinstance(item, tuple):
                 self._size = item
-                self._reset_emulator_on_error(partial(self._model.resize, *item), None)
+                self._call_or_reset_emulator(partial(self._model.resize, *item), None)
                 continue
             if len(item) > remaining:
                 self._queue.appendleft(item[remaining:])
                 item = item[:remaining]
             remaining -= len(item)
             self.lag -= len(item)
-            replies += self._reset_emulator_on_error(partial(self._feed_chunk, item, now), b"")
+            replies += self._call_or_reset_emulator(partial(self._feed_chunk, item, now), b"")
         return replies
 
     def _feed_chunk(self, data: bytes, now: float) -> bytes:
@@ -137,16 +137,16 @@ class QueuedEmulator:
 
     def revision(self) -> int:
         """Return a counter that increases whenever the visible screen changes."""
-        self._last_revision = self._reset_emulator_on_error(lambda: self._model.revision, 0)
+        self._last_revision = self._call_or_reset_emulator(lambda: self._model.revision, 0)
         return self._revision_offset + self._last_revision
 
     def is_mid_frame(self, now: float) -> bool:
         """Return whether the agent is in the middle of a synchronized screen update."""
-        return self._reset_emulator_on_error(lambda: self._model.is_in_synchronized_update(now), False)
+        return self._call_or_reset_emulator(lambda: self._model.is_in_synchronized_update(now), False)
 
     def screen(self, now: float) -> ScreenSnapshot:
         """Return the last complete screen. Its revision keeps increasing even if the emulator was replaced."""
-        screen = self._reset_emulator_on_error(lambda: self._model.snapshot(now), None)
+        screen = self._call_or_reset_emulator(lambda: self._model.snapshot(now), None)
         if screen is None:  # the emulator was just replaced, so this call cannot fail
             screen = self._model.snapshot(now)
         self._last_revision = screen.revision
@@ -173,7 +173,7 @@ class QueuedEmulator:
         Rows are numbered from the start of the agent run, so indexes stay valid when old rows are discarded.
         """
         empty: tuple[int, int, list[CellRow], list[int]] = (0, 0, [], [])
-        return self._reset_emulator_on_error(partial(self._read_scrollback, start, count), empty)
+        return self._call_or_reset_emulator(partial(self._read_scrollback, start, count), empty)
 
     def _read_scrollback(self, start: int, count: int) -> tuple[int, int, list[CellRow], list[int]]:
         model = self._model
@@ -183,7 +183,7 @@ class QueuedEmulator:
         end = min(begin + count, model.history_length)
         return first, total, model.get_history_rows(begin, end), model.count_wrapped_cells_per_history_row(begin, end)
 
-    def _reset_emulator_on_error(self, work: Callable[[], T], fallback: T) -> T:
+    def _call_or_reset_emulator(self, work: Callable[[], T], fallback: T) -> T:
         try:
             return work()
         except Exception as error:  # noqa: BLE001  (an emulator bug must not stop the agent)

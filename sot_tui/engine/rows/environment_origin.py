@@ -38,7 +38,7 @@ def resolve_environment(home: CommHome, engine_env: Mapping[str, str], caller_pi
     if _runs_under_service_manager(resolved) or is_bare_ssh_session(resolved):
         resolved = _read_login_environment(home, resolved)
     if "TMUX" in resolved and "SSH_AUTH_SOCK" in resolved and not os.path.exists(resolved["SSH_AUTH_SOCK"]):
-        resolved |= _read_tmux_ssh_socket(resolved)
+        resolved |= _read_ssh_auth_sock_from_tmux(resolved)
     fixed = set[str]()
     if processes.ROW_VARIABLE in resolved:  # do not inherit the calling row's account and agent settings
         fixed.add(catalog.DEFAULT.folder_variable)
@@ -132,7 +132,7 @@ def _run_login_shell(home: CommHome, environ: Mapping[str, str], deadline: float
     return b""
 
 
-def _read_tmux_ssh_socket(environ: Mapping[str, str]) -> dict[str, str]:
+def _read_ssh_auth_sock_from_tmux(environ: Mapping[str, str]) -> dict[str, str]:
     """Return the SSH_AUTH_SOCK that tmux has recorded for the latest login.
 
     A dashboard in tmux outlives the login that started it, so its own value may be out of date.

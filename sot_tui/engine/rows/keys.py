@@ -103,11 +103,11 @@ def encode_mouse(mouse: MouseInput, modes: InputModes) -> bytes:
 
 def encode_paste(text: str, modes: InputModes) -> bytes:
     """Encode a paste, with bracketed-paste markers if the program has enabled them."""
-    begin, end = paste_markers(modes)
+    begin, end = get_bracketed_paste_markers(modes)
     return begin + sanitize_paste(text) + end
 
 
-def paste_markers(modes: InputModes) -> tuple[bytes, bytes]:
+def get_bracketed_paste_markers(modes: InputModes) -> tuple[bytes, bytes]:
     """Return the start and end markers of a paste; both empty unless bracketed paste is enabled."""
     return (_PASTE_BEGIN.encode(), _PASTE_END.encode()) if modes.bracketed_paste else (b"", b"")
 

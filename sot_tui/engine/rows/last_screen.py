@@ -104,7 +104,7 @@ def read_last_screen(disk: Disk, folder: str) -> ScreenSnapshot | None:
     path = f"{folder}/{FILE}"
     try:
         fields = capsule_protocol.decode_line(disk.read_up_to(path, LIMIT))
-        stored_format.check_format_version(fields)
+        stored_format.require_supported_format(fields)
         return decode_saved_screen(fields)
     except FileNotFoundError:
         return None

@@ -156,7 +156,9 @@ def plan_launch(
     if not table.program:
         return LaunchPlan((environ["SHELL"] if _is_executable(environ.get("SHELL", "")) else "/bin/sh",), agent_env)
     row_folder = paths.row_folder(environ, row.id)
-    old_conversation = _select_conversation(home, row, table, agent_env, row_folder) if resumes or row.past else ""
+    old_conversation = (
+        _select_conversation_to_resume(home, row, table, agent_env, row_folder) if resumes or row.past else ""
+    )
     forks = bool(row.past and row.past.fork)
     extra = arguments.select_arguments_for_restart(table, row.arguments) if resumes or row.past else row.arguments
     selector = _build_conversation_arguments(table, extra, is_old=bool(old_conversation), resumes=resumes, forks=forks)
@@ -237,7 +239,7 @@ def default_agent_address(row: Row, joins_as: str, engine_info: EnginePaths) -> 
     See NAM-09.
     """
     return (
-        f"{names.sanitize_name(os.path.basename(row.root), names.BASE_LIMIT)}-"
+        f"{names.sanitize_name_for_handle(os.path.basename(row.root), names.BASE_LIMIT)}-"
         f"{joins_as}-{names.build_handle_host_suffix(engine_info.host)}"
     )
 
@@ -276,7 +278,7 @@ def list_available_agents(known: custom_agents.LoadedAgents, environ: Mapping[st
     return tuple(agents.items())
 
 
-def _select_conversation(
+def _select_conversation_to_resume(
     home: CommHome, row: Row, table: AgentDefinition, agent_env: dict[str, str], row_folder: str
 ) -> str:
     """Return the id of the conversation to resume, or "" if there is none.

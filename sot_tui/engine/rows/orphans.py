@@ -20,7 +20,7 @@ from sot_tui.engine.rows import run_folder
 if TYPE_CHECKING:
     from sot_tui.base.clock import Clock
     from sot_tui.base.disk import Disk
-    from sot_tui.base.process_proof import ProcessInfo
+    from sot_tui.base.process_proof import ProcessInfoProvider
     from sot_tui.engine.rows.run_folder import RunRecord
 
 SIGNAL_WAIT_SECS = 2.0
@@ -28,7 +28,7 @@ SIGNAL_WAIT_SECS = 2.0
 _POLL_SECS = 0.02
 
 
-def stop_orphaned_agent(disk: Disk, clock: Clock, procs: ProcessInfo, row: str) -> str:
+def stop_orphaned_agent(disk: Disk, clock: Clock, procs: ProcessInfoProvider, row: str) -> str:
     """Stop an agent that is still running after its terminal's process (capsule) has died.
 
     Returns an error message if the agent survives, else "".
@@ -56,7 +56,7 @@ def stop_orphaned_agent(disk: Disk, clock: Clock, procs: ProcessInfo, row: str) 
     return f"the agent of its last run (pid {record.agent}) does not end" if _is_agent_alive(procs, record) else ""
 
 
-def stop_orphan_and_record_exit(disk: Disk, clock: Clock, procs: ProcessInfo, row: str, reason: str) -> str:
+def stop_orphan_and_record_exit(disk: Disk, clock: Clock, procs: ProcessInfoProvider, row: str, reason: str) -> str:
     """Stop an agent whose terminal's process (capsule) was killed, and record its exit on disk.
 
     Returns an error message or "". Unlike `stop_orphaned_agent`, this fails if the agent cannot be identified: it
@@ -79,7 +79,7 @@ def stop_orphan_and_record_exit(disk: Disk, clock: Clock, procs: ProcessInfo, ro
     return _write_run_record(disk, row, record._replace(ended=clock.now(), reason=reason))
 
 
-def _is_agent_gone(procs: ProcessInfo, record: RunRecord) -> bool:
+def _is_agent_gone(procs: ProcessInfoProvider, record: RunRecord) -> bool:
     """Return whether the agent has certainly exited or never started."""
     start = procs.start_time(record.agent) if record.agent > 1 else None
     if start is None:
@@ -103,7 +103,7 @@ def _write_run_record(disk: Disk, row: str, record: RunRecord) -> str:
     return ""
 
 
-def _is_agent_alive(procs: ProcessInfo, record: RunRecord) -> bool:
+def _is_agent_alive(procs: ProcessInfoProvider, record: RunRecord) -> bool:
     if procs.boot_id() != record.boot or procs.start_time(record.agent) != record.agent_start:
         return False
     return procs.status(record.agent) is not None  # an exited agent may stay a zombie, as its parent was the capsule

@@ -80,7 +80,7 @@ async def switch_conversation(rows: RowManager, request: CreateRow) -> StartRowR
         folder = "" if request.root == row.root else request.root
         changes = {"agent": request.agent, "account": request.account, "folder": folder, "command": (), "task": ""}
         changes |= {"arguments": request.arguments, "program": row.program if row.agent == request.agent else ""}
-        row = await rows.reconfigure(row.id, past=request.past, **changes) or await rows.resume(
+        row = await rows.change_launch_settings(row.id, past=request.past, **changes) or await rows.resume(
             row.id, request.asker, request.size
         )
     if isinstance(row, TerminalRequestRefused):

@@ -107,7 +107,7 @@ class Row:
         return bool(self.beside) and (is_orphan or self.phase in FINAL_PHASES or self.phase is TerminalPhase.STOPPED)
 
     @property
-    def session_name(self) -> str:
+    def legacy_session_name(self) -> str:
         """The name that older clients of the daemon's socket show for this terminal (docs/reference/socket.md)."""
         return f"sot-be-{self.slug}"
 

@@ -217,7 +217,7 @@ class RowManager(CapsuleManager):
         self._notify_listeners("created", managed.row)
         for shell in self.list_rows():
             if spec.replaces_ended and ended and shell.beside == ended.cwd:
-                await self.reconfigure(shell.id, beside=checked.id)
+                await self.change_launch_settings(shell.id, beside=checked.id)
         return managed.row
 
     async def _remove_ended_terminal(self, old: Row) -> TerminalRequestRefused | None:
@@ -226,7 +226,7 @@ class RowManager(CapsuleManager):
         A shell that was opened next to the agent may hold unsaved work. It is kept, and linked to the agent's folder.
         """
         for shell in self.list_rows():
-            if shell.beside == old.id and (refused := await self.reconfigure(shell.id, beside=old.cwd)):
+            if shell.beside == old.id and (refused := await self.change_launch_settings(shell.id, beside=old.cwd)):
                 return refused
         result = await self.destroy(old.id, only_if_ended=True)
         return result if isinstance(result, TerminalRequestRefused) else None
@@ -332,7 +332,7 @@ class RowManager(CapsuleManager):
                 )
             return await self._start_capsule(managed, resumes=True) or refused
 
-    async def reconfigure(self, key: str, **changes: Any) -> TerminalRequestRefused | None:
+    async def change_launch_settings(self, key: str, **changes: Any) -> TerminalRequestRefused | None:
         """Change and save the settings that an agent uses at its next start."""
         if (managed := self._find_managed_terminal(key)) is None:
             return _build_unknown_terminal_refusal(key)
@@ -437,7 +437,7 @@ class RowManager(CapsuleManager):
         except CapsuleUnreachable as error:
             return TerminalRequestRefused("capsule_screen_failed", error.message)
 
-    async def type_if_unchanged(self, key: str, data: bytes, snapshot: TerminalSnapshot) -> str | None:
+    async def type_if_screen_unchanged(self, key: str, data: bytes, snapshot: TerminalSnapshot) -> str | None:
         """Type bytes into an agent's terminal only if its screen still matches a snapshot.
 
         Returns "" on success, an error message on refusal, or None if the terminal host process did not respond and the

@@ -40,7 +40,7 @@ def validate_new_terminal(
     if refused := check_folder_path_valid(spec.root) or _check_folder_inside_project(spec):
         return refused
     if spec.beside:
-        return _build_side_shell(home, environ, existing, spec)
+        return _build_side_shell_record(home, environ, existing, spec)
     existing = [row for row in existing if not row.beside]
     slug = _choose_slug(spec, existing)
     ids = {row.id for row in existing}
@@ -48,8 +48,8 @@ def validate_new_terminal(
     existing = [row for row in existing if row is not ended]
     same = next((row for row in existing if row.slug == slug), None)
     refused = (
-        _check_folder_free(spec.root, slug, existing)
-        or (None if ended and ended.slug == slug else _check_label_free(home, environ, engine_info, slug, same))
+        _check_folder_not_in_use(spec.root, slug, existing)
+        or (None if ended and ended.slug == slug else _check_label_not_in_use(home, environ, engine_info, slug, same))
         or _check_terminal_spec_fields(spec, environ)
     )
     if refused:
@@ -83,7 +83,7 @@ def find_ended_terminal(existing: Iterable[Row], root: str) -> Row | None:
     return next((row for row in ended if os.path.realpath(row.root) == os.path.realpath(root)), None)
 
 
-def _build_side_shell(
+def _build_side_shell_record(
     home: CommHome, environ: Mapping[str, str], existing: Sequence[Row], spec: NewTerminalSpec
 ) -> Row:
     """Build the terminal record for a shell that opens next to an agent.
@@ -150,7 +150,7 @@ def _check_folder_inside_project(spec: NewTerminalSpec) -> TerminalRequestRefuse
     )
 
 
-def _check_folder_free(root: str, slug: str, existing: Sequence[Row]) -> TerminalRequestRefused | None:
+def _check_folder_not_in_use(root: str, slug: str, existing: Sequence[Row]) -> TerminalRequestRefused | None:
     real = os.path.realpath(root)
     for other in existing:
         if other.slug != slug and os.path.realpath(other.root) == real:
@@ -161,7 +161,7 @@ def _check_folder_free(root: str, slug: str, existing: Sequence[Row]) -> Termina
     return None
 
 
-def _check_label_free(
+def _check_label_not_in_use(
     home: CommHome, environ: Mapping[str, str], engine_info: launch.EnginePaths, slug: str, same: Row | None
 ) -> TerminalRequestRefused | None:
     if same is not None and same.phase is not TerminalPhase.STOPPED:

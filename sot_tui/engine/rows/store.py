@@ -99,7 +99,7 @@ def parse_terminal_record(text: str, slug: str) -> Row:
     own = data.get(_OWN_TABLE)
     own = own if isinstance(own, dict) else {}
     try:
-        stored_format.check_format_version(own)
+        stored_format.require_supported_format(own)
     except stored_format.NewerFormatError as error:
         raise ValueError(error.strerror) from error
     command, extra = _get_string_list(own, "command"), _get_string_list(own, "arguments")
@@ -148,7 +148,7 @@ def format_terminal_record(row: Row, other_tables: str = "") -> str:
         ("slug", row.slug),
         ("label", row.label),
         ("project_root", row.root),
-        ("session_name", row.session_name),
+        ("session_name", row.legacy_session_name),
         ("created", row.created),
         ("autostart_claude", row.agent == catalog.DEFAULT.key),
         ("agent", row.agent),

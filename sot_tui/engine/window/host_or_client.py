@@ -15,7 +15,7 @@ from sot_tui.base import processes
 from sot_tui.engine import socket_client
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.hand_over import DaemonHandover
-from sot_tui.engine.hosting import HostLock, get_read_only_reason
+from sot_tui.engine.hosting import EngineWriteLock, get_read_only_reason
 from sot_tui.engine.service import Engine
 from sot_tui.engine.service_supervisor import wait_for_any_event, wait_for_event
 from sot_tui.engine.socket_client import EngineConnectFailure, EngineSocketClient
@@ -57,7 +57,7 @@ class EngineProvider:
         self._home, self._environ, self._set_transport, self._closed = home, environ, use, closed
         self._why_not_user = why_not_user or ancestry.explain_why_process_is_not_user
         read_only_reason = get_read_only_reason(home, requested=readonly) if readonly or why_not_user is None else ""
-        self._hosting = HostLock(home, environ, read_only_reason)
+        self._hosting = EngineWriteLock(home, environ, read_only_reason)
         self._pool = GrowingThreadPool("connect", 4)
         self._handover = DaemonHandover(home, environ, self._pool.run)
         self._last_fleet: Fleet | None = None
@@ -77,7 +77,7 @@ class EngineProvider:
         clock = self._home.clock
         deadline = clock.monotonic() + SETTLE_SECS
         while not self._closed.is_set():
-            if (await self._pool.run(self._hosting.try_to_become_host)).role is not EngineRole.VIEWER:
+            if (await self._pool.run(self._hosting.try_lock_and_decide_role)).role is not EngineRole.VIEWER:
                 async with self._run_local_engine():
                     await self._closed.wait()
                 return
@@ -97,13 +97,13 @@ class EngineProvider:
 
     async def _connect(self) -> EngineSocketClient | EngineConnectFailure:
         # A stopped host accepts nothing, so retries would fill the backlog of its socket.
-        if stopped := await self._pool.run(self._describe_stopped_host):
+        if stopped := await self._pool.run(self._describe_engine_if_suspended):
             return EngineConnectFailure(stopped)
         return await socket_client.connect(self._home, self._environ, self._hosting.path, self._pool.run)
 
-    def _describe_stopped_host(self) -> str | None:
+    def _describe_engine_if_suspended(self) -> str | None:
         pid = daemon_lock.find_current_lock_holder(self._home, self._environ).pid
-        return wire.advise_if_engine_is_suspended(int(pid)) if pid else None
+        return wire.format_advice_if_engine_suspended(int(pid)) if pid else None
 
     @asynccontextmanager
     async def _run_local_engine(self) -> AsyncIterator[Engine]:

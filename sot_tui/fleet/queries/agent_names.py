@@ -55,7 +55,7 @@ def _agent_aliases(fleet: Fleet, agent: Agent, marks: UserMarks) -> tuple[tuple[
         (agent.handle,),
         (labels.display_name(fleet, agent),),
         (agent.workspace_id, session.id if session else ""),
-        (marks.for_agent(labels.find_marks_key(fleet, agent, marks)).name,),
+        (marks.for_agent(labels.find_user_marks_key(fleet, agent, marks)).name,),
         (labels.project_name(fleet, agent), agent.label),
     )
 

@@ -24,7 +24,7 @@ class TurnProgress(NamedTuple):
 def is_woken_by_mail(fleet: Fleet, agent: Agent) -> bool:
     """Return whether unread messages make this agent start a turn."""
     return bool(
-        notice_policy.is_notified_by_typing(fleet, agent)
+        notice_policy.is_notified_by_typed_prompt(fleet, agent)
         or agent.handle in notice_policy.find_notifiable_sessions(fleet)
     )
 
@@ -34,7 +34,7 @@ def get_turn_progress(fleet: Fleet, agent: Agent, now: float, *, turn_is_due: bo
 
     The agent is not done while unread mail is about to start a turn, or while prompts are queued for it.
     """
-    status, evidence = rules.display_status(fleet, agent, now), rules.collect_state_evidence(fleet, agent)
+    status, evidence = rules.display_status(fleet, agent, now), rules.collect_state_inputs(fleet, agent)
     words = ": ".join(filter(None, (status.word, "it has unread messages" if turn_is_due else status.summary)))
     if status.state is State.YOU:
         return TurnProgress("no answer yet", None if rules.is_live(fleet, agent, now) else "ended", "nobody is there")

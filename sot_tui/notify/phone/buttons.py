@@ -59,11 +59,11 @@ def build_push_content(
     lines = (
         [line for line in (item.strip(" │─╌") for item in request.lines) if line] if on_screen else list(request.lines)
     )
-    option_effects = dict(enumerate(request.effects or map(effects.classify_option_label, request.options), 1))
-    if on_screen and effects.ALLOW_ONCE in map(effects.classify_option_label, request.options):
+    option_effects = dict(enumerate(request.effects or map(effects.classify_effect_by_label, request.options), 1))
+    if on_screen and effects.ALLOW_ONCE in map(effects.classify_effect_by_label, request.options):
         # A permission dialog that was mistaken for a question must not become a one-tap choice.
         option_effects |= {
-            position: effects.classify_option_label(item)
+            position: effects.classify_effect_by_label(item)
             for position, item in options.items()
             if option_effects.get(position) == effects.CHOICE
         }

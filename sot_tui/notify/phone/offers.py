@@ -116,7 +116,7 @@ class PushedButtonRegistry:
         last = next((offer.tag for offer in reversed(self.all) if offer.tag), 1)
         return last % MAX_TAG + 1 if others or need in self.get_requests_awaiting_confirmation() else 0
 
-    def pushes_to_remove_from_phone(self, waiting: Container[str]) -> list[PushedButtons]:
+    def list_pushes_to_remove_from_phone(self, waiting: Container[str]) -> list[PushedButtons]:
         """Return the pushes to remove from the phone, because a button was used or the request is gone."""
         return [offer for offer in self.all if offer.sequence and (offer.used or offer.need not in waiting)]
 

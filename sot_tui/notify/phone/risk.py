@@ -57,7 +57,7 @@ def assess_risk(request: Request, project: ProjectPathChecker, user_allow_list: 
         text = _extract_dialog_body_text(request) if request.door == KEYS else "\n".join(request.lines)
         return _assess_risk_from_warning_signs(
             warning_signs.find_risky_keywords(text),
-            is_outside=warning_signs.mentions_outside_project(text, project.root),
+            is_outside=warning_signs.mentions_location_outside_project(text, project.root),
         )
     except (OSError, ValueError, RecursionError):
         return RiskAssessment(PhoneApprovalLevel.DESK_ONLY, "its paths could not be checked")
@@ -88,7 +88,7 @@ def _assess_command_risk(
     if may_be_harmless and harmless_commands.is_harmless_command(command, folder, project):
         return _HARMLESS
     signs = warning_signs.find_risky_keywords("\n".join((command, *request.lines)))
-    is_outside = warning_signs.mentions_outside_project(command, project.root, folder)
+    is_outside = warning_signs.mentions_location_outside_project(command, project.root, folder)
     if signs or is_outside:
         return _assess_risk_from_warning_signs(signs, is_outside=is_outside)
     if may_be_harmless and harmless_commands.is_harmless_command(command, folder, project, user_allow_list):

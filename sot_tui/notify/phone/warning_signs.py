@@ -39,7 +39,7 @@ def find_risky_keywords(text: str) -> list[str]:
     return [kind for kind, signs in _RISKY_KEYWORDS.items() if re.search(signs, text, re.IGNORECASE | re.MULTILINE)]
 
 
-def mentions_outside_project(text: str, project: str, folder: str = "") -> bool:
+def mentions_location_outside_project(text: str, project: str, folder: str = "") -> bool:
     """Return whether a text mentions a location outside the project.
 
     Relative paths start in `folder`, and symlinks are followed.

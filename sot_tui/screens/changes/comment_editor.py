@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
-from sot_tui.screens.prompts.field import SubmitField
+from sot_tui.screens.prompts.field import ActionKeyTextArea
 from sot_tui.work.review.values import ReviewComment
 
 if TYPE_CHECKING:
@@ -23,7 +23,7 @@ class CommentEditor:
 
     def __init__(self, comments: ReviewComments, view: DiffView, redraw_comments: Callable[[], None]) -> None:
         self._comments, self._view, self._redraw_comments = comments, view, redraw_comments
-        self.field = SubmitField(KeyContext.COMMENT, id="comment")
+        self.field = ActionKeyTextArea(KeyContext.COMMENT, id="comment")
         self.editing_id = ""
         """The id of the open comment; empty while the editor is closed."""
 

@@ -9,7 +9,7 @@ from sot_tui.base.text import short_hash
 from sot_tui.engine.client import HEAD_CHARS, MarkChangesSeen, MarkFileViewed, ReadInbox, SaveReviewComment
 from sot_tui.screens import show
 from sot_tui.screens.messages import message_list
-from sot_tui.screens.prompts.sending import describe_successful_send, send_text
+from sot_tui.screens.prompts.sending import describe_successful_send, send_prompt_or_message
 from sot_tui.work.review.comments import format_comments
 
 if TYPE_CHECKING:
@@ -105,7 +105,9 @@ class ReviewComments:
         """Send the finished comments to the agent. On success, delete the comments from previous sends."""
         ready = self.finished_unsent_comments
         text = format_comments(ready)
-        outcome = await send_text(self._window_state, recipient, text, " ".join(comment.id for comment in ready))
+        outcome = await send_prompt_or_message(
+            self._window_state, recipient, text, " ".join(comment.id for comment in ready)
+        )
         if not outcome.good:
             self._window_state.show_error(f"Your comments are kept. Not sent: {outcome.sentence}")
             return

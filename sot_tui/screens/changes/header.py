@@ -31,7 +31,7 @@ def _get_base_branch_name(status: GitStatus) -> str:
     return status.base if status.ahead is not None else ""
 
 
-def format_tabs(status: GitStatus, selected: DiffRange, cells: int) -> list[tuple[Content, str]]:
+def format_diff_range_tabs(status: GitStatus, selected: DiffRange, cells: int) -> list[tuple[Content, str]]:
     """Return the label and the click action of each of the three diff tabs."""
     base = _get_base_branch_name(status)
     names = ["Since I last looked", f"All since {base}" if base else "All", "Not committed"]
@@ -43,14 +43,14 @@ def format_tabs(status: GitStatus, selected: DiffRange, cells: int) -> list[tupl
     ]
 
 
-def format_branch_line(loaded: LoadedDiff, viewed_marks: Collection[str], now: float) -> Content:
+def format_branch_status_line(loaded: LoadedDiff, viewed_marks: Collection[str], now: float) -> Content:
     """Return the branch and its distance from the base branch, the number of viewed files, and the diff's age."""
     status, files = loaded.status, loaded.diff.files
     viewed = sum(entry.fingerprint in viewed_marks for entry in files)
     parts = (
         status.branch,
         f"{viewed} of {len(files)} viewed" * bool(viewed),
-        *summary.describe_notes(status),
+        *summary.describe_git_status_notes(status),
         *summary.describe_branch_status(status),
         f"updated {summary.format_age(status.at, now)}",
     )

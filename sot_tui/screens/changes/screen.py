@@ -31,10 +31,10 @@ from sot_tui.screens.changes.threads import run_in_daemon_thread
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.merging.opening import open_merge_dialog
 from sot_tui.screens.messages import editor
-from sot_tui.screens.prompts.field import SubmitField
+from sot_tui.screens.prompts.field import ActionKeyTextArea
 from sot_tui.screens.prompts.recipients import recipient_for_agent
 from sot_tui.screens.widgets.lines import LineList
-from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine, StuckLockBanner
+from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner
 from sot_tui.work import diff
 from sot_tui.work.review.comments import create_empty_comment, format_comments
 from sot_tui.work.review.values import DiffRange, FileDiff, ReviewComment
@@ -84,8 +84,8 @@ class ChangesScreen(BaseScreen[None]):
             Vertical(*above, Container(self.diff, self._editor.field, id="changes-code"), self.search),
             id="changes",
         )
-        yield MessageLine(self.window_state)
-        yield KeyLine(KeyContext.CHANGES)
+        yield StatusMessageLine(self.window_state)
+        yield KeyHintLine(KeyContext.CHANGES)
 
     # -- loading -------------------------------------------------------------------------------------------------------
 
@@ -225,9 +225,9 @@ class ChangesScreen(BaseScreen[None]):
             return
         shown, now, width, sidebar = self._shown, self.window_state.now(), self.app.size.width, self._sidebar_width
         self.set_widget_text("changes-name", header.format_title(self._agent_name, shown, (sidebar or width + 1) - 3))
-        tabs = header.format_tabs(shown.status, self._loader.range, width - sidebar - 2)
+        tabs = header.format_diff_range_tabs(shown.status, self._loader.range, width - sidebar - 2)
         self.get_cached_child("changes-views", show.Buttons).set_buttons(tabs, 3)
-        self.set_widget_text("changes-facts", header.format_branch_line(shown, self.comments.viewed, now))
+        self.set_widget_text("changes-facts", header.format_branch_status_line(shown, self.comments.viewed, now))
         notes = header.list_notices_above_diff(shown, self._loader.range, self._loader.seen.at, now)
         self.get_cached_child("changes-note", show.SafeText).display = bool(notes)
         self.set_widget_text("changes-note", Content("\n").join(map(show.make_sanitized_content, notes)))
@@ -428,7 +428,9 @@ class ChangesScreen(BaseScreen[None]):
             lambda: editor_command.build_open_in_editor_command(*commands, is_deleted=is_deleted, **values)
         )
         self.window_state.show_error(
-            argv if isinstance(argv, str) else await editor.run_in_terminal(self.app, argv, status.top)
+            argv
+            if isinstance(argv, str)
+            else await editor.suspend_dashboard_and_run_program(self.app, argv, status.top)
         )
         self.action_reload(by_user=False)
 
@@ -463,8 +465,8 @@ class ChangesScreen(BaseScreen[None]):
     def _handle_comment_edit(self) -> None:
         self._editor.save_typed_text()
 
-    @on(SubmitField.Acted)
-    async def _handle_editor_action(self, event: SubmitField.Acted) -> None:
+    @on(ActionKeyTextArea.Acted)
+    async def _handle_editor_action(self, event: ActionKeyTextArea.Acted) -> None:
         self.action_typed(event.action)
         if event.action == "send":
             await self.action_act("send")

@@ -50,14 +50,16 @@ def format_file_stats(file: ChangedFile) -> list[LineSpan]:
     return sized or [LineSpan(f" {show.sanitize(file.note or file.status)}", "dim")]
 
 
-def _get_conflicts_unless_mid_turn(status: GitStatus | None, line: AgentListEntry) -> tuple[PredictedConflict, ...]:
+def _get_conflicts_unless_agent_is_busy(
+    status: GitStatus | None, line: AgentListEntry
+) -> tuple[PredictedConflict, ...]:
     """Return an agent's predicted conflicts, except during its turn, when they may be out of date."""
     return status.conflicts if status and line.state not in {State.WORKING, State.BLOCKED} else ()
 
 
 def format_conflict_warning(fleet: Fleet, line: AgentListEntry, list_width: int) -> list[LineSpan]:
     """Return the words in an agent's list entry that warn of a merge conflict, if one is predicted."""
-    conflicts = _get_conflicts_unless_mid_turn(find_git_status(fleet, line), line)
+    conflicts = _get_conflicts_unless_agent_is_busy(find_git_status(fleet, line), line)
     if not conflicts or list_width < _NAMES_BRANCH_FROM:
         return [LineSpan(" conflicts", "removed")] * bool(conflicts)
     branch = show.fit_to_width(show.sanitize(conflicts[0].branch), _MAX_BRANCH_CELLS).rstrip()
@@ -83,7 +85,7 @@ def describe_pull_request(fleet: Fleet, line: AgentListEntry, now: float, *, det
 def format_git_summary_for_pane(fleet: Fleet, line: AgentListEntry, now: float) -> list[str]:
     """Return the parts of the git summary above an agent's terminal, with any conflicts first."""
     status = find_git_status(fleet, line)
-    conflicts = map(summary.describe_conflict, _get_conflicts_unless_mid_turn(status, line))
+    conflicts = map(summary.describe_conflict, _get_conflicts_unless_agent_is_busy(status, line))
     pull_request = rules.find_pull_request_status(fleet, line.agent).error or describe_pull_request(fleet, line, now)
     return [*conflicts, *summary.build_git_summary_parts(status, now, pull_request)] if status else []
 
@@ -92,7 +94,7 @@ def format_git_details(fleet: Fleet, line: AgentListEntry, now: float) -> list[t
     """Return the labels and texts about git for the details dialog."""
     if (status := find_git_status(fleet, line)) is None:
         return []
-    conflicts = [summary.describe_conflict(conflict) for conflict in _get_conflicts_unless_mid_turn(status, line)]
+    conflicts = [summary.describe_conflict(conflict) for conflict in _get_conflicts_unless_agent_is_busy(status, line)]
     conflicts += [f"conflicts not known: {status.conflicts_error}"] * bool(status.conflicts_error)
     checks = ("checks", describe_pull_request(fleet, line, now, detailed=True))
     return [
@@ -112,7 +114,7 @@ def render_changes_panel(fleet: Fleet, line: AgentListEntry, width: int, message
         return messages(width)
     rows = [Content.styled(show.fit_to_width(summary.format_change_totals(status.totals), cells), "$faint")]
     styles = {"added": "$state-done", "removed": "$state-error", "dim": "$faint"}
-    conflicts = _get_conflicts_unless_mid_turn(status, line)
+    conflicts = _get_conflicts_unless_agent_is_busy(status, line)
     stats_by_path = {path: [LineSpan(" conflict", "removed")] for conflict in conflicts for path in conflict.paths}
     for file in status.largest_files:
         stats_by_path.setdefault(file.path, format_file_stats(file))

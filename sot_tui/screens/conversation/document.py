@@ -178,7 +178,7 @@ class ConversationDocument:
             (yield from _retry_until_page_is_ready(partial(window.log.find_line_offset, self._transcript.line)))
         )
         while window.has_later and not window.blocks:
-            yield from _retry_until_page_is_ready(window.load_later)
+            yield from _retry_until_page_is_ready(window.load_later_page)
             yield False
         if window.blocks:
             key = window.blocks[0].entry.key
@@ -248,11 +248,11 @@ class ConversationDocument:
                 raise PageNotReadyError
             return ConversationFrame(is_partial=True)
         if self._is_following:
-            window.load_later()
+            window.load_later_page()
             if window.has_later:  # so much was appended that it is quicker to start at the end again
                 window.reset_to_log_position(None)
         elif not window.has_later:
-            window.load_later()
+            window.load_later_page()
         is_complete = self._is_following or self._fill_viewport(height)
         if not self._is_following and is_complete and len(self._visible) <= height and not window.has_later:
             self._is_following = True
@@ -292,7 +292,7 @@ class ConversationDocument:
         """Fill the viewport so that the log's last line is at the bottom. Return False if time ran out."""
         window = self._window
         while not window.blocks and window.has_earlier:
-            window.load_earlier()
+            window.load_earlier_page()
             if not window.blocks and monotonic() > self._deadline:
                 return False
         if not window.blocks:
@@ -312,7 +312,7 @@ class ConversationDocument:
             if needs_earlier or (needs_later and window.has_later):
                 if monotonic() > self._deadline:
                     return False
-                (window.load_earlier if needs_earlier else window.load_later)()
+                (window.load_earlier_page if needs_earlier else window.load_later_page)()
                 continue
             if window.blocks:
                 self._key, self._offset = window.blocks[index].entry.key, max(0, offset)

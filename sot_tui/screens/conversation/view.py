@@ -149,10 +149,10 @@ class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
         self._is_stale = True
         if not self._is_updating:
             self._is_updating = True
-            self._process_commands()
+            self._apply_queued_commands_and_redraw()
 
     @work(exit_on_error=False)
-    async def _process_commands(self) -> None:
+    async def _apply_queued_commands_and_redraw(self) -> None:
         try:
             while self._is_stale and (transcript := self.transcript) and self.size.area:
                 self._is_stale, commands, self._commands = False, self._commands, []

@@ -65,14 +65,14 @@ class LoadedConversationRange:
     def is_entry_loaded(self, key: EntryKey) -> bool:
         return key in self._entries
 
-    def load_earlier(self) -> None:
+    def load_earlier_page(self) -> None:
         """Load the page of the log that precedes the loaded entries."""
         page = self.log.read_page_before(self._start)
         self._start, self.has_earlier = page.start, page.has_more
         self._end = page.end if self._end is None else self._end
         self._add_log_page(page)
 
-    def load_later(self) -> None:
+    def load_later_page(self) -> None:
         """Load the page of the log that follows the loaded entries."""
         if self._end is not None:
             page = self.log.read_page_after(self._end)

@@ -14,7 +14,7 @@ from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.widgets.lines import LineList, LineSpan
-from sot_tui.screens.widgets.status_lines import KeyLine
+from sot_tui.screens.widgets.status_lines import KeyHintLine
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -51,7 +51,7 @@ class AccountPicker(Dialog[str]):
         with Vertical(classes="frame"):
             yield show.SafeText(show.make_sanitized_content(f"Account for {self._line.name}", "b"))
             yield LineList(self._paint_entry, id="accounts")
-            yield KeyLine(KeyContext.ACCOUNT)
+            yield KeyHintLine(KeyContext.ACCOUNT)
 
     def _paint_entry(self, name: str, width: int, selected: bool) -> tuple[LineSpan, ...]:
         usage_text = (

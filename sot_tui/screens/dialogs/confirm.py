@@ -12,7 +12,7 @@ from textual.widgets import Button
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
-from sot_tui.screens.widgets.status_lines import KeyLine, list_actions_for_key_hints
+from sot_tui.screens.widgets.status_lines import KeyHintLine, list_actions_for_key_hints
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -60,7 +60,7 @@ class ConfirmDialog(YesNoDialog[int]):
                 yield ConfirmationButton(self._verb, "confirm", id="confirm-yes", variant="error")
                 if self._other_verb:
                     yield Button(Content(self._other_verb), id="confirm-other", variant="error", compact=True)
-            yield KeyLine(KeyContext.CONFIRM)
+            yield KeyHintLine(KeyContext.CONFIRM)
 
     def on_mount(self) -> None:
         self.on_resize()
@@ -76,8 +76,8 @@ class ConfirmDialog(YesNoDialog[int]):
         if scrolls := len(text.split()) > room:
             text = self._format_consequences(width - 1)
         self.set_widget_text("confirm-lines", text)
-        self._body.styles.max_height = room
-        self.get_cached_child("keys", KeyLine).show(
+        self._scrollable_body.styles.max_height = room
+        self.get_cached_child("keys", KeyHintLine).show(
             action for action in list_actions_for_key_hints(self.WHERE) if scrolls or action.name != "down"
         )
 
@@ -88,20 +88,20 @@ class ConfirmDialog(YesNoDialog[int]):
         )
 
     @property
-    def _body(self) -> VerticalScroll:
+    def _scrollable_body(self) -> VerticalScroll:
         return self.get_cached_child("confirm-body", VerticalScroll)
 
     def action_up(self) -> None:
-        self._body.scroll_up(animate=False)
+        self._scrollable_body.scroll_up(animate=False)
 
     def action_down(self) -> None:
-        self._body.scroll_down(animate=False)
+        self._scrollable_body.scroll_down(animate=False)
 
     def action_page_up(self) -> None:
-        self._body.scroll_page_up(animate=False)
+        self._scrollable_body.scroll_page_up(animate=False)
 
     def action_page_down(self) -> None:
-        self._body.scroll_page_down(animate=False)
+        self._scrollable_body.scroll_page_down(animate=False)
 
     @on(Button.Pressed, "#confirm-no")
     def action_back(self) -> None:

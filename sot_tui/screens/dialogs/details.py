@@ -13,7 +13,7 @@ from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.changes import status_text
 from sot_tui.screens.list import wording
-from sot_tui.screens.widgets.status_lines import KeyLine
+from sot_tui.screens.widgets.status_lines import KeyHintLine
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -35,7 +35,7 @@ class AgentDetailsDialog(Dialog[None]):
     def compose(self) -> ComposeResult:
         with VerticalScroll(classes="frame"):
             yield show.SafeText(id="details")
-            yield KeyLine(KeyContext.DETAILS)
+            yield KeyHintLine(KeyContext.DETAILS)
 
     def refresh_on_clock_tick(self) -> None:
         fleet, now, line = self.window_state.fleet, self.window_state.now(), self.window_state.find_entry(self._key)
@@ -44,7 +44,7 @@ class AgentDetailsDialog(Dialog[None]):
             return
         agent, width = line.agent, self.usable_width(_MAX_WIDTH) - 1
         facts = [
-            ("status", wording.format_status(fleet, line, now)),
+            ("status", wording.format_agent_state_and_summary(fleet, line, now)),
             ("your note", line.mark.note),
             ("address", "" if agent.label else rules.format_agent_name(agent)),
             ("agent", line.label.kind_and_location if line.label.agent else ""),

@@ -18,7 +18,7 @@ from sot_tui.screens.base_screen import BaseScreen
 from sot_tui.screens.requests import guards, rows, sending
 from sot_tui.screens.requests.questions import FREE_TEXT, NO_KEY, SUBMIT_KEY, TERMINAL_KEY, TICK
 from sot_tui.screens.requests.view import RequestView
-from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine, list_actions_for_key_hints
+from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, list_actions_for_key_hints
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -41,7 +41,7 @@ class FullScreenQuestion(BaseScreen[str]):
     DEFAULT_CSS = """
     FullScreenQuestion > #whole-head { height: 1; background: $panel; text-wrap: nowrap; text-overflow: ellipsis; }
     FullScreenQuestion > #whole-text { height: 1fr; text-wrap: nowrap; }
-    FullScreenQuestion > MessageLine { height: 1; }
+    FullScreenQuestion > StatusMessageLine { height: 1; }
     """
 
     def __init__(self, window_state: WindowState, line: AgentListEntry, question: AgentQuestion) -> None:
@@ -53,8 +53,8 @@ class FullScreenQuestion(BaseScreen[str]):
     def compose(self) -> ComposeResult:
         yield show.SafeText(id="whole-head")
         yield self._view
-        yield MessageLine(self.window_state)
-        yield KeyLine(KeyContext.QUESTION)
+        yield StatusMessageLine(self.window_state)
+        yield KeyHintLine(KeyContext.QUESTION)
 
     def on_mount(self) -> None:
         """Dismiss toasts, which would cover part of the question."""
@@ -86,7 +86,7 @@ class FullScreenQuestion(BaseScreen[str]):
         actions = (
             action for action in list_actions_for_key_hints(KeyContext.QUESTION) if offered.get(action.name, True)
         )
-        self.get_cached_child("keys", KeyLine).show(
+        self.get_cached_child("keys", KeyHintLine).show(
             actions, rows.build_answer_key_hints(question, "" if view.all_seen else "read on", can_submit=bool(ticks))
         )
 
@@ -99,7 +99,7 @@ class FullScreenQuestion(BaseScreen[str]):
         """Choose an answer, or scroll down if part of the question is still unseen. A held-down key is ignored."""
         window_state, view, answer = self.window_state, self._view, self._question.answer_for_key(key)
         if answer is None:
-            window_state.show_error(guards.invalid_answer_message(self._question, key))
+            window_state.show_error(guards.explain_invalid_answer(self._question, key))
         elif guards.is_too_soon_to_answer(
             window_state, max(view.seen_at, self._refused_at, view.moved_at * window_state.was_last_input_a_click)
         ):

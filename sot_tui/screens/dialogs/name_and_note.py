@@ -13,7 +13,7 @@ from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.widgets.field import TextField
-from sot_tui.screens.widgets.status_lines import KeyLine
+from sot_tui.screens.widgets.status_lines import KeyHintLine
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -45,14 +45,14 @@ class NameAndNoteDialog(Dialog[None]):
             yield TextField(show.sanitize(mark.name), "Leave empty for the default", id="name", compact=True)
             yield show.SafeText(Content.styled("Note", "b"))
             yield TextField(show.sanitize(mark.note), "Text or #tags", id="note", compact=True, select_on_focus=False)
-            yield KeyLine(KeyContext.RENAME)
+            yield KeyHintLine(KeyContext.RENAME)
 
     def action_next_field(self) -> None:
         self.focus_next()
 
     @on(Input.Submitted)
     def action_accept(self) -> None:
-        self.window_state.update_marks(
+        self.window_state.update_agent_marks(
             self._key, **{name: self.get_cached_child(name, TextField).value.strip() for name in ("name", "note")}
         )
         self.dismiss()

@@ -19,7 +19,7 @@ from sot_tui.screens.messages.drafts import Draft
 from sot_tui.screens.prompts.recipients import recipient_for_agent
 from sot_tui.screens.requests import sending
 from sot_tui.screens.widgets.field import TextField
-from sot_tui.screens.widgets.status_lines import KeyLine, list_actions_for_key_hints
+from sot_tui.screens.widgets.status_lines import KeyHintLine, list_actions_for_key_hints
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -58,12 +58,12 @@ class TextAnswerDialog(Dialog[bool]):
             )
             yield TextField(self.window_state.unsent_answers.get(request.id, ""), id="own-text", compact=True)
             yield show.SafeText(id="own-fault")
-            yield KeyLine(KeyContext.ANSWER)
+            yield KeyHintLine(KeyContext.ANSWER)
 
     def on_mount(self) -> None:
         """For a permission request, label the send key "refuse and send", because a text answer denies the request."""
         if self._request.kind == PERMISSION:
-            self.get_cached_child("keys", KeyLine).show(
+            self.get_cached_child("keys", KeyHintLine).show(
                 action._replace(label="refuse and send") if action.name == "send" else action
                 for action in list_actions_for_key_hints(KeyContext.ANSWER)
             )

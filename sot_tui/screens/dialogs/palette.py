@@ -99,7 +99,7 @@ class ActionAndAgentProvider(Provider):
                 yield (
                     show.sanitize(name),
                     partial(_go_to_agent, screen, key),
-                    show.sanitize(wording.format_status(machine.fleet, line, machine.now())),
+                    show.sanitize(wording.format_agent_state_and_summary(machine.fleet, line, machine.now())),
                 )
 
     def _make_action_callback(self, action: UserAction) -> Callable[[], None]:

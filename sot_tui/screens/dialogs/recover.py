@@ -28,7 +28,7 @@ from sot_tui.fleet.values import EngineRole, LockPhase, LockState
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
-from sot_tui.screens.widgets.status_lines import KeyLine, list_actions_for_key_hints
+from sot_tui.screens.widgets.status_lines import KeyHintLine, list_actions_for_key_hints
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -61,7 +61,7 @@ class LockRecoveryDialog(YesNoDialog[None]):
             with Horizontal(id="recover-buttons"):
                 yield ConfirmationButton("Cancel", "back", id="recover-cancel")
                 yield ConfirmationButton("Clear lock", "confirm", id="recover-go", variant="error")
-            yield KeyLine(KeyContext.CLEAR_LOCK)
+            yield KeyHintLine(KeyContext.CLEAR_LOCK)
 
     def on_mount(self) -> None:
         """Show the lock, pause the engine's own registry writes, and inspect the lock again."""
@@ -135,7 +135,7 @@ class LockRecoveryDialog(YesNoDialog[None]):
         clear_button.display = can_clear
         clear_button.disabled = self._busy
         cancel.set_text("Cancel" if can_clear else "Close")
-        self.get_cached_child("keys", KeyLine).show(
+        self.get_cached_child("keys", KeyHintLine).show(
             action
             for action in list_actions_for_key_hints(KeyContext.CLEAR_LOCK)
             if can_clear or action.name != "confirm"

@@ -41,24 +41,24 @@ async def offer_missing_setup(window_state: WindowState, home: CommHome) -> None
 
     An outdated plugin is reported at every start, because it may no longer deliver prompts.
     """
-    new = [name for name in _OFFERS if not window_state.marks.get_string(name)]
+    new = [name for name in _OFFERS if not window_state.marks.get_saved_preference(name)]
     missing = await to_thread(lambda: [name for name in new if _is_setup_step_missing(home, name)])
     is_outdated = await to_thread(other_terminals.is_plugin_outdated, home, os.environ)
     if is_outdated and not (window_state.last_outcome or window_state.fleet.faults):
         window_state.setup_hints = {"hooks": _UPDATE_OFFER}
-        window_state.update_marks(SCREEN, hooks="offered")
+        window_state.update_agent_marks(SCREEN, hooks="offered")
     elif (
         missing
         and window_state.fleet.stance is EngineRole.HOST
         and not (window_state.last_outcome or window_state.fleet.faults)
     ):
         window_state.setup_hints = {name: _OFFERS[name] for name in missing}
-        window_state.update_marks(SCREEN, **dict.fromkeys(missing, "offered"))
+        window_state.update_agent_marks(SCREEN, **dict.fromkeys(missing, "offered"))
 
 
 def _is_setup_step_missing(home: CommHome, name: str) -> bool:
     if name == "hooks":
-        return bool(missing_steps.find_targets_without_hooks(home, os.environ, notify=False))
+        return bool(missing_steps.find_accounts_without_hooks(home, os.environ, notify=False))
     return missing_steps.needs_push_setup(home, os.environ)
 
 

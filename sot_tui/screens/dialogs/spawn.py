@@ -28,7 +28,7 @@ from sot_tui.screens.dialogs.spawn_form import (
     FormError,
     StartAgentForm,
     explain_start_failure,
-    find_folder_occupant,
+    find_name_of_agent_using_folder,
     get_known_env_vars_of_machine,
 )
 from sot_tui.screens.dialogs.spawn_suggestions import StartFormSuggestions, paint_suggestion
@@ -36,7 +36,7 @@ from sot_tui.screens.messages.compose import SanitizedTextArea
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.radio_choice import RadioGroup, RadioOption
-from sot_tui.screens.widgets.status_lines import KeyLine
+from sot_tui.screens.widgets.status_lines import KeyHintLine
 from sot_tui.wire.machines.status import FATE_FOLLOWS
 
 if TYPE_CHECKING:
@@ -82,7 +82,7 @@ class StartAgentDialog(Dialog[str]):
         self._suggestions = StartFormSuggestions(
             self, self._form, on_folders_loaded=self._handle_folders_loaded, focus_next_field=self._focus_next_field
         )
-        self._shown_arguments = self._form.get_extra_arguments_text(self._folders)
+        self._shown_arguments = self._form.get_extra_arguments_text(self._folder_suggestions)
         self._starting = False
         self._error = ""
 
@@ -117,7 +117,11 @@ class StartAgentDialog(Dialog[str]):
             yield _build_form_row(
                 "where",
                 RadioGroup(
-                    _LOCATION_OPTIONS, HERE, self._handle_location_change, self._focus_next_field, id="spawn-where"
+                    _LOCATION_OPTIONS,
+                    HERE,
+                    self._handle_worktree_choice_change,
+                    self._focus_next_field,
+                    id="spawn-where",
                 ),
             )
             prefix = show.SafeText(Content(WORKTREE_BRANCH_PREFIX), id="spawn-prefix")
@@ -131,7 +135,7 @@ class StartAgentDialog(Dialog[str]):
             with Horizontal(id="spawn-buttons"):
                 yield Button(Content("Start"), id="spawn-start", variant="primary", compact=True)
                 yield Button(Content("Close"), id="spawn-close", compact=True)
-            yield KeyLine(KeyContext.NEW_AGENT)
+            yield KeyHintLine(KeyContext.NEW_AGENT)
 
     def on_mount(self) -> None:
         """Restore the form's previous values, and focus the task field."""
@@ -146,7 +150,7 @@ class StartAgentDialog(Dialog[str]):
         self.set_focus(task)
         folder.select_all()
         self._show_applicable_fields()
-        self._show_result()
+        self._show_progress_or_problem()
         self._suggestions.load_folders_in_background(folder.value)
 
     def on_resize(self) -> None:
@@ -169,18 +173,18 @@ class StartAgentDialog(Dialog[str]):
     # -- folder and suggestions ----------------------------------------------------------------------------------------
 
     @property
-    def _folders(self) -> FolderSuggestions:
+    def _folder_suggestions(self) -> FolderSuggestions:
         return self._suggestions.folders
 
     def _handle_folders_loaded(self) -> None:
-        self._form.preselect_last_used_agent(self._folders)
+        self._form.preselect_last_used_agent(self._folder_suggestions)
         self._show_folder_defaults()
 
     def _show_folder_defaults(self) -> None:
         """Show the agent programs, default arguments and path suggestions that the engine reported for the folder."""
         form, group = self._form, self.get_cached_child("spawn-agent", RadioGroup)
-        options = [*AGENTS, *(RadioOption(*agent) for agent in self._folders.agents)]
-        if form.chose_agent or self._suggestions.listed_path is None or self._folders.fault:
+        options = [*AGENTS, *(RadioOption(*agent) for agent in self._folder_suggestions.agents)]
+        if form.chose_agent or self._suggestions.listed_path is None or self._folder_suggestions.fault:
             options += [option for option in group.options if option.key == form.agent]
         elif form.agent not in dict(options):
             form.agent = catalog.DEFAULT.key
@@ -193,16 +197,16 @@ class StartAgentDialog(Dialog[str]):
     def _show_suggestions(self) -> None:
         if self.is_open:
             self._suggestions.update_lists()
-            self._show_result()
+            self._show_progress_or_problem()
 
     def action_suggestion_up(self) -> None:
-        self._suggestions.active.select_previous()
+        self._suggestions.active_autocomplete.select_previous()
 
     def action_suggestion_down(self) -> None:
-        self._suggestions.active.select_next()
+        self._suggestions.active_autocomplete.select_next()
 
     def action_complete(self) -> None:
-        self._suggestions.complete()
+        self._suggestions.accept_or_advance_in_background()
 
     @on(LineList.Clicked)
     def _accept_clicked_suggestion(self, event: LineList.Clicked) -> None:
@@ -228,7 +232,7 @@ class StartAgentDialog(Dialog[str]):
     def _handle_base_branch_change(self, event: Input.Changed) -> None:
         self._form.base = event.value
         self._show_suggestions()
-        self._suggestions.select_best_base()
+        self._suggestions.select_best_base_branch()
 
     # -- other fields --------------------------------------------------------------------------------------------------
 
@@ -260,7 +264,7 @@ class StartAgentDialog(Dialog[str]):
     def _update_arguments_field(self) -> None:
         field, text = (
             self.get_cached_child("spawn-arguments", TextField),
-            self._form.get_extra_arguments_text(self._folders),
+            self._form.get_extra_arguments_text(self._folder_suggestions),
         )
         if field.value == self._shown_arguments != text or not field.has_focus:
             with field.prevent(Input.Changed):
@@ -272,31 +276,32 @@ class StartAgentDialog(Dialog[str]):
         if event.value != self._shown_arguments:
             self._form.typed_arguments[self._form.agent] = self._shown_arguments = event.value
 
-    def _handle_location_change(self, where: str) -> None:
+    def _handle_worktree_choice_change(self, where: str) -> None:
         self._form.where = where
         self._show_applicable_fields()
         self._show_error("")
 
     def _find_agent_working_in_folder(self) -> str:
-        project = self._folders.project if self._suggestions.is_up_to_date else ""
-        return project and find_folder_occupant(
+        project = self._folder_suggestions.project if self._suggestions.is_folder_list_up_to_date else ""
+        return project and find_name_of_agent_using_folder(
             self.window_state, project, counts_outside_agents=self._form.is_chosen_program_an_agent
         )
 
     def _show_applicable_fields(self) -> None:
         """Show the fields that apply to the chosen agent. The account field appears only if there is a choice."""
-        chooses = len(self._folders.accounts) > 1 or bool(self._form.account)
+        chooses = len(self._folder_suggestions.accounts) > 1 or bool(self._form.account)
         self.get_cached_child("spawn-account-line", Horizontal).display = (
             bool(catalog.get_agent_definition(self._form.agent).accounts) and chooses
         )
         self.get_cached_child("spawn-command-line", Horizontal).display = self._form.agent == "command"
         self.get_cached_child("spawn-arguments-line", Horizontal).display = self._form.is_chosen_program_an_agent
-        project = self._folders.project if self._suggestions.is_up_to_date else ""
+        project = self._folder_suggestions.project if self._suggestions.is_folder_list_up_to_date else ""
         self.set_widget_text("spawn-title", self._form.format_title(project))
         if self._starting:  # otherwise the new agent itself would count as occupying the folder
             return
-        where = self._form.choose_location(
-            is_in_git=self._folders.in_git if project else None, is_in_use=bool(self._find_agent_working_in_folder())
+        where = self._form.choose_folder_or_worktree(
+            is_in_git=self._folder_suggestions.in_git if project else None,
+            is_in_use=bool(self._find_agent_working_in_folder()),
         )
         self.get_cached_child("spawn-where", RadioGroup).set_selected(where)
         self.get_cached_child("spawn-branch-line", Horizontal).display = where == WORKTREE
@@ -334,7 +339,7 @@ class StartAgentDialog(Dialog[str]):
 
     def _show_error(self, error: str) -> None:
         self._error = error
-        self._show_result()
+        self._show_progress_or_problem()
 
     def _show_field_error(self, message: str, field: str) -> None:
         """Show why the agent was not started, and focus the field that caused the error."""
@@ -342,9 +347,9 @@ class StartAgentDialog(Dialog[str]):
         if field:
             self.set_focus(self.query_one(f"#spawn-{field}"))
 
-    def _show_result(self) -> None:
+    def _show_progress_or_problem(self) -> None:
         result = self.get_cached_child("spawn-result", show.SafeText)
-        listing = self._folders.fault if self.get_cached_child("spawn-folder", TextField).has_focus else ""
+        listing = self._folder_suggestions.fault if self.get_cached_child("spawn-folder", TextField).has_focus else ""
         if outage := self.window_state.outage:
             listing = outage.format_headline_and_reason(self.window_state.local_machine_time())
         elif name := self._find_agent_working_in_folder():
@@ -370,7 +375,7 @@ class StartAgentDialog(Dialog[str]):
         if self._starting:
             return
         where = self.get_cached_child("spawn-where", RadioGroup).selected_key
-        if not self._suggestions.is_up_to_date and self._form.folder.strip():
+        if not self._suggestions.is_folder_list_up_to_date and self._form.folder.strip():
             self._load_folders_and_start(where)
         else:
             self._validate_and_start(where)
@@ -392,12 +397,16 @@ class StartAgentDialog(Dialog[str]):
             self._validate_and_start(where)
 
     def _validate_and_start(self, where: str) -> None:
-        request = self._form.build_request(self._folders, get_known_env_vars_of_machine(self.window_state))
+        request = self._form.build_request(self._folder_suggestions, get_known_env_vars_of_machine(self.window_state))
         if isinstance(request, FormError):
             self._show_field_error(request.message, request.field)
             return
         if where == WORKTREE:
-            if self._suggestions.is_up_to_date and self._folders.project and not self._folders.in_git:
+            if (
+                self._suggestions.is_folder_list_up_to_date
+                and self._folder_suggestions.project
+                and not self._folder_suggestions.in_git
+            ):
                 self._show_field_error("A worktree needs a git repository, and this folder is not in one", "where")
                 return
             branch = "-".join(self._form.branch.split()).removeprefix(WORKTREE_BRANCH_PREFIX)
@@ -427,7 +436,7 @@ class StartAgentDialog(Dialog[str]):
             result,
             request,
             self._find_agent_working_in_folder(),
-            in_git=self._folders.in_git,
+            in_git=self._folder_suggestions.in_git,
             machine=self.window_state.machine,
         )
         if result.worktree:  # a retry reuses this worktree instead of creating another
@@ -448,7 +457,7 @@ class StartAgentDialog(Dialog[str]):
         window_state, key = self.window_state, rules.terminal_list_key(row)
         window_state.form = StartAgentForm(agent=self._form.agent)  # default to the same agent next time
         if name := self._form.name.strip():
-            window_state.update_marks(key, name=name)
+            window_state.update_agent_marks(key, name=name)
         await window_state.wait_until_terminal_listed(row)
         line = window_state.find_entry(key)
         started = f"Started {line.name if line else 'an agent'}"

@@ -123,7 +123,7 @@ class StartAgentForm:
         self.keeps_worktree |= has_accepted and self.shown_location == WORKTREE
         self.folder = folder
 
-    def choose_location(self, *, is_in_git: bool | None, is_in_use: bool) -> str:
+    def choose_folder_or_worktree(self, *, is_in_git: bool | None, is_in_use: bool) -> str:
         """Return where the agent will work: `HERE` (in the folder itself) or `WORKTREE`.
 
         The user's choice wins. Otherwise a worktree is proposed if the folder is in use, or if an earlier proposal was
@@ -197,7 +197,7 @@ class StartAgentForm:
         )
 
 
-def find_folder_occupant(machine: WindowState, project: str, *, counts_outside_agents: bool) -> str:
+def find_name_of_agent_using_folder(machine: WindowState, project: str, *, counts_outside_agents: bool) -> str:
     """Return the name of the agent that is already working in a project's folder, or "".
 
     Agents in terminals outside the dashboard count only with `counts_outside_agents`.

@@ -70,16 +70,18 @@ class StartFormSuggestions:
     def attach_to_fields(self) -> None:
         """Connect the form's text fields to their suggestion lists. Call it once the dialog is mounted."""
         for name, list_name in _LIST_OF_FIELD.items():
-            field = self._field(name)
+            field = self._get_text_field(name)
             field.intercepted_keys = frozenset({"tab", "enter", "up", "down"})
-            field.key_handler = self._handle_base_key if name == "base" else self._handle_key
+            field.key_handler = self._handle_key_in_base_branch_field if name == "base" else self._handle_key
             container = self._dialog.get_cached_child(f"spawn-{list_name}-line", Horizontal)
-            self._autocompletes[name] = Autocomplete(field, self._list(name), partial(self._accept, name), container)
+            self._autocompletes[name] = Autocomplete(
+                field, self._get_suggestion_list(name), partial(self._store_accepted_suggestion, name), container
+            )
 
-    def _field(self, name: str) -> TextField:
+    def _get_text_field(self, name: str) -> TextField:
         return self._dialog.get_cached_child(f"spawn-{name}", TextField)
 
-    def _list(self, field_name: str) -> LineList:
+    def _get_suggestion_list(self, field_name: str) -> LineList:
         return self._dialog.get_cached_child(f"spawn-{_LIST_OF_FIELD[field_name]}", LineList)
 
     def _start_worker(self, job: WorkType[None], group: str, *, exclusive: bool = False) -> Worker[None]:
@@ -88,7 +90,7 @@ class StartFormSuggestions:
     # -- fetching ------------------------------------------------------------------------------------------------------
 
     @property
-    def is_up_to_date(self) -> bool:
+    def is_folder_list_up_to_date(self) -> bool:
         """Whether the fetched completions (`folders`) are for the path that is now in the folder field."""
         return self.listed_path == self._form.folder
 
@@ -97,7 +99,7 @@ class StartFormSuggestions:
         self.folders, self.listed_path = FolderSuggestions(), None
         self._branches, self._branches_project = BranchSuggestions(), ""
         self._dialog.workers.cancel_group(self._dialog, "branches")
-        self._field("base").placeholder = ""
+        self._get_text_field("base").placeholder = ""
 
     def load_folders_in_background(self, typed: str) -> None:
         self._start_worker(partial(self.load_folders, typed), "folders", exclusive=True)
@@ -108,7 +110,11 @@ class StartFormSuggestions:
         folders = await machine.client.run_command(
             ListFolders(to_absolute_path(typed, get_known_env_vars_of_machine(machine)))
         )
-        if self._dialog.is_open and machine is self._dialog.window_state and typed == self._field("folder").value:
+        if (
+            self._dialog.is_open
+            and machine is self._dialog.window_state
+            and typed == self._get_text_field("folder").value
+        ):
             # A key becomes part of a click action, so another machine must not be free to choose it.
             agents = tuple(agent for agent in folders.agents if is_file_safe_handle(agent[0]))
             self.folders, self.listed_path = replace(folders, agents=agents), typed
@@ -123,7 +129,7 @@ class StartFormSuggestions:
     async def _load_branches(self, project: str) -> None:
         self._branches = await self._dialog.window_state.client.run_command(ListBranches(project))
         if self._dialog.is_open:
-            self._field("base").placeholder = show.sanitize(self._branches.default)
+            self._get_text_field("base").placeholder = show.sanitize(self._branches.default)
             self.update_lists()
 
     # -- display -------------------------------------------------------------------------------------------------------
@@ -132,15 +138,15 @@ class StartFormSuggestions:
         max_lines = _SHORT_WINDOW_MAX_LINES if self._dialog.app.size.height < 30 else _MAX_LINES
         self._autocompletes["folder"].show(self._suggest_folders(), max_lines)
         self._autocompletes["account"].show(self._suggest_accounts(), max_lines)
-        self._autocompletes["base"].show(self._suggest_bases(), max_lines)
+        self._autocompletes["base"].show(self._suggest_base_branches(), max_lines)
 
-    def select_best_base(self) -> None:
-        if suggestions := self._suggest_bases():
-            self._list("base").select(suggestions[0])
+    def select_best_base_branch(self) -> None:
+        if suggestions := self._suggest_base_branches():
+            self._get_suggestion_list("base").select(suggestions[0])
 
     def _suggest_folders(self) -> tuple[str, ...]:
         """Return the completions for the folder field, or the recent projects if the user has not edited it."""
-        typed, matches = self._field("folder").value.strip(), self.folders.names
+        typed, matches = self._get_text_field("folder").value.strip(), self.folders.names
         if typed == self._form.prefilled == REMOTE_HOME:
             matches = tuple(dict.fromkeys((*self.folders.recent, *matches)))
         elif typed in {"", self._form.prefilled}:
@@ -149,11 +155,11 @@ class StartFormSuggestions:
 
     def _suggest_accounts(self) -> list[str]:
         """Return the account names that start with the typed text."""
-        typed = self._field("account").value.strip()
+        typed = self._get_text_field("account").value.strip()
         matches = [name for name in self.folders.accounts if name.startswith(typed)]
         return [] if matches == [typed] else matches
 
-    def _suggest_bases(self) -> list[str]:
+    def _suggest_base_branches(self) -> list[str]:
         """Return the branches that contain the typed text.
 
         An exact match comes first, or the default branch if nothing is typed.
@@ -166,16 +172,18 @@ class StartFormSuggestions:
     # -- picking one ---------------------------------------------------------------------------------------------------
 
     @property
-    def active(self) -> Autocomplete:
+    def active_autocomplete(self) -> Autocomplete:
         """The suggestions of the base branch or account field if it has focus, otherwise the folder suggestions."""
-        return self._autocompletes[next((name for name in _LIST_OF_FIELD if self._field(name).has_focus), "folder")]
+        return self._autocompletes[
+            next((name for name in _LIST_OF_FIELD if self._get_text_field(name).has_focus), "folder")
+        ]
 
     def accept_clicked(self, clicked_list_id: str) -> None:
         for name, autocomplete in self._autocompletes.items():
-            if self._list(name).id == clicked_list_id:
+            if self._get_suggestion_list(name).id == clicked_list_id:
                 autocomplete.accept_clicked()
 
-    def _accept(self, field_name: str, suggestion: str) -> str:
+    def _store_accepted_suggestion(self, field_name: str, suggestion: str) -> str:
         """Store an accepted suggestion. A folder gets a trailing slash, so that completion continues inside it."""
         if field_name == "folder":
             self._form.change_folder(suggestion.rstrip("/") + "/")
@@ -183,48 +191,48 @@ class StartFormSuggestions:
         setattr(self._form, field_name, suggestion)
         return suggestion
 
-    def complete(self) -> None:
+    def accept_or_advance_in_background(self) -> None:
         """Accept the selected suggestion, waiting for the list to load. With no suggestion, move to the next field."""
-        self._start_worker(self._complete, OPENING)
+        self._start_worker(self._accept_or_focus_next_field, OPENING)
 
-    async def _complete(self) -> None:
-        folder, keeps = self._field("folder"), self._is_prefilled_folder_selected()
+    async def _accept_or_focus_next_field(self) -> None:
+        folder, keeps = self._get_text_field("folder"), self._is_prefilled_folder_selected()
         if not keeps and self._dialog.focused is folder and self.listed_path != (typed := folder.value):
             await self.load_folders(typed)
             if not self._dialog.is_open or folder.value != typed:
                 return
-        if keeps or not self.active.accept_selected():
+        if keeps or not self.active_autocomplete.accept_selected():
             self._focus_next_field()
 
     def _is_prefilled_folder_selected(self) -> bool:
         """Return whether the folder field has focus and is still prefilled, with no other suggestion selected."""
-        field = self._field("folder")
-        is_first = self._list("folder").selected == field.value or self.listed_path != field.value
+        field = self._get_text_field("folder")
+        is_first = self._get_suggestion_list("folder").selected == field.value or self.listed_path != field.value
         return field.has_focus and field.value == self._form.prefilled != REMOTE_HOME and is_first
 
     def _handle_key(self, key: str) -> bool:
         """Handle Up, Down, Tab and Enter in a field that has suggestions."""
         match key:
             case "up":
-                self.active.select_previous()
+                self.active_autocomplete.select_previous()
             case "down":
-                self.active.select_next()
+                self.active_autocomplete.select_next()
             case "tab":
-                self.complete()
+                self.accept_or_advance_in_background()
             case _:
                 if self._form.folder.strip() in {"", self._form.prefilled} and not self._is_prefilled_folder_selected():
                     self._autocompletes["folder"].accept_selected()
                 self._focus_next_field()
         return True
 
-    def _handle_base_key(self, key: str) -> bool:
+    def _handle_key_in_base_branch_field(self, key: str) -> bool:
         """Handle a key in the base branch field. Tab and Enter accept the selected branch and go to the next field.
 
         If the field is empty and the default branch is selected, the field stays empty.
         """
         if key in {"up", "down"}:
             return self._handle_key(key)
-        if self._form.base or self._list("base").selected != self._branches.default:
+        if self._form.base or self._get_suggestion_list("base").selected != self._branches.default:
             self._autocompletes["base"].accept_selected()
         self._focus_next_field()
         return True

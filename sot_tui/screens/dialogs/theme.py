@@ -13,7 +13,7 @@ from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.widgets.lines import LineList, LineSpan
-from sot_tui.screens.widgets.status_lines import KeyLine
+from sot_tui.screens.widgets.status_lines import KeyHintLine
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -35,7 +35,7 @@ class ThemePicker(Dialog[None]):
             yield LineList(
                 lambda name, _, chosen: (LineSpan("▌ " if chosen else "  ", "bar"), LineSpan(name)), id="themes"
             )
-            yield KeyLine(KeyContext.THEME)
+            yield KeyHintLine(KeyContext.THEME)
 
     def on_mount(self) -> None:
         self._original_theme = self.app.theme
@@ -50,7 +50,9 @@ class ThemePicker(Dialog[None]):
     @on(LineList.Opened)
     def action_accept(self) -> None:
         """Save the previewed theme. It applies until the `theme` setting is changed."""
-        self.window_state.update_marks(SCREEN, theme=self.app.theme, instead_of=self.window_state.configured_theme)
+        self.window_state.update_agent_marks(
+            SCREEN, theme=self.app.theme, instead_of=self.window_state.configured_theme
+        )
         self.dismiss()
 
     def action_back(self) -> None:

@@ -88,7 +88,7 @@ class YesNoDialog(Dialog[T]):
             self._ask_to_press_again()
         if event.is_printable and event.character and not self.is_in_text_field:
             self._letter_at = event.time
-            name = actions.find_action_name(event.character, self.WHERE)
+            name = actions.find_action_name_for_character(event.character, self.WHERE)
             if name is None or (name != "confirm" and event.time - self._stray_text_at < PAUSE_SECS):
                 self._stray_text_at = event.time
 
@@ -113,13 +113,13 @@ class YesNoDialog(Dialog[T]):
             self.call_later(self._confirm)
 
     async def _confirm(self) -> None:
-        self._show_on_border("")
+        self._set_border_subtitle("")
         await super().action_act("confirm")
 
     def _ask_to_press_again(self) -> None:
-        self._show_on_border(f"Typed ahead? Press {actions.format_shortest_key('confirm', self.WHERE)} again")
+        self._set_border_subtitle(f"Typed ahead? Press {actions.format_shortest_key('confirm', self.WHERE)} again")
 
-    def _show_on_border(self, text: str) -> None:
+    def _set_border_subtitle(self, text: str) -> None:
         for frame in self.query("YesNoDialog > Vertical"):
             frame.border_subtitle = Content(text) if text else None
 

@@ -26,7 +26,7 @@ from sot_tui.screens.history import resuming
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.lines import LineList, LineSpan
 from sot_tui.screens.widgets.split_view import SplitView
-from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine
+from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -72,8 +72,8 @@ class HistoryBrowser(BaseScreen[None]):
             with Vertical(id="letter"):
                 yield show.SafeText(id="letter-head")
                 yield ConversationView(id="letter-text")
-        yield MessageLine(self.window_state)
-        yield KeyLine(KeyContext.HISTORY)
+        yield StatusMessageLine(self.window_state)
+        yield KeyHintLine(KeyContext.HISTORY)
 
     # -- hooks for subclasses ------------------------------------------------------------------------------------------
 

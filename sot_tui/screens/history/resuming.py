@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents.conversations import PastConversation
 from sot_tui.base import paths
-from sot_tui.engine.client import CreateRow, CreateSubstituteFolder, FindResumeFolders, ListFolders
+from sot_tui.engine.client import CreateFolderForResume, CreateRow, FindResumeFolders, ListFolders
 from sot_tui.fleet import explanation, state as rules
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 
@@ -44,7 +44,7 @@ async def resume_conversation(
             window_state.show_success("This conversation is open here already")
             return rules.terminal_list_key(session.row)
         lines = (
-            ("Where", explanation.describe_location(session)),
+            ("Where", explanation.describe_where_session_runs(session)),
             ("Fork", "Continues here in a copy."),
             ("Resume", "Close it there first, or two agents will write to one conversation."),
         )
@@ -140,7 +140,7 @@ async def _offer_to_create_resume_folder(screen: BaseScreen[None], old_folder: s
         ConfirmDialog(screen.window_state, "It needs a folder of its own", lines, "Continue", focus_confirm=True)
     ):
         return ""
-    outcome = await screen.window_state.client.run_command(CreateSubstituteFolder(folder))
+    outcome = await screen.window_state.client.run_command(CreateFolderForResume(folder))
     screen.window_state.show_command_result(outcome)
     return folder if outcome.good else ""
 

@@ -154,7 +154,7 @@ class AgentList(LineList):
             return None
         text, first_room = (
             self._format_entry_summary(line) if line.why else "",
-            room - _sum_span_widths(self._render_counts_and_age(line)),
+            room - _sum_span_widths(self._render_message_counts_and_age(line)),
         )
         if not label.title and show.cell_width(f"{label.name}  {text}") <= first_room:
             return None
@@ -200,7 +200,7 @@ class AgentList(LineList):
         name = show.sanitize(self._format_entry_name(row - slot.part, line))
         title, pin = show.sanitize(line.label.title), " *" * line.mark.pinned
         heading = ListEntryHeading(name, title + pin) if title else ListEntryHeading(name + pin, "")
-        tail, narrow = self._render_counts_and_age(line), self.size.width < layout.BELOW_FROM
+        tail, narrow = self._render_message_counts_and_age(line), self.size.width < layout.BELOW_FROM
         tail[-1:-1] = self._render_diff_stat(line) if slot.kind is ListRowKind.LINE and not narrow else []
         room = width - 3 - _sum_span_widths(tail)
         if slot.kind is ListRowKind.LINE:
@@ -246,15 +246,17 @@ class AgentList(LineList):
     def _format_entry_summary(self, line: AgentListEntry) -> str:
         machine = self._window_state.machine_state_for_entry(line)
         answered = machine.answered_at(line.agent.handle) is not None
-        merge = progress_text.format_list_summary(machine.fleet, line, machine.now())
-        return show.sanitize(merge or wording.format_summary(machine.fleet, line, machine.now(), answered=answered))
+        merge = progress_text.format_merge_summary_for_agent_list(machine.fleet, line, machine.now())
+        return show.sanitize(
+            merge or wording.format_agent_summary(machine.fleet, line, machine.now(), answered=answered)
+        )
 
     def _render_diff_stat(self, line: AgentListEntry) -> list[LineSpan]:
         """Render the number of lines that an agent has added and removed."""
         fleet = self._window_state.machine_state_for_entry(line).fleet
         return [] if line.state is State.BLOCKED else status_text.format_pr_number_and_line_counts(fleet, line)
 
-    def _render_counts_and_age(self, line: AgentListEntry) -> list[LineSpan]:
+    def _render_message_counts_and_age(self, line: AgentListEntry) -> list[LineSpan]:
         """Render the end of an entry: queued prompts, unread messages and age, as far as they fit."""
         narrow = self.size.width < layout.BELOW_FROM
         machine = self._window_state.machine_state_for_entry(line)
@@ -266,7 +268,7 @@ class AgentList(LineList):
         mail, since = fleet.get_mail(line.agent.handle), rules.display_status(fleet, line.agent, now).since
         context = usage.format_context_usage_if_high(rules.find_session(fleet, line.agent), short=narrow)
         tail = [LineSpan(context, "strong")] if context else []
-        badge = progress_text.format_list_badge(fleet, line)
+        badge = progress_text.format_merge_badge_for_agent_list(fleet, line)
         tail += [LineSpan(*badge)] if badge else status_text.format_conflict_warning(fleet, line, self.size.width)
         if (queue := get_prompt_queue(fleet, line.agent)).prompts:
             tail.append(

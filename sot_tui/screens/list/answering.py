@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.base_screen import BaseScreen
     from sot_tui.screens.list.selection import AgentSelection
     from sot_tui.screens.requests.questions import AgentQuestion, AnswerOption
-    from sot_tui.screens.terminal.pane import Pane
+    from sot_tui.screens.terminal.pane import AgentPane
 
 _JUST_APPEARED = "This question has only just appeared. Read it, then answer again"
 
@@ -39,7 +39,7 @@ class QuestionAnswerer:
     """Decides whether a key or click may answer the question in the pane, and sends the answer."""
 
     def __init__(
-        self, screen: BaseScreen[None], selection: AgentSelection, pane: Pane, is_typing: Callable[[], bool]
+        self, screen: BaseScreen[None], selection: AgentSelection, pane: AgentPane, is_typing: Callable[[], bool]
     ) -> None:
         self._screen, self._window_state, self._selection, self._pane = screen, screen.window_state, selection, pane
         self._is_typing = is_typing
@@ -147,7 +147,7 @@ class QuestionAnswerer:
         approves_nothing = answer is not None and answer.effect in {DENY, FREE_TEXT, TICK}
         acts_now = in_sight or key == NO_KEY or (approves_nothing and self._are_answers_visible)
         if question and not answer and (acts_now or (question.answers and self._are_answers_visible)):
-            window_state.show_error(guards.invalid_answer_message(question, key))
+            window_state.show_error(guards.explain_invalid_answer(question, key))
         elif acts_now and self._is_too_soon_to_answer():
             window_state.show_error(_JUST_APPEARED)
         elif acts_now and question and answer and answer.effect == TICK:
@@ -174,7 +174,7 @@ class QuestionAnswerer:
         """Send the answer for `key`. Without a key, open the question on the full screen for the user to choose."""
         try:
             if question is None or (question.dialog and question.dialog.cut and key != NO_KEY):
-                question = await self._read_dialog(line, whole=key != NO_KEY)
+                question = await self._read_question_from_terminal(line, whole=key != NO_KEY)
             if question is None:
                 return
             key = key or await self._ask_for_answer_on_full_screen(line, question)
@@ -186,7 +186,7 @@ class QuestionAnswerer:
             self._in_flight.discard(line.key)
             self._screen.update_key_hint_line()
 
-    async def _read_dialog(self, line: AgentListEntry, *, whole: bool) -> AgentQuestion | None:
+    async def _read_question_from_terminal(self, line: AgentListEntry, *, whole: bool) -> AgentQuestion | None:
         machine = self._window_state.machine_state_for_entry(line)
         row = rules.find_terminal(machine.fleet, line.agent)
         if row is None:
@@ -219,14 +219,16 @@ class QuestionAnswerer:
             return await self._screen.push_screen_and_await_result(
                 TextAnswerDialog(window_state, line, question, question.request)
             )
-        if answer.warning and not await self._confirm_answer(line, question, answer):
+        if answer.warning and not await self._ask_user_to_confirm_answer(line, question, answer):
             return False
         keys = window_state.ticks.ticked_keys(question) if answer.key == SUBMIT_KEY else (answer.key,)
         outcome = await sending.send_answer(window_state, line, question, keys)
         window_state.show_command_result(outcome)
         return outcome.good
 
-    async def _confirm_answer(self, line: AgentListEntry, question: AgentQuestion, answer: AnswerOption) -> bool:
+    async def _ask_user_to_confirm_answer(
+        self, line: AgentListEntry, question: AgentQuestion, answer: AnswerOption
+    ) -> bool:
         from sot_tui.screens.dialogs.confirm import ConfirmDialog  # noqa: PLC0415  (not in the first frame)
 
         window_state, opened_at = self._window_state.machine_state_for_entry(line), monotonic()
@@ -239,7 +241,7 @@ class QuestionAnswerer:
         about = (
             question.request.title
             if question.request
-            else wording.format_summary(window_state.fleet, line, window_state.now())
+            else wording.format_agent_summary(window_state.fleet, line, window_state.now())
         )
         facts = (("Request", about), ("Answer", " ".join(answer.label.split())), ("Effect", effect))
         if not await self._screen.push_screen_and_await_result(ConfirmDialog(window_state, title, facts, verb)):

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.list.answering import QuestionAnswerer
     from sot_tui.screens.list.seen import SeenWorkTracker
     from sot_tui.screens.list.selection import AgentSelection
-    from sot_tui.screens.terminal.pane import Pane
+    from sot_tui.screens.terminal.pane import AgentPane
 
 ON_SELECTED_MACHINE = frozenset(
     {
@@ -71,7 +71,7 @@ class ActionAvailability:
     def __init__(
         self,
         selection: AgentSelection,
-        pane: Pane,
+        pane: AgentPane,
         seen: SeenWorkTracker,
         answerer: QuestionAnswerer,
     ) -> None:
@@ -98,7 +98,7 @@ class ActionAvailability:
         if name == "undo" and not self._seen.can_undo:
             return "There is nothing to undo"
         if name in _FOR_MARKED and selection.marked_entries:
-            return self._marked_refusal_reason(name)
+            return self._why_unavailable_for_marked_agents(name)
         if name not in _NEED_LINE or (name == "reply" and self._answerer.free_text_key_hint_label):
             return ""
         if line is None or (line.state is State.YOU and name in _NEED_AGENT):
@@ -109,9 +109,9 @@ class ActionAvailability:
             else self._why_agent_action_unavailable(name, line)
         )
 
-    def _marked_refusal_reason(self, name: str) -> str:
-        local, marked = self._selection.machine_state.local, self._selection.marked_or_selected
-        if name == "end" and all(reasons := [self.why_cannot_end(line) for line in marked]):
+    def _why_unavailable_for_marked_agents(self, name: str) -> str:
+        local, marked = self._selection.machine_state.local, self._selection.marked_or_selected_entries
+        if name == "end" and all(reasons := [self.explain_why_agent_cannot_be_ended(line) for line in marked]):
             return f"No marked agent can be ended: {reasons[0]}"
         unreachable = [
             line.key
@@ -122,7 +122,7 @@ class ActionAvailability:
             return f"{local.format_names(unreachable)} cannot get messages yet. Press {key_label_for('mark')} to unmark"
         return ""
 
-    def why_cannot_end(self, line: AgentListEntry) -> str:
+    def explain_why_agent_cannot_be_ended(self, line: AgentListEntry) -> str:
         """Return why an agent can be neither ended nor removed, naming the agent. Empty if it can."""
         machine = self._selection.machine_state.local.machine_state_for_entry(line)
         fleet, agent = machine.fleet, line.agent
@@ -132,7 +132,7 @@ class ActionAvailability:
             return f"{line.name}: {fleet.stance_why}"
         if rules.find_terminal(fleet, agent) or not (agent.label or rules.is_live(fleet, agent, machine.now())):
             return ""
-        return wording.describe_location(fleet, line)
+        return wording.describe_where_agent_runs(fleet, line)
 
     def _why_usage_limit_action_unavailable(self, name: str) -> str:
         fleet, now, line = (
@@ -165,7 +165,7 @@ class ActionAvailability:
             return f"{line.name} cannot get messages until it runs sot-tui join"
         if name == "mark_seen" and not self._seen.has_unseen_work(line):
             return f"{line.name} has no finished work to mark as seen"
-        if name == "snooze" and rules.get_state_with_source(fleet, agent, now).has_limit_reset(now):
+        if name == "snooze" and rules.get_state_with_source(fleet, agent, now).has_usage_limit_reset(now):
             return f"Its limit has reset. Press {key_label_for('continue_agents')} to continue"
         if name == "snooze" and not rules.get_attention_item_ignoring_snooze(fleet, agent, now):
             return (
@@ -186,10 +186,10 @@ class ActionAvailability:
             is_possible = (
                 (name == "type" and self._selection.session_in_other_terminal)
                 or (name in _READING and transcript_for_agent(self._selection.machine_state, line))
-                or (name == "end" and not self.why_cannot_end(line))
+                or (name == "end" and not self.explain_why_agent_cannot_be_ended(line))
                 or (name in {"scroll_back", "to_terminal"} and rules.is_terminal_on_other_machine(fleet, agent))
             )
-            explain = wording.ending_instructions if name == "end" else wording.describe_location
+            explain = wording.explain_how_to_end_external_agent if name == "end" else wording.describe_where_agent_runs
             return "" if is_possible else explain(fleet, line)
         if name == "run_again" and not rules.describe_how_program_ended(row):
             return f"{line.name} is still running"
@@ -222,7 +222,9 @@ class ActionAvailability:
             case "drafts":
                 return bool(window_state.drafts.list_unsent())
             case "undo":
-                return self._seen.is_latest_message  # after another message, "undo" would seem to refer to that one
+                return (
+                    self._seen.is_last_status_about_marking_seen
+                )  # after another message, "undo" would seem to refer to that one
             case "mark_seen":
                 return not (line and line.state is State.BLOCKED)
             case "feedback":

@@ -37,11 +37,11 @@ class ListEntryHeading(NamedTuple):
         """Return the name and the title, together exactly `cells` wide. Drop the title if too little fits."""
         rest = cells - show.cell_width(self.name)
         if not self.title or (self.width > cells and rest < len(SEPARATOR) + _MIN_TITLE_CELLS):
-            return _fit_name_keeping_machine(self.name, cells), ""
+            return _shorten_name_keeping_machine_suffix(self.name, cells), ""
         return self.name, show.fit_to_width(SEPARATOR + self.title, rest)
 
 
-def _fit_name_keeping_machine(name: str, cells: int) -> str:
+def _shorten_name_keeping_machine_suffix(name: str, cells: int) -> str:
     """Shorten a name such as `shop/limits@atlas`, keeping the `@machine` part unless it would take most of the room."""
     project, at, machine = name.rpartition("@")
     room = cells - show.cell_width(at + machine)

@@ -39,7 +39,7 @@ class _AgentToEnd(NamedTuple):
 
     @property
     def status(self) -> str:
-        return wording.format_status(self.machine.fleet, self.entry, self.machine.now())
+        return wording.format_agent_state_and_summary(self.machine.fleet, self.entry, self.machine.now())
 
     @property
     def has_side_shell(self) -> bool:
@@ -47,7 +47,7 @@ class _AgentToEnd(NamedTuple):
         return terminal is not None and any(other.beside == terminal.id for other in self.machine.fleet.rows.values())
 
 
-def _look_up(window_state: WindowState, entry: AgentListEntry) -> _AgentToEnd:
+def _build_agent_to_end(window_state: WindowState, entry: AgentListEntry) -> _AgentToEnd:
     machine = window_state.machine_state_for_entry(entry)
     return _AgentToEnd(machine, entry, rules.find_terminal(machine.fleet, entry.agent))
 
@@ -60,23 +60,27 @@ async def end_agents(
     An agent for which `why_not` returns a reason is left alone, and the dialog lists it as skipped.
     """
     window_state = screen.window_state
-    agents = [_look_up(window_state, entry) for entry in entries if not why_not(entry)]
+    agents = [_build_agent_to_end(window_state, entry) for entry in entries if not why_not(entry)]
     skipped = [("Skipped", reason) for reason in map(why_not, entries) if reason]
     if not agents:
         return
     verbs = ("End", "End and remove") if any(agent.is_running for agent in agents) else ("Remove",)
     if agents[1:]:
-        subject, facts = f"{len(agents)} marked agents", _describe_several(agents)
+        subject, facts = f"{len(agents)} marked agents", _describe_ending_several_agents(agents)
     else:
-        subject, facts = agents[0].entry.label.heading, _describe_one(agents[0])
+        subject, facts = agents[0].entry.label.heading, _describe_ending_one_agent(agents[0])
     dialog = ConfirmDialog(window_state, f"{verbs[0]} {subject}?", (*facts, *skipped), *verbs)
     if choice := await screen.push_screen_and_await_result(dialog):
         remove = choice == len(verbs)
-        await _end_and_report(window_state, [agent for agent in agents if remove or agent.is_running], remove=remove)
+        await _end_agents_and_show_result(
+            window_state, [agent for agent in agents if remove or agent.is_running], remove=remove
+        )
         screen.refresh_from_agent_snapshot()
 
 
-async def _end_and_report(window_state: WindowState, agents: Sequence[_AgentToEnd], *, remove: bool) -> None:
+async def _end_agents_and_show_result(
+    window_state: WindowState, agents: Sequence[_AgentToEnd], *, remove: bool
+) -> None:
     """End the agents, unmark them in the list and report the result. One failure does not stop the rest."""
     ended, errors = [], []
     shells = [agent for agent in agents if agent.terminal and agent.terminal.beside]
@@ -109,7 +113,7 @@ async def _end_agent(agent: _AgentToEnd, *, remove: bool) -> CommandOutcome:
     return await agent.machine.client.run_command(EndRow(agent.terminal.id, remove))
 
 
-def _describe_one(agent: _AgentToEnd) -> list[tuple[str, str]]:
+def _describe_ending_one_agent(agent: _AgentToEnd) -> list[tuple[str, str]]:
     facts = [("Now", agent.status)]
     if agent.terminal and agent.is_running:
         shell = ", including its shell" * agent.has_side_shell
@@ -119,14 +123,14 @@ def _describe_one(agent: _AgentToEnd) -> list[tuple[str, str]]:
     shell = ", and closes its shell" * (agent.has_side_shell and not agent.is_running)
     facts += [
         ("Remove", f"Takes it off the list{shell if agent.terminal else ' until it joins again'}."),
-        ("On disk", f"Nothing is deleted: {_describe_folder(agent)}."),
+        ("On disk", f"Nothing is deleted: {_describe_files_kept_on_disk(agent)}."),
     ]
-    if records := _list_kept_records(agent):
+    if records := _describe_kept_records(agent):
         facts.append(("Also kept", f"Its {records}."))
     return facts + _describe_queued_prompts([agent])
 
 
-def _describe_several(agents: Sequence[_AgentToEnd]) -> list[tuple[str, str]]:
+def _describe_ending_several_agents(agents: Sequence[_AgentToEnd]) -> list[tuple[str, str]]:
     """Return the confirmation's (label, text) lines for several agents.
 
     The effects of ending and removing come before the agents, so that a long list cannot push them out of view.
@@ -152,7 +156,7 @@ def _describe_several(agents: Sequence[_AgentToEnd]) -> list[tuple[str, str]]:
     return facts
 
 
-def _describe_folder(agent: _AgentToEnd) -> str:
+def _describe_files_kept_on_disk(agent: _AgentToEnd) -> str:
     """Describe the branch and files that stay on disk after the agent ends, and name their folder.
 
     The text never claims that everything is committed, because the git status may be out of date.
@@ -171,7 +175,7 @@ def _describe_folder(agent: _AgentToEnd) -> str:
     return f"{branch}{files} stay in {'the worktree ' * is_worktree}{folder}"
 
 
-def _list_kept_records(agent: _AgentToEnd) -> str:
+def _describe_kept_records(agent: _AgentToEnd) -> str:
     fleet, listed = agent.machine.fleet, agent.entry.agent
     session, unread = rules.find_session(fleet, listed), fleet.get_mail(listed.handle).unread
     *others, last = [

@@ -18,7 +18,9 @@ if TYPE_CHECKING:
 
 def explain_how_to_attach_to_session(name: str, session: Session) -> str:
     """Return a message on where a session runs, with the command to attach to it if there is one."""
-    command = session.attach or (shlex.join(tmux_jump.attach_command(session)) if tmux_jump.has_pane(session) else "")
+    command = session.attach or (
+        shlex.join(tmux_jump.build_tmux_attach_command(session)) if tmux_jump.has_pane(session) else ""
+    )
     where = f"{name} runs in {session.place or session.terminal or 'another terminal'}"
     return f"{where}. To attach: {command}" if command else where
 
@@ -32,14 +34,14 @@ async def jump_to_tmux_pane(app: App[None], name: str, session: Session) -> Comm
     """Switch to a session's tmux pane. Outside tmux this attaches, and returns when the user detaches."""
     from sot_tui.screens.messages import editor  # noqa: PLC0415  (too slow for the first frame)
 
-    is_same_server = tmux_jump.is_same_server(session, os.environ)
+    is_same_server = tmux_jump.is_in_same_tmux_server(session, os.environ)
     if os.environ.get("TMUX") and not is_same_server:  # tmux does not nest clients unless it is forced to
         return CommandOutcome(good=False, sentence=explain_how_to_attach_to_session(name, session))
     try:
         await asyncio.to_thread(tmux_jump.select_pane, session)
         if is_same_server:
             await asyncio.to_thread(tmux_jump.switch_client, session)
-        elif await editor.run_in_terminal(app, tmux_jump.attach_command(session)):
+        elif await editor.suspend_dashboard_and_run_program(app, tmux_jump.build_tmux_attach_command(session)):
             return CommandOutcome(good=False, sentence=explain_how_to_attach_to_session(name, session))
     except tmux_jump.TmuxError as error:
         return CommandOutcome(good=False, sentence=f"Cannot go to {name}: {error}")

@@ -41,7 +41,7 @@ class KeyRouter:
     def get_tasks_blocking_next_key(self) -> set[object]:
         """Return the tasks that the next key waits for: an opening screen or terminal, or unsent terminal input."""
         view = self._view
-        waits = (self._focus.agent and view.is_opening) or (view.is_sending and not view.is_typing)
+        waits = (self._focus.agent and view.is_opening) or (view.is_sending_input and not view.is_typing)
         return self._get_workers_opening_a_screen() | ({view.id} if waits else set())
 
     def _get_workers_opening_a_screen(self) -> set[object]:

@@ -61,7 +61,7 @@ async def restart_ended_agent(
         facts = (
             ("Command", command.text),
             ("Folder", row.folder or row.root),
-            ("Last run", wording.describe_exit(row)),
+            ("Last run", wording.describe_how_agent_exited(row)),
         )
         if command.fault:
             window_state.show_error(f"{line.name}: {command.fault}")

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.base_screen import BaseScreen
     from sot_tui.screens.list.selection import AgentSelection
     from sot_tui.screens.prompts.bar import PromptBar
-    from sot_tui.screens.terminal.pane import Pane
+    from sot_tui.screens.terminal.pane import AgentPane
 
 _KINDS = ("beside", "below", "alone", "whole")
 
@@ -27,18 +27,20 @@ _KINDS = ("beside", "below", "alone", "whole")
 class MainLayout:
     """Lays out the list, the pane and the prompt bar."""
 
-    def __init__(self, screen: BaseScreen[None], selection: AgentSelection, pane: Pane, prompt_bar: PromptBar) -> None:
+    def __init__(
+        self, screen: BaseScreen[None], selection: AgentSelection, pane: AgentPane, prompt_bar: PromptBar
+    ) -> None:
         self._screen, self._window_state, self._selection = screen, screen.window_state, selection
         self.pane, self.prompt_bar = pane, prompt_bar
         self.full_screen = False
         self._selected_folder = ("", "")
 
-    def compose(self) -> show.BlankContainer:
+    def compose(self) -> show.NonPaintingContainer:
         """Return the widgets with their layout classes already set, because setting them later restyles them all."""
         shape = self.window_split
         self.pane.set_class(shape.kind == "beside", "beside", update=False)
-        side = show.BlankContainer(self.pane, self.prompt_bar, id="side")
-        return show.BlankContainer(
+        side = show.NonPaintingContainer(self.pane, self.prompt_bar, id="side")
+        return show.NonPaintingContainer(
             self._selection.lines, side, id="cockpit", classes=shape.kind + " panel" * shape.panel
         )
 
@@ -91,7 +93,7 @@ class MainLayout:
                 layout.WindowSplit("below", 1) if shape.kind == "alone" else shape,
             )
         classes = {kind: kind == shape.kind for kind in _KINDS} | {"panel": shape.panel}
-        self._screen.get_cached_child("cockpit", show.BlankContainer).update_classes(classes)
+        self._screen.get_cached_child("cockpit", show.NonPaintingContainer).update_classes(classes)
         pane.set_class(shape.kind == "beside", "beside")
         lines.display, pane.display = shape.kind != "whole", shape.kind != "alone"
         lines.styles.width = shape.list_cells if shape.kind == "beside" else "1fr"

@@ -15,7 +15,7 @@ from textual.containers import Vertical
 from textual.content import Content
 from textual.events import DescendantFocus, Key, TextSelected
 
-from sot_tui.engine.client import CommandOutcome, SetAway, SnoozeNeed
+from sot_tui.engine.client import CommandOutcome, SetAway, SnoozeWaitingAgent
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.prompts import get_prompt_queue_key
 from sot_tui.fleet.state import get_agent_work_folder
@@ -36,11 +36,11 @@ from sot_tui.screens.prompts.bar import PromptBar
 from sot_tui.screens.prompts.recipients import find_recipient_entry, refresh_recipient
 from sot_tui.screens.requests.questions import SUBMIT_KEY
 from sot_tui.screens.terminal import reserved_keys
-from sot_tui.screens.terminal.pane import Pane
+from sot_tui.screens.terminal.pane import AgentPane
 from sot_tui.screens.terminal.view import TerminalView
 from sot_tui.screens.widgets.filter import FilterLine
 from sot_tui.screens.widgets.lines import LineList
-from sot_tui.screens.widgets.status_lines import GAP, KeyLine, MessageLine, StuckLockBanner, format_key_hint
+from sot_tui.screens.widgets.status_lines import GAP, KeyHintLine, StatusMessageLine, StuckLockBanner, format_key_hint
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -65,12 +65,12 @@ class NavScreen(BaseScreen[None]):
         self.selection = AgentSelection(
             window_state, on_move=self._refresh_terminal_pane, in_use=self._get_agent_with_input_focus
         )
-        self.pane, self.prompt_bar = Pane(window_state), PromptBar(window_state, self._handle_prompt_box_toggle)
+        self.pane, self.prompt_bar = AgentPane(window_state), PromptBar(window_state, self._handle_prompt_box_toggle)
         self._cockpit = MainLayout(self, self.selection, self.pane, self.prompt_bar)
         self._seen = SeenWorkTracker(self)
         self.terminal = TerminalFocus(self, self.selection, self._cockpit, self._seen, self._refresh_terminal_pane)
         self.router = KeyRouter(self, self.terminal, self._cockpit)
-        self.answerer = QuestionAnswerer(self, self.selection, self.pane, self._is_typing)
+        self.answerer = QuestionAnswerer(self, self.selection, self.pane, self._is_typing_in_terminal_or_prompt)
         self._availability = ActionAvailability(self.selection, self.pane, self._seen, self.answerer)
         self.select, self.go_to = self.selection.select, self.terminal.go_to_entry
         self.terminal_size = self._cockpit.terminal_size
@@ -86,8 +86,8 @@ class NavScreen(BaseScreen[None]):
             yield StuckLockBanner(self.window_state)
         yield self.selection.filter
         yield self._cockpit.compose()
-        yield MessageLine(self.window_state)
-        yield KeyLine(KeyContext.AGENTS)
+        yield StatusMessageLine(self.window_state)
+        yield KeyHintLine(KeyContext.AGENTS)
 
     # -- state -------------------------------------------------------------------------------------------------------
 
@@ -119,7 +119,7 @@ class NavScreen(BaseScreen[None]):
             return KeyContext.PROMPT
         return KeyContext.SEARCH if self.focused is self.pane.search_field else super().get_text_field_key_context()
 
-    def _is_typing(self) -> bool:
+    def _is_typing_in_terminal_or_prompt(self) -> bool:
         return self.terminal.is_typing or self.prompt_bar.draft is not None
 
     def _get_agent_with_input_focus(self) -> AgentListEntry | None:
@@ -133,7 +133,7 @@ class NavScreen(BaseScreen[None]):
         fleet, now = self.window_state.fleet, self.window_state.now()
         for name, text in (
             ("stance", wording.format_read_only_or_away_banner(fleet)),
-            ("registry", wording.format_registry_banner(fleet, now)),
+            ("registry", wording.format_registry_problem_banner(fleet, now)),
         ):
             self.get_cached_child(f"{name}-banner", show.SafeText).display = bool(text)
             self.set_widget_text(f"{name}-banner", text)
@@ -151,12 +151,12 @@ class NavScreen(BaseScreen[None]):
         self.get_cached_child("message", show.SafeText).set_class(self.pane.view.is_typing, "one-line")
         self.terminal.sync_focus_with_terminal_pane()
         if not self.list_has_focus():
-            self.selection.record_as_chosen()
+            self.selection.remember_entry_as_user_choice()
         self.answerer.record_question_shown_in_pane()
 
     def show_push_notification_inline(self, words: str, *, good: bool) -> bool:
         """Show a push notification as a status message if a toast would hide a question or the user's typing."""
-        would_hide = self.pane.shown_question.fully_visible or self._is_typing()
+        would_hide = self.pane.shown_question.fully_visible or self._is_typing_in_terminal_or_prompt()
         if would_hide:
             self.window_state.show_command_result(CommandOutcome(good, words))
         return would_hide
@@ -195,7 +195,7 @@ class NavScreen(BaseScreen[None]):
         back = format_key_hint(keys, f"back to the {'grid' if self.terminal.origin.wall else 'list'}")
         rest = Content.styled(f"every other key goes to the {rules.program_kind(self.pane.view.row)}", "$faint")
         fits = back.cell_length + rest.cell_length + 4 <= self.app.size.width
-        self.get_cached_child("keys", KeyLine).show((), [(back, "screen.leave"), GAP, *[(rest, ""), GAP] * fits])
+        self.get_cached_child("keys", KeyHintLine).show((), [(back, "screen.leave"), GAP, *[(rest, ""), GAP] * fits])
 
     def shows_agent_states(self) -> bool:
         return True
@@ -218,7 +218,7 @@ class NavScreen(BaseScreen[None]):
     @on(FilterLine.Changed)
     def _handle_filter_change(self) -> None:
         self.refresh_on_clock_tick()
-        self.selection.select_exact_match()
+        self.selection.select_entry_named_by_filter()
 
     @on(LineList.Moved, "#fleet")
     def _handle_list_cursor_move(self) -> None:
@@ -227,7 +227,7 @@ class NavScreen(BaseScreen[None]):
     @on(LineList.Clicked, "#fleet")
     def _mark_clicked_entry_seen(self, event: LineList.Clicked) -> None:
         """Mark the clicked agent's finished work as seen. Selecting it by keyboard does not."""
-        self.selection.record_as_chosen()
+        self.selection.remember_entry_as_user_choice()
         self._seen.mark_seen(self.window_state.find_entry(event.key))
 
     @on(LineList.Opened, "#fleet")
@@ -245,7 +245,7 @@ class NavScreen(BaseScreen[None]):
         if what == "messages":
             machines = self.window_state.machines.values()
             machine = next((machine for machine in machines if machine.unseen_messages), self.window_state)
-            self._open_mail(machine, machine.fleet.operator)
+            self._open_inbox(machine, machine.fleet.operator)
         elif what == "machines":
             self.action_machines()
         elif what == "unsent":
@@ -267,12 +267,12 @@ class NavScreen(BaseScreen[None]):
         self.refresh_on_clock_tick()
         self.update_status_lines()
 
-    @on(Pane.Changed)
+    @on(AgentPane.Changed)
     def _clear_toasts_if_question_shown(self) -> None:
         if self.pane.shown_question.fully_visible:
             self.app.clear_notifications()
 
-    @on(Pane.Changed)
+    @on(AgentPane.Changed)
     @on(TerminalView.Resized)
     def _handle_terminal_pane_change(self) -> None:
         if self.is_open:
@@ -407,7 +407,7 @@ class NavScreen(BaseScreen[None]):
     def action_pin(self) -> None:
         line = self.selection.get_selected_entry_or_raise()
         self.selection.lines.allow_immediate_reordering()
-        self.window_state.update_marks(self.selection.identity, pinned=not line.mark.pinned)
+        self.window_state.update_agent_marks(self.selection.identity, pinned=not line.mark.pinned)
         self.window_state.show_success(f"{'Unpinned' if line.mark.pinned else 'Pinned'} {line.name}")
 
     def action_mark_seen(self) -> None:
@@ -462,7 +462,8 @@ class NavScreen(BaseScreen[None]):
         snooze = not rules.is_snoozed(self.selection.machine_state.fleet, line.agent)
         success = f"Snoozed {line.name} until something changes" if snooze else f"{line.name} needs you again"
         self.window_state.show_success_or_error(
-            await self.selection.machine_state.client.run_command(SnoozeNeed(line.agent.handle, snooze)), success
+            await self.selection.machine_state.client.run_command(SnoozeWaitingAgent(line.agent.handle, snooze)),
+            success,
         )
 
     @work(group="away", exit_on_error=False)
@@ -507,7 +508,9 @@ class NavScreen(BaseScreen[None]):
     async def action_end(self) -> None:
         from sot_tui.screens.list import ending
 
-        await ending.end_agents(self, self.selection.marked_or_selected, self._availability.why_cannot_end)
+        await ending.end_agents(
+            self, self.selection.marked_or_selected_entries, self._availability.explain_why_agent_cannot_be_ended
+        )
 
     @work(group=OPENING, exit_on_error=False)
     async def action_run_again(self) -> None:
@@ -531,9 +534,9 @@ class NavScreen(BaseScreen[None]):
 
     def action_messages(self) -> None:
         self._seen.mark_seen(self.selection.get_selected_entry_or_raise(), explicit=False)
-        self._open_mail(self.selection.machine_state, self.selection.get_selected_entry_or_raise().agent.handle)
+        self._open_inbox(self.selection.machine_state, self.selection.get_selected_entry_or_raise().agent.handle)
 
-    def _open_mail(self, machine: WindowState, handle: str) -> None:
+    def _open_inbox(self, machine: WindowState, handle: str) -> None:
         from sot_tui.screens.messages.mail import InboxScreen
 
         self.app.push_screen(InboxScreen(machine, handle))
@@ -555,7 +558,7 @@ class NavScreen(BaseScreen[None]):
     def action_merge(self) -> None:
         from sot_tui.screens.merging.opening import open_merge_dialog
 
-        open_merge_dialog(self.app, self.window_state, self.selection.marked_or_selected)
+        open_merge_dialog(self.app, self.window_state, self.selection.marked_or_selected_entries)
 
     def action_feedback(self) -> None:
         from sot_tui.screens.pulls.feedback_dialog import FeedbackDialog

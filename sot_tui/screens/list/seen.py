@@ -32,7 +32,7 @@ class SeenWorkTracker:
         return bool(self._history and self._window_state.find_entry(self._history[-1]))
 
     @property
-    def is_latest_message(self) -> bool:
+    def is_last_status_about_marking_seen(self) -> bool:
         """Whether the latest status message is the one that reported marking an agent as seen."""
         return self._window_state.last_outcome is self._last_message
 
@@ -56,7 +56,7 @@ class SeenWorkTracker:
         window_state, identity = self._window_state.machine_state_for_entry(line), line.identity
         self._history = [*(other for other in self._history if other != identity), identity]
         if line.mark.unseen:
-            window_state.update_marks(identity, unseen=False)
+            window_state.update_agent_marks(identity, unseen=False)
         if rules.has_unseen_result(window_state.fleet, line.agent, window_state.now()):
             outcome = await window_state.client.run_command(MarkTurnSeen(line.agent.handle))
             if not outcome.good:
@@ -77,5 +77,5 @@ class SeenWorkTracker:
         The work is shown as unseen again, but the agent's state in the registry is not set back to `done`.
         """
         identity = self._history.pop()
-        self._window_state.update_marks(identity, unseen=True)
+        self._window_state.update_agent_marks(identity, unseen=True)
         return identity

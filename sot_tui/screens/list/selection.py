@@ -91,7 +91,7 @@ class AgentSelection:
         return [line for line in map(self._window_state.find_entry, self._window_state.marked) if line]
 
     @property
-    def marked_or_selected(self) -> list[AgentListEntry]:
+    def marked_or_selected_entries(self) -> list[AgentListEntry]:
         """The marked entries in list order or, if there are none, the selected one."""
         return sorted(self.marked_entries, key=lambda line: line.sort_key) or [self.get_selected_entry_or_raise()]
 
@@ -185,25 +185,25 @@ class AgentSelection:
                 self.refresh()
             self.lines.select(line.key)
             self.handle_list_cursor_move()
-            self.record_as_chosen()
+            self.remember_entry_as_user_choice()
 
-    def select_exact_match(self) -> None:
+    def select_entry_named_by_filter(self) -> None:
         """Select the entry whose full name equals the filter text, if there is one."""
         lines = self._window_state.all_agents.entries
         if named := [key for key in self.lines.keys if key in lines and lines[key].name == self.filter.text]:
             self.select(named[0])
 
-    def record_as_chosen(self) -> None:
+    def remember_entry_as_user_choice(self) -> None:
         """Remember the selected entry in `last_chosen`, because the user has picked it or is working with it."""
         self.last_chosen = self.entry or self.last_chosen
 
     def find_next_waiting_agent(self, *, shown_only: bool, after_this: bool = True) -> str:
         """Return the key of the next agent that needs the user, questions first. Empty if there is none."""
-        return self._choose_next(shown_only=shown_only, after_this=after_this).key
+        return self._choose_next_waiting_agent(shown_only=shown_only, after_this=after_this).key
 
     def advance_to_waiting_agent(self, *, shown_only: bool, after_this: bool = True) -> str:
         """Return the same key as `find_next_waiting_agent`, and remember that the selected agent was skipped."""
-        self._last_step = self._choose_next(shown_only=shown_only, after_this=after_this)
+        self._last_step = self._choose_next_waiting_agent(shown_only=shown_only, after_this=after_this)
         return self._last_step.key
 
     def select_next_after_answer(self) -> None:
@@ -212,7 +212,7 @@ class AgentSelection:
         self.select(self.find_next_waiting_agent(shown_only=True))
         self.by_user, self.last_chosen = False, chosen
 
-    def _choose_next(self, *, shown_only: bool, after_this: bool) -> NextAgentChoice:
+    def _choose_next_waiting_agent(self, *, shown_only: bool, after_this: bool) -> NextAgentChoice:
         lines = self._window_state.all_agents.entries
         agents = [
             ListedAgent(key, line.why is not None, line.sort_key[2] if self._has_open_question(line) else None)

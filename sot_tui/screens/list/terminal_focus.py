@@ -131,7 +131,7 @@ class TerminalFocus:
 
     def open_terminal_grid(self, previous: tuple[str, ...] = ()) -> None:
         """Show several terminals side by side, and enter the one that the user picks."""
-        from sot_tui.screens.terminal.wall import WallScreen  # noqa: PLC0415  (not in the first frame)
+        from sot_tui.screens.terminal.wall import TerminalGridScreen  # noqa: PLC0415  (not in the first frame)
 
         def enter_picked_terminal(picked: tuple[str, list[str]] | None) -> None:
             if picked and self._window_state.find_entry(picked[0]):
@@ -140,7 +140,7 @@ class TerminalFocus:
 
         self.focus_list()
         self._screen.app.push_screen(
-            WallScreen(self._window_state, self._selection.identity, list(previous)), enter_picked_terminal
+            TerminalGridScreen(self._window_state, self._selection.identity, list(previous)), enter_picked_terminal
         )
 
     def sync_focus_with_terminal_pane(self) -> None:

@@ -69,7 +69,7 @@ def get_state_symbol_and_colour(line: AgentListEntry) -> tuple[str, str]:
     return show.STATE_SYMBOLS[state], show.STATE_STYLES[State.IDLE if calm else state]
 
 
-def describe_exit(row: RowSnapshot) -> str:
+def describe_how_agent_exited(row: RowSnapshot) -> str:
     """Return a short description of how an agent's process ended, such as "Crashed (exit 1)"."""
     if row.error:
         return f"Could not run: {row.error}"
@@ -89,7 +89,7 @@ def _capitalize_first(text: str) -> str:
     return text[:1].upper() + text[1:]
 
 
-def format_summary(fleet: Fleet, line: AgentListEntry, now: float, *, answered: bool = False) -> str:
+def format_agent_summary(fleet: Fleet, line: AgentListEntry, now: float, *, answered: bool = False) -> str:
     """Return the summary shown after an agent's name in the list."""
     agent, state = line.agent, line.state
     derived = rules.display_status(fleet, agent, now)
@@ -104,7 +104,7 @@ def format_summary(fleet: Fleet, line: AgentListEntry, now: float, *, answered: 
         text = "Interrupted in the middle of a turn"
     elif state is State.ENDED:
         row = rules.find_terminal(fleet, agent)
-        text = describe_exit(row) if row else ""
+        text = describe_how_agent_exited(row) if row else ""
         if row and row.interrupted:
             text = f"{text} in the middle of a turn" if row.crashed else "Interrupted, and not running"
     elif state is State.SHELL:
@@ -127,9 +127,9 @@ def format_summary(fleet: Fleet, line: AgentListEntry, now: float, *, answered: 
     return prefix + (text or line.state_label)
 
 
-def format_status(fleet: Fleet, line: AgentListEntry, now: float) -> str:
+def format_agent_state_and_summary(fleet: Fleet, line: AgentListEntry, now: float) -> str:
     """Return an agent's state and summary as one line."""
-    state_name, text = line.state_label, format_summary(fleet, line, now)
+    state_name, text = line.state_label, format_agent_summary(fleet, line, now)
     return (
         text
         if text.startswith(state_name) or line.state in _DASHBOARD_SUMMARY_STATES | {State.ENDED}
@@ -172,13 +172,13 @@ def format_pane_header(
     return left.truncate(max(1, width - len(right)), ellipsis=True, pad=True) + Content.styled(right, "$faint")
 
 
-def describe_location(fleet: Fleet, line: AgentListEntry) -> str:
+def describe_where_agent_runs(fleet: Fleet, line: AgentListEntry) -> str:
     """Return a message on where an agent runs, for one that has no terminal in this dashboard."""
     if not rules.is_local(fleet, line.agent):
         return f"{line.name} runs on {line.agent.host or 'another machine'}"
     session = rules.find_session(fleet, line.agent)
     return f"{line.name} was started outside this dashboard" + (
-        f": {explanation.describe_location(session)}" if session else ""
+        f": {explanation.describe_where_session_runs(session)}" if session else ""
     )
 
 
@@ -193,12 +193,12 @@ def explain_how_to_answer_question(fleet: Fleet, line: AgentListEntry, now: floa
         set_up = f"press {key_label_for('set_up_terminals')}, then " if session.missing_step == SET_UP else ""
         place = f" ({session.attach or session.place})" if session.attach or session.place else ""
         return f"Answer in its own terminal{place}. To answer here next time, {set_up}restart it"
-    return f"Answer in its own terminal. {describe_location(fleet, line)}"
+    return f"Answer in its own terminal. {describe_where_agent_runs(fleet, line)}"
 
 
-def ending_instructions(fleet: Fleet, line: AgentListEntry) -> str:
+def explain_how_to_end_external_agent(fleet: Fleet, line: AgentListEntry) -> str:
     """Return instructions for ending an agent that this dashboard did not start."""
-    return f"End it in its own terminal. {describe_location(fleet, line)}"
+    return f"End it in its own terminal. {describe_where_agent_runs(fleet, line)}"
 
 
 def format_note_below_terminal(fleet: Fleet, line: AgentListEntry, now: float) -> Content:
@@ -217,7 +217,7 @@ def format_note_below_terminal(fleet: Fleet, line: AgentListEntry, now: float) -
             if now < verdict.until
             else f"Press {key_label_for('continue_agents')} to continue all"
         )
-        return show.make_sanitized_content(format_summary(fleet, line, now)) + show.make_sanitized_content(
+        return show.make_sanitized_content(format_agent_summary(fleet, line, now)) + show.make_sanitized_content(
             f" · {advice}", "$second"
         )
     if line.state not in {State.ENDED, State.ERROR, State.INTERRUPTED}:
@@ -229,7 +229,7 @@ def format_note_below_terminal(fleet: Fleet, line: AgentListEntry, now: float) -
         f"{key_label_for('end')} removes it",
     ] * (line.state is State.ENDED) + [f"{key_label_for('snooze')} snoozes it"] * bool(line.why)
     return show.make_sanitized_content(
-        format_status(fleet, line, now) + ago, "$error" if line.why else ""
+        format_agent_state_and_summary(fleet, line, now) + ago, "$error" if line.why else ""
     ) + show.make_sanitized_content("".join(f" · {key}" for key in keys), "$second")
 
 
@@ -249,11 +249,11 @@ def format_terminal_placeholder(fleet: Fleet, line: AgentListEntry, now: float, 
     elif line.state is State.BLOCKED:
         advice = explain_how_to_answer_question(fleet, line, now)
     else:
-        advice = describe_location(
+        advice = describe_where_agent_runs(
             fleet, line
         ) + f". Press {key_label_for('open')} to see its screen" * rules.is_terminal_on_other_machine(fleet, line.agent)
     headline = show.make_sanitized_content(
-        format_summary(fleet, line, now), "$state-blocked" if line.why is AttentionReason.BLOCKED else ""
+        format_agent_summary(fleet, line, now), "$state-blocked" if line.why is AttentionReason.BLOCKED else ""
     )
     return _LINES.join([headline, show.make_sanitized_content(advice, "$second"), Content("")])
 
@@ -263,7 +263,7 @@ def format_last_known_state(fleet: Fleet, line: AgentListEntry, now: float, outa
     return _LINES.join(
         [
             show.make_sanitized_content(outage, "b $error"),
-            show.make_sanitized_content(f"Last known: {format_status(fleet, line, now)}", "$second"),
+            show.make_sanitized_content(f"Last known: {format_agent_state_and_summary(fleet, line, now)}", "$second"),
             show.make_sanitized_content("It reconnects by itself. Until then this agent takes no input", "$second"),
         ]
     )
@@ -296,7 +296,7 @@ def format_read_only_or_away_banner(fleet: Fleet) -> Content:
     )
 
 
-def format_registry_banner(fleet: Fleet, now: float) -> Content:
+def format_registry_problem_banner(fleet: Fleet, now: float) -> Content:
     """Return the banner that describes a registry problem and how to fix it. Empty if there is none."""
     registry = fleet.registry
     if registry.reading is not RegistryReadStatus.UNREADABLE:

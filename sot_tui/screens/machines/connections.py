@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.engine.machines.client import MachineNotice, RemoteEngineClient
+    from sot_tui.engine.machines.client import LateCommandResultNotice, RemoteEngineClient
     from sot_tui.screens.window_state import WindowState
     from sot_tui.wire.machines.stored import RemoteMachine
 
@@ -121,7 +121,7 @@ class MachineConnections:
         update_outage()
         client.start()
 
-    def _show_interrupted_command_result(self, state: WindowState, notice: MachineNotice) -> None:
+    def _show_interrupted_command_result(self, state: WindowState, notice: LateCommandResultNotice) -> None:
         """Show the result of a command that was interrupted by a lost connection.
 
         If the command was a prompt and it reached the agent, its draft is removed.

@@ -18,7 +18,7 @@ from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.messages import editor
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.lines import LineList, LineSpan
-from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine
+from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine
 from sot_tui.wire.machines import adding, stored
 from sot_tui.wire.machines.status import LoginFailed, NotInstalledOnMachine
 
@@ -55,8 +55,8 @@ class MachinesDialog(Dialog[str]):
             yield show.SafeText(show.make_sanitized_content("Machines", "b"))
             yield LineList(self._paint_entry, id="machines")
             yield show.SafeText(id="machine-note")
-            yield MessageLine(self.window_state)
-            yield KeyLine(KeyContext.MACHINES)
+            yield StatusMessageLine(self.window_state)
+            yield KeyHintLine(KeyContext.MACHINES)
 
     @property
     def _selected_machine_name(self) -> str:
@@ -178,7 +178,7 @@ class MachinesDialog(Dialog[str]):
             ConfirmDialog(self.window_state, f"Log in to {machine.name}?", facts, "Log in")
         ):
             command = [sys.executable, "-P", "-m", "sot_tui", "machine", "add", machine.target]
-            if await editor.run_in_terminal(self.app, command):
+            if await editor.suspend_dashboard_and_run_program(self.app, command):
                 self.window_state.show_error(f"Not added. To see why, run: sot-tui machine add {machine.target}")
             else:
                 self.window_state.show_success(f"Added {machine.name}")
@@ -209,8 +209,8 @@ class SshDestinationDialog(Dialog["RemoteMachine | None"]):
         with Vertical(classes="frame"):
             yield show.SafeText(show.make_sanitized_content("Add a machine", "b"))
             yield TextField(self._suggestion, "What you type after ssh, such as me@atlas", id="host", compact=True)
-            yield MessageLine(self.window_state)
-            yield KeyLine(KeyContext.ADD_MACHINE)
+            yield StatusMessageLine(self.window_state)
+            yield KeyHintLine(KeyContext.ADD_MACHINE)
 
     @on(Input.Submitted)
     def action_accept(self) -> None:

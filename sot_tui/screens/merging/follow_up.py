@@ -10,7 +10,7 @@ from sot_tui.fleet.merges import find_unresolved_merge
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.prompts.recipients import recipient_for_agent
-from sot_tui.screens.prompts.sending import AGENT_REMOVED_MESSAGE, describe_successful_send, send_text
+from sot_tui.screens.prompts.sending import AGENT_REMOVED_MESSAGE, describe_successful_send, send_prompt_or_message
 from sot_tui.wire.machines.status import format_failure
 
 if TYPE_CHECKING:
@@ -33,7 +33,7 @@ async def send_fix_prompt(
     if rules.has_unseen_result(machine.fleet, line.agent, machine.now()):
         # Before sending, because the agent may finish again immediately.
         await machine.client.run_command(MarkTurnSeen(line.agent.handle))
-    sent = await send_text(machine, recipient_for_agent(machine.fleet, line), prompt, source)
+    sent = await send_prompt_or_message(machine, recipient_for_agent(machine.fleet, line), prompt, source)
     if not sent.good:
         return CommandOutcome.failure(format_failure("sent", sent.sentence))
     failure = find_unresolved_merge(machine.fleet.merges, overview.identity(machine.fleet, line.agent))
@@ -60,7 +60,7 @@ async def confirm_and_undo_last_merge(
     if commit and commit != plan.commit:
         return CommandOutcome.failure("Only the last merge in a project can be undone")
     if not await screen.push_screen_and_await_result(
-        ConfirmDialog(machine, machine.prefix_with_machine(plan.title), plan.facts, "Undo")
+        ConfirmDialog(machine, machine.prefix_title_with_machine(plan.title), plan.facts, "Undo")
     ):
         return None
     return await machine.client.run_command(UndoMerge(plan.repository, plan.commit))

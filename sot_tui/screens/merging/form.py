@@ -68,7 +68,7 @@ class MergeForm(Vertical):
         yield from self._lines.values()
         yield self._commit_messages
 
-    def show_choices(self, width: int) -> int:
+    def show_applicable_fields(self, width: int) -> int:
         """Show the fields that apply to the current plans, and return the number of lines that they take."""
         proposal = self._proposal
         is_local = proposal.method != PULL_REQUEST

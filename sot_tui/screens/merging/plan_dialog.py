@@ -25,7 +25,7 @@ from sot_tui.screens.merging.form import MergeForm
 from sot_tui.screens.merging.proposal import VERBS, MergeProposal
 from sot_tui.screens.merging.target_picker import TargetPicker
 from sot_tui.screens.pulls.dialog import PullRequestDialog
-from sot_tui.screens.widgets.status_lines import KeyLine
+from sot_tui.screens.widgets.status_lines import KeyHintLine
 from sot_tui.work.merge.plan import MERGE, PULL_REQUEST
 
 if TYPE_CHECKING:
@@ -84,7 +84,7 @@ class MergeDialog(YesNoDialog[bool]):
                 yield ConfirmationButton("Merge", "confirm", id="merge-confirm", variant="primary")
                 yield Button(Content("Ask agent"), id="merge-reply", compact=True)
                 yield Button(Content("Run in background"), id="merge-background", compact=True)
-            yield KeyLine(KeyContext.MERGE)
+            yield KeyHintLine(KeyContext.MERGE)
 
     def on_mount(self) -> None:
         self.action_reload()
@@ -176,7 +176,7 @@ class MergeDialog(YesNoDialog[bool]):
             return reason
         proposal = self._proposal
         if name == "confirm":
-            has_effect = proposal.method == PULL_REQUEST or proposal.build_requests()
+            has_effect = proposal.method == PULL_REQUEST or proposal.build_merge_requests()
             return self._explain_why_merge_cannot_start() or ("" if has_effect else "There is nothing to merge")
         is_possible, reason = {
             "reload": (True, ""),
@@ -221,9 +221,9 @@ class MergeDialog(YesNoDialog[bool]):
             return
         proposal, width, height = self._proposal, self._text_width, self.app.size.height
         self.set_class(height < _GAPS_FROM, "-tight")
-        title = self.window_state.prefix_with_machine(proposal.title)
+        title = self.window_state.prefix_title_with_machine(proposal.title)
         self.set_widget_text("merge-title", show.make_sanitized_content(title, "b"))
-        form_rows = self._form.show_choices(width + 1)
+        form_rows = self._form.show_applicable_fields(width + 1)
         self._form.display = bool(form_rows) and not self._running_batch
         self._form.disabled = bool(self._busy_text)
         title_wraps = show.cell_width(title) > width
@@ -299,7 +299,7 @@ class MergeDialog(YesNoDialog[bool]):
         self.set_focus(None)  # hiding the focused field would move the focus to Cancel
         self._busy_text = "Starting …"
         self._handle_choice_changed()
-        self._queue_merges(QueueMerges(os.urandom(8).hex(), self._proposal.build_requests()))
+        self._queue_merges(QueueMerges(os.urandom(8).hex(), self._proposal.build_merge_requests()))
 
     @work(group=OPENING, exit_on_error=False)
     async def _queue_merges(self, command: QueueMerges) -> None:
@@ -309,23 +309,23 @@ class MergeDialog(YesNoDialog[bool]):
             self._busy_text, self._error = "", outcome.sentence
             self._update_display()
             return
-        await machine.wait_until(lambda: self._find_merge(command.batch) is not None)
+        await machine.wait_until(lambda: self._find_merge_in_batch(command.batch) is not None)
         if self._follows_merge:
             self._running_batch = command.batch
             self._update_display()
         else:
             self.dismiss(result=True)
 
-    def _find_merge(self, batch: str) -> MergeProgress | None:
+    def _find_merge_in_batch(self, batch: str) -> MergeProgress | None:
         return next((merge for merge in self.window_state.fleet.merges.values() if merge.batch == batch), None)
 
     def _poll_running_merge(self) -> None:
         if self._running_batch and not any(worker.group == "output" for worker in self.workers):
-            self._read_progress()
+            self._fetch_and_show_merge_progress()
 
     @work(group="output", exit_on_error=False)
-    async def _read_progress(self) -> None:
-        merge = self._find_merge(self._running_batch)
+    async def _fetch_and_show_merge_progress(self) -> None:
+        merge = self._find_merge_in_batch(self._running_batch)
         if merge is None:
             return
         if merge.state is MergeState.MERGED:
@@ -348,7 +348,7 @@ class MergeDialog(YesNoDialog[bool]):
             machine.show_command_result(await machine.client.run_command(CancelMerges((merge_id,))))
 
         machine = self.window_state
-        if merge := self._find_merge(self._running_batch):
+        if merge := self._find_merge_in_batch(self._running_batch):
             self.app.run_worker(cancel(merge.id), group=OPENING, exit_on_error=False)
         self.dismiss(result=False)
 

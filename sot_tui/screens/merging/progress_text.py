@@ -37,29 +37,29 @@ _LIST_BADGES = {
 }
 
 
-def _find_merge(fleet: Fleet, line: AgentListEntry) -> MergeProgress | None:
+def _find_unresolved_merge_of_agent(fleet: Fleet, line: AgentListEntry) -> MergeProgress | None:
     return find_unresolved_merge(fleet.merges, overview.identity(fleet, line.agent)) if fleet.merges else None
 
 
-def format_list_badge(fleet: Fleet, line: AgentListEntry) -> tuple[str, str] | None:
+def format_merge_badge_for_agent_list(fleet: Fleet, line: AgentListEntry) -> tuple[str, str] | None:
     """Return the text and style that mark an agent whose merge is waiting, running or has failed."""
-    merge = _find_merge(fleet, line)
+    merge = _find_unresolved_merge_of_agent(fleet, line)
     return _LIST_BADGES[merge.state] if merge else None
 
 
-def format_list_summary(fleet: Fleet, line: AgentListEntry, now: float) -> str:
+def format_merge_summary_for_agent_list(fleet: Fleet, line: AgentListEntry, now: float) -> str:
     """Return the current step or the failure of an agent's merge, to show as the agent's summary in the list.
 
     Return "" if the agent has no merge, or if the agent's own status is more urgent or is newer than a finished merge.
     """
-    merge = _find_merge(fleet, line)
+    merge = _find_unresolved_merge_of_agent(fleet, line)
     if merge is None or line.why not in {None, AttentionReason.DONE} or line.state in {State.WORKING, State.BLOCKED}:
         return ""
     has_moved_on = (rules.display_status(fleet, line.agent, now).since or 0.0) > merge.since
     return "" if has_moved_on and not merge.is_pending else merge.text
 
 
-def format_counts(merges: Iterable[MergeProgress]) -> str:
+def format_merge_counts_by_state(merges: Iterable[MergeProgress]) -> str:
     """Return the number of merges in each state, such as "7 merged, 3 not merged"."""
     counts = Counter(merge.state for merge in merges)
     return ", ".join(f"{counts[state]} {label}" for state, label in _COUNT_LABELS.items() if counts[state])
@@ -81,8 +81,8 @@ def format_queue_status(fleet: Fleet, now: float) -> CommandOutcome | None:
         return CommandOutcome(good=True, sentence=" · ".join(filter(None, parts)))
     if failed:
         return CommandOutcome(
-            good=False, sentence=f"{format_counts(current)} · {key_label_for('merge_queue')} shows why"
+            good=False, sentence=f"{format_merge_counts_by_state(current)} · {key_label_for('merge_queue')} shows why"
         )
     if not any(merge.state is MergeState.MERGED for merge in current):
         return None
-    return CommandOutcome(good=True, sentence=format_counts(current) if current[1:] else current[0].text)
+    return CommandOutcome(good=True, sentence=format_merge_counts_by_state(current) if current[1:] else current[0].text)

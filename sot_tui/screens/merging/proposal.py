@@ -7,12 +7,12 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from textual.content import Content
 
-from sot_tui.engine.client import MergeChoices, MergeRequest
+from sot_tui.engine.client import MergeChoices, MergeToQueue
 from sot_tui.screens import show
 from sot_tui.work.merge.plan import MERGE, PULL_REQUEST, REBASE, SQUASH
 
 if TYPE_CHECKING:
-    from sot_tui.engine.client import MergeDescription, MergePreview, ShownMerge
+    from sot_tui.engine.client import ConfirmedMergeDetails, MergeDescription, MergePreview
 
 VERBS = {MERGE: "Merge", SQUASH: "Squash", REBASE: "Rebase", PULL_REQUEST: "Pull request"}
 LABEL_CELLS = 12
@@ -25,7 +25,7 @@ class PlannedMerge(NamedTuple):
     """One agent's plan under the current choices."""
 
     preview: MergePreview
-    shown: ShownMerge
+    shown: ConfirmedMergeDetails
     description: MergeDescription
 
     @property
@@ -134,10 +134,10 @@ class MergeProposal:
         ]
         return f"Write a commit message for {unnamed[0]}" if self.commits_leftovers and unnamed else ""
 
-    def build_requests(self) -> tuple[MergeRequest, ...]:
+    def build_merge_requests(self) -> tuple[MergeToQueue, ...]:
         message = self.message.strip() if self.is_for_single_agent and self.method == SQUASH else ""
         return tuple(
-            MergeRequest(
+            MergeToQueue(
                 merge.shown,
                 MergeChoices(
                     self.method,
@@ -179,11 +179,16 @@ class MergeProposal:
                 "The next step shows what will be pushed, and lets you edit the text.", "$second"
             )
         merges, commands = self.planned_merges, self._setup_and_check_command_lines
-        lines = render_labelled_details(commands) + ([] if self.is_for_single_agent else self._render_overview(width))
+        lines = render_labelled_details(commands) + (
+            [] if self.is_for_single_agent else self._render_multi_agent_overview(width)
+        )
         for merge in merges:
             if not self.is_for_single_agent:
                 heading = show.sanitize(f"{merge.preview.name}: {merge.description.title}")
-                lines += [Content(""), show.titled_divider_line(show.fit_to_width(heading, width - 4).rstrip(), width)]
+                lines += [
+                    Content(""),
+                    show.render_titled_divider(show.fit_to_width(heading, width - 4).rstrip(), width),
+                ]
             lines += render_labelled_details(
                 [fact for fact in self._list_labelled_plan_details(merge) if fact not in commands]
             )
@@ -202,7 +207,7 @@ class MergeProposal:
             return [("Conflicts", warning), *(fact for fact in facts if fact[0] != "Conflicts")]
         return facts
 
-    def _render_overview(self, width: int) -> list[Content]:
+    def _render_multi_agent_overview(self, width: int) -> list[Content]:
         merges = {merge.preview.agent: merge for merge in self.planned_merges}
         name_cells = min(width // 3, max((show.cell_width(item.name) for item in self.previews), default=0)) + 4
         lines, position = [], 0

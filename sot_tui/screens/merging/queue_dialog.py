@@ -16,7 +16,7 @@ from sot_tui.screens.merging import follow_up, progress_text
 from sot_tui.screens.merging.plan_dialog import OUTPUT_POLL_SECS, MergeDialog
 from sot_tui.screens.widgets.lines import LineList, LineSpan
 from sot_tui.screens.widgets.reader import TextViewer
-from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine
+from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -53,7 +53,7 @@ class _ListedMerge(NamedTuple):
         return self.merge.text or "Waiting"
 
 
-def _describe_result(item: _ListedMerge, output: MergeOutput) -> str:
+def _describe_finished_merge(item: _ListedMerge, output: MergeOutput) -> str:
     """Return a finished merge's result, with the end of its output first: that is where the error usually is."""
     parts = ["\n".join((item.status, *output.lines[-_LAST_LINES:]))]
     if output.fix_prompt and item.merge.state is MergeState.FAILED:
@@ -86,12 +86,12 @@ class MergeQueueDialog(Dialog[None]):
             yield self._list
             yield show.SafeText(id="merges-rule")
             yield self._viewer
-            yield MessageLine(self.window_state)
-            yield KeyLine(KeyContext.MERGE_QUEUE)
+            yield StatusMessageLine(self.window_state)
+            yield KeyHintLine(KeyContext.MERGE_QUEUE)
 
     def on_mount(self) -> None:
         self.refresh_from_agent_snapshot()
-        self.set_interval(OUTPUT_POLL_SECS, self._poll_output)
+        self.set_interval(OUTPUT_POLL_SECS, self._poll_selected_merge_output)
 
     # -- display -------------------------------------------------------------------------------------------------------
 
@@ -107,7 +107,9 @@ class MergeQueueDialog(Dialog[None]):
             for name, machine in self.window_state.machines.items()
             for merge in machine.fleet.merges.values()
         }
-        counts = progress_text.format_counts(item.merge for item in self._merges.values()) or "nothing yet"
+        counts = (
+            progress_text.format_merge_counts_by_state(item.merge for item in self._merges.values()) or "nothing yet"
+        )
         self.set_widget_text(
             "merges-title",
             show.make_sanitized_content("Merge queue", "b") + show.make_sanitized_content(f"  {counts}", "$second"),
@@ -148,14 +150,14 @@ class MergeQueueDialog(Dialog[None]):
     def refresh_on_clock_tick(self) -> None:
         self._list.repaint()
 
-    def _poll_output(self) -> None:
+    def _poll_selected_merge_output(self) -> None:
         item = self._selected_merge
         is_outdated = item and (item.merge.state is MergeState.RUNNING or item.merge != self._output_of)
         if item and is_outdated and not any(worker.group == "queue output" for worker in self.workers):
-            self._read_output(item)
+            self._fetch_and_show_merge_output(item)
 
     @work(group="queue output", exit_on_error=False)
-    async def _read_output(self, item: _ListedMerge) -> None:
+    async def _fetch_and_show_merge_output(self, item: _ListedMerge) -> None:
         self._output = await item.machine.client.run_command(ReadMergeOutput(item.merge.id))
         self._output_of = None if self._output.fault else item.merge
         self._show_details()
@@ -163,7 +165,7 @@ class MergeQueueDialog(Dialog[None]):
     @on(LineList.Moved)
     def _handle_cursor_moved(self) -> None:
         self._show_details()
-        self._poll_output()
+        self._poll_selected_merge_output()
 
     def _show_details(self) -> None:
         if not self.is_open:
@@ -180,10 +182,10 @@ class MergeQueueDialog(Dialog[None]):
         else:
             output = self._output if self._output_of and self._output_of.id == item.merge.id else MergeOutput()
             heading = show.sanitize(f"{item.merge.branch} into {item.merge.target}")
-            text = "\n".join(output.lines) if item.merge.is_pending else _describe_result(item, output)
+            text = "\n".join(output.lines) if item.merge.is_pending else _describe_finished_merge(item, output)
         width = self.usable_width(_MAX_WIDTH)
         self.set_widget_text(
-            "merges-rule", show.titled_divider_line(show.fit_to_width(heading, width - 4).rstrip(), width)
+            "merges-rule", show.render_titled_divider(show.fit_to_width(heading, width - 4).rstrip(), width)
         )
         if not (item and item.merge.is_pending):
             self._viewer.show_text(text)

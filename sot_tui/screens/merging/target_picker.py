@@ -13,7 +13,7 @@ from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.lines import LineList, LineSpan
-from sot_tui.screens.widgets.status_lines import KeyLine
+from sot_tui.screens.widgets.status_lines import KeyHintLine
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -40,7 +40,7 @@ class TargetPicker(Dialog[str]):
             yield show.SafeText(show.make_sanitized_content("Merge into which branch?", "b"))
             yield self._filter
             yield self._list
-            yield KeyLine(KeyContext.PICK_TARGET)
+            yield KeyHintLine(KeyContext.PICK_TARGET)
 
     @on(Input.Changed)
     def _show_matching_branches(self) -> None:

@@ -34,7 +34,7 @@ from sot_tui.screens.messages.drafts import (
 )
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.lines import LineList, LineSpan
-from sot_tui.screens.widgets.status_lines import KeyLine
+from sot_tui.screens.widgets.status_lines import KeyHintLine
 from sot_tui.screens.widgets.suggestions import Autocomplete
 
 if TYPE_CHECKING:
@@ -62,7 +62,7 @@ _HANDLE_CELLS = 30
 
 def make_compose_dialog_for_address(window_state: WindowState, handle: str, note: str = "") -> ComposeScreen:
     return ComposeScreen(
-        window_state, window_state.open_draft(Draft(make_draft_key_for_recipient(handle), handle)), note
+        window_state, window_state.get_or_add_machine_draft(Draft(make_draft_key_for_recipient(handle), handle)), note
     )
 
 
@@ -73,12 +73,12 @@ def make_compose_dialog_for_answer(window_state: WindowState, handle: str, quest
     draft = Draft(
         make_draft_key_for_recipient(handle), handle, text, question.split("\n", 1)[0][:ABOUT_CHARS], prefill=text
     )
-    return ComposeScreen(window_state, window_state.open_draft(draft))
+    return ComposeScreen(window_state, window_state.get_or_add_machine_draft(draft))
 
 
 def compose_new_message(window_state: WindowState) -> ComposeScreen:
     """Return a compose dialog with no recipient filled in."""
-    return ComposeScreen(window_state, window_state.open_draft(Draft(make_draft_key_for_recipient(""))))
+    return ComposeScreen(window_state, window_state.get_or_add_machine_draft(Draft(make_draft_key_for_recipient(""))))
 
 
 def compose_reply(window_state: WindowState, message: InboxMessage) -> ComposeScreen:
@@ -86,11 +86,11 @@ def compose_reply(window_state: WindowState, message: InboxMessage) -> ComposeSc
     text = quote_message(message)
     about = message.text.lstrip("\n").split("\n", 1)[0][:ABOUT_CHARS]
     draft = Draft(make_draft_key_for_reply(message), message.sender, text, about, prefill=text)
-    return ComposeScreen(window_state, window_state.open_draft(draft))
+    return ComposeScreen(window_state, window_state.get_or_add_machine_draft(draft))
 
 
 def compose_broadcast(window_state: WindowState) -> ComposeScreen:
-    return ComposeScreen(window_state, window_state.open_draft(Draft(BROADCAST_SLOT, to_all=True)))
+    return ComposeScreen(window_state, window_state.get_or_add_machine_draft(Draft(BROADCAST_SLOT, to_all=True)))
 
 
 def compose_to_many_recipients(window_state: WindowState, handles: tuple[str, ...], note: str = "") -> ComposeScreen:
@@ -168,7 +168,7 @@ class ComposeScreen(Dialog[None]):
             with Horizontal(id="compose-buttons"):
                 yield Button(Content("Send"), id="compose-send", variant="primary", compact=True)
                 yield Button(Content("Save draft"), id="compose-close", compact=True)
-            yield KeyLine(KeyContext.COMPOSE)
+            yield KeyHintLine(KeyContext.COMPOSE)
 
     def on_mount(self) -> None:
         """Restore the draft, and focus the recipient field if it is empty, otherwise the text."""
@@ -195,7 +195,7 @@ class ComposeScreen(Dialog[None]):
         # Set focus synchronously, so that a key that is already queued goes to the right field.
         self.set_focus(recipient_field if self._needs_recipient and not draft.to_all else text_area)
         self.refresh_from_agent_snapshot()
-        self._show_result()
+        self._show_send_progress_or_error()
 
     def _format_title(self) -> Content:
         draft = self._draft
@@ -283,7 +283,8 @@ class ComposeScreen(Dialog[None]):
             LineSpan(
                 "  "
                 + show.fit_to_width(
-                    show.sanitize(wording.format_status(fleet, line, now)), max(0, width - name_width - 5)
+                    show.sanitize(wording.format_agent_state_and_summary(fleet, line, now)),
+                    max(0, width - name_width - 5),
                 ),
                 "dim",
             ),
@@ -367,7 +368,7 @@ class ComposeScreen(Dialog[None]):
 
     # -- sending -------------------------------------------------------------------------------------------------------
 
-    def _show_result(self) -> None:
+    def _show_send_progress_or_error(self) -> None:
         result = self.get_cached_child("compose-result", show.SafeText)
         error = self._error or self._draft.send_error
         result.display = self._draft.sending or bool(error)
@@ -381,7 +382,7 @@ class ComposeScreen(Dialog[None]):
     def _show_error(self, error: str) -> None:
         self._error = error
         if self.is_open:
-            self._show_result()
+            self._show_send_progress_or_error()
 
     @on(Button.Pressed, "#compose-close")
     def action_back(self) -> None:
@@ -424,10 +425,10 @@ class ComposeScreen(Dialog[None]):
 
     async def _send_draft(self) -> None:
         sending = self.window_state.drafts.send(self._draft)
-        self.call_later(self._show_result)
+        self.call_later(self._show_send_progress_or_error)
         succeeded = await sending
         if self.is_open:
-            self._show_result()
+            self._show_send_progress_or_error()
             self.refresh_from_agent_snapshot()
         if succeeded and self.is_current and self.window_state.drafts.get(self._draft.slot) is not self._draft:
             self.dismiss()

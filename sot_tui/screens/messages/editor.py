@@ -45,7 +45,7 @@ def split_editor_command(command: str) -> list[str] | str:
 async def edit_file(app: App[None], command: str, path: str) -> str:
     """Open a file in the editor and wait for it to exit. Return an error message, or an empty string."""
     argv = split_editor_command(command)
-    return argv if isinstance(argv, str) else await run_in_terminal(app, [*argv, path])
+    return argv if isinstance(argv, str) else await suspend_dashboard_and_run_program(app, [*argv, path])
 
 
 async def edit_text(app: App[None], window_state: WindowState, text: str) -> tuple[str, str]:
@@ -58,7 +58,7 @@ async def edit_text(app: App[None], window_state: WindowState, text: str) -> tup
     return text if body.fault else show.sanitize_for_editing(body.text), error or body.fault
 
 
-async def run_in_terminal(app: App[None], argv: list[str], folder: str | None = None) -> str:
+async def suspend_dashboard_and_run_program(app: App[None], argv: list[str], folder: str | None = None) -> str:
     """Suspend the dashboard and run a program in its terminal. Return an error message, or an empty string."""
     try:
         with _ignore_sigquit(), app.batch_update(), app.suspend():

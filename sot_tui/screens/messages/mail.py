@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 
 from textual import work
 
-from sot_tui.engine.client import AdvanceCursor, MessageKind, MessagePage, ReadInbox
+from sot_tui.engine.client import AdvanceInboxCursor, MessageKind, MessagePage, ReadInbox
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
@@ -121,7 +121,7 @@ class InboxScreen(MessageListScreen):
     @work(group="listed", exit_on_error=False)
     async def _advance_read_cursor(self, page: MessagePage) -> None:
         """Mark a batch of messages as read by advancing the read cursor. Call only once all of them are listed."""
-        outcome = await self.window_state.client.run_command(AdvanceCursor(page.batch))
+        outcome = await self.window_state.client.run_command(AdvanceInboxCursor(page.batch))
         self.window_state.show_command_result(outcome)
         if outcome.good and page.handle == self.handle:
             self._listed_up_to = page.total

@@ -107,11 +107,11 @@ class MailResultsScreen(MessageListScreen):
         )
         results: dict[str, InboxMessage] = {}
         try:
-            await self._collect_results(results, fresh=fresh)
+            await self._fetch_search_results_in_batches(results, fresh=fresh)
         finally:
             self._searching = False
 
-    async def _collect_results(self, results: dict[str, InboxMessage], *, fresh: bool) -> None:
+    async def _fetch_search_results_in_batches(self, results: dict[str, InboxMessage], *, fresh: bool) -> None:
         command = self.build_mail_search_command()
         self._progress = "searching …" if command is not None and fresh else self._progress
         if fresh:
@@ -119,7 +119,7 @@ class MailResultsScreen(MessageListScreen):
             self._show_results()
         while command is not None:
             batch = await self.window_state.client.run_command(command)
-            results |= {_message_key(message): message for message in batch.letters}
+            results |= {_make_message_list_key(message): message for message in batch.letters}
             for note in batch.notes:
                 self.window_state.show_error(note)
             position = batch.next
@@ -146,8 +146,8 @@ class MailResultsScreen(MessageListScreen):
         return self._messages.get(key)
 
     def replace_cached_message(self, message: InboxMessage) -> None:
-        if _message_key(message) in self._messages:
-            self._messages[_message_key(message)] = message
+        if _make_message_list_key(message) in self._messages:
+            self._messages[_make_message_list_key(message)] = message
 
     def show_title(self, heading: str, details: str) -> None:
         """Set the title, followed by the details and the search progress."""
@@ -211,7 +211,7 @@ class MailSearchScreen(MailResultsScreen):
         return self._messages.get(copies[0]) if copies else None
 
     def _count_broadcast_copies(self, message: InboxMessage) -> int:
-        key = _message_key(message)
+        key = _make_message_list_key(message)
         return next((len(copies) for copies in self._copies.values() if key in copies), 1)
 
     def get_text_field_key_context(self) -> KeyContext | None:
@@ -369,7 +369,7 @@ class ThreadScreen(SingleAddressMailScreen):
     def __init__(self, window_state: WindowState, owner: str, peer: str, messages: list[InboxMessage]) -> None:
         super().__init__(window_state, owner)
         self._peer = peer
-        self._messages = {_message_key(message): message for message in messages}
+        self._messages = {_make_message_list_key(message): message for message in messages}
 
     def load_initial_results(self) -> None:
         """Show the messages passed to the constructor, without searching again."""
@@ -411,7 +411,7 @@ def get_other_party_address(message: InboxMessage, owner: str) -> str:
     return message.sender or "no sender"
 
 
-def _message_key(message: InboxMessage) -> str:
+def _make_message_list_key(message: InboxMessage) -> str:
     return f"{message.inbox}/{message.line}/{message.mark}"
 
 

@@ -36,7 +36,7 @@ from sot_tui.screens.messages import compose, editor
 from sot_tui.screens.widgets.lines import LineList, LineSpan
 from sot_tui.screens.widgets.reader import TextViewer
 from sot_tui.screens.widgets.split_view import SplitView
-from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine, StuckLockBanner
+from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -131,8 +131,8 @@ class MessageListScreen(BaseScreen[None]):
         yield StuckLockBanner(self.window_state)
         yield from self.header_widgets()
         yield build_list_and_reading_pane(LineList(self._paint_entry, id="index"))
-        yield MessageLine(self.window_state)
-        yield KeyLine(KeyContext.MESSAGES)
+        yield StatusMessageLine(self.window_state)
+        yield KeyHintLine(KeyContext.MESSAGES)
 
     def refresh_on_clock_tick(self) -> None:
         """Refresh the message ages, and mark the displayed message as opened after `MARK_OPENED_SECS`."""

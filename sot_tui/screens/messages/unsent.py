@@ -23,7 +23,7 @@ from sot_tui.screens.prompts.agent_picker import AgentPicker
 from sot_tui.screens.prompts.recipients import format_recipient_names
 from sot_tui.screens.widgets.lines import LineList, LineSpan
 from sot_tui.screens.widgets.reader import TextViewer
-from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine, StuckLockBanner
+from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -50,8 +50,8 @@ class DraftsScreen(BaseScreen[None]):
         yield show.SafeText(id="mail-title")
         yield StuckLockBanner(self.window_state)
         yield message_list.build_list_and_reading_pane(LineList(self._paint_entry, id="index"))
-        yield MessageLine(self.window_state)
-        yield KeyLine(KeyContext.DRAFTS)
+        yield StatusMessageLine(self.window_state)
+        yield KeyHintLine(KeyContext.DRAFTS)
 
     # -- display -------------------------------------------------------------------------------------------------------
 

@@ -77,10 +77,10 @@ def simulate_scroll(screen: Lines, region: ScrollRegion) -> list[list[OutputCell
 
 def is_worth_scrolling(unscrolled: Lines, scrolled: Lines, wanted: Lines) -> bool:
     """Return whether scrolling first probably reduces the bytes needed to draw the `wanted` lines."""
-    return _SCROLL_BYTES + _estimate_bytes(scrolled, wanted) < _estimate_bytes(unscrolled, wanted)
+    return _SCROLL_BYTES + _estimate_redraw_bytes(scrolled, wanted) < _estimate_redraw_bytes(unscrolled, wanted)
 
 
-def _estimate_bytes(old: Lines, new: Lines) -> int:
+def _estimate_redraw_bytes(old: Lines, new: Lines) -> int:
     total = 0
     for old_line, new_line in zip(old, new, strict=True):
         if old_line != new_line:

@@ -14,7 +14,7 @@ from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.list import wording
 from sot_tui.screens.widgets.lines import LineList, LineSpan
-from sot_tui.screens.widgets.status_lines import KeyLine
+from sot_tui.screens.widgets.status_lines import KeyHintLine
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -44,7 +44,7 @@ class AgentPicker(Dialog[str]):
         with Vertical(classes="frame"):
             yield show.SafeText(show.make_sanitized_content("Which agent is this prompt for?", "b"))
             yield LineList(self._paint_entry, id="agents")
-            yield KeyLine(KeyContext.PICK_AGENT)
+            yield KeyHintLine(KeyContext.PICK_AGENT)
 
     def on_mount(self) -> None:
         self.get_cached_child("agents", LineList).show(tuple(self._lines))
@@ -52,7 +52,7 @@ class AgentPicker(Dialog[str]):
     def _paint_entry(self, target: str, width: int, selected: bool) -> tuple[LineSpan, ...]:
         line, cells = self._lines[target], width // 2
         machine = self.window_state.machine_state_for_entry(line)
-        status = show.sanitize(wording.format_status(machine.fleet, line, machine.now()))
+        status = show.sanitize(wording.format_agent_state_and_summary(machine.fleet, line, machine.now()))
         return (
             LineSpan("▌ " if selected else "  ", "bar"),
             LineSpan(show.fit_to_width(show.sanitize(line.label.heading), cells)),

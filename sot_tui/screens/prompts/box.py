@@ -12,7 +12,7 @@ from textual.widgets import TextArea
 from sot_tui.screens import show
 from sot_tui.screens.messages import editor
 from sot_tui.screens.messages.compose import AUTOSAVE_SECS, PASTE_LIMIT, SanitizedTextArea
-from sot_tui.screens.prompts.field import SubmitField
+from sot_tui.screens.prompts.field import ActionKeyTextArea
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -48,7 +48,7 @@ class PromptBox(Vertical):
         super().__init__()
         self._window_state, self._on_submit, self._on_close = window_state, submit, closed
         self.draft: Draft | None = None
-        self.field = SubmitField(where, id="prompt-text")
+        self.field = ActionKeyTextArea(where, id="prompt-text")
         self._note = show.SafeText(id="prompt-note")
         self._save_timer: Timer | None = None
         self._labels = ("", "")
@@ -118,8 +118,8 @@ class PromptBox(Vertical):
         self.field.load_text(text)
         self.field.move_cursor(self.field.document.end)
 
-    @on(SubmitField.Acted)
-    def _handle_field_action(self, event: SubmitField.Acted) -> None:
+    @on(ActionKeyTextArea.Acted)
+    def _handle_field_action(self, event: ActionKeyTextArea.Acted) -> None:
         event.stop()
         self.run_box_action(event.action)
 

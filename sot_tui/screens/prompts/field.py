@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from textual.events import Key
 
 
-class SubmitField(SanitizedTextArea):
+class ActionKeyTextArea(SanitizedTextArea):
     """A text area in which some keys trigger actions instead of typing text.
 
     `where` names the set of key bindings to use. Pressing one of those keys posts `Acted`.

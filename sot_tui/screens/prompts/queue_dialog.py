@@ -18,7 +18,7 @@ from sot_tui.screens.prompts.box import PromptBox
 from sot_tui.screens.prompts.recipients import find_recipient_entry
 from sot_tui.screens.widgets.lines import LineList, LineSpan
 from sot_tui.screens.widgets.reader import TextViewer
-from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine
+from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -65,8 +65,8 @@ class QueueDialog(Dialog[None]):
             yield self._list
             yield self._preview
             yield self._box
-            yield MessageLine(self.window_state)
-            yield KeyLine(KeyContext.QUEUE)
+            yield StatusMessageLine(self.window_state)
+            yield KeyHintLine(KeyContext.QUEUE)
 
     # -- display -------------------------------------------------------------------------------------------------------
 

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 from sot_tui.comm.names import is_handle
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.machine_keys import prefix_key_with_machine, split_machine_and_key
-from sot_tui.fleet.prompts import get_prompt_queue_key, is_process_queue_key
+from sot_tui.fleet.prompts import get_prompt_queue_key, is_queue_tied_to_process
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -28,8 +28,8 @@ if TYPE_CHECKING:
 def recipient_for_agent(fleet: Fleet, line: AgentListEntry) -> str:
     """Return the key of an agent's prompt queue, else its mail address. Empty if it can receive neither."""
     key = get_prompt_queue_key(fleet, line.agent)
-    if is_process_queue_key(key):
-        key = f"{key} {rules.outside_conversation_key(fleet, line.agent)}"
+    if is_queue_tied_to_process(key):
+        key = f"{key} {rules.get_external_conversation_key(fleet, line.agent)}"
     return prefix_key_with_machine(line.machine, key or ("" if line.agent.label else line.agent.handle))
 
 
@@ -52,7 +52,7 @@ def find_recipient_entry(window_state: WindowState, recipient: str) -> AgentList
     state, key = window_state.resolve_machine_and_key(recipient)
     if state is None:
         return None
-    queue, _, conversation = key.partition(" ") if is_process_queue_key(key) else (key, "", "")
+    queue, _, conversation = key.partition(" ") if is_queue_tied_to_process(key) else (key, "", "")
     owners = (
         line for line in state.overview.entries.values() if get_prompt_queue_key(state.fleet, line.agent) == queue
     )

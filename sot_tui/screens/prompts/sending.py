@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 AGENT_REMOVED_MESSAGE = "it is no longer in the list"
 
 
-async def send_text(window_state: WindowState, recipient: str, text: str, source: str) -> PromptOutcome:
+async def send_prompt_or_message(window_state: WindowState, recipient: str, text: str, source: str) -> PromptOutcome:
     """Send text to one recipient. The outcome has an id only if the text was sent as a prompt.
 
     `source` identifies the text's origin, such as a draft. The same text from the same source reaches an agent only
@@ -90,7 +90,7 @@ class PromptSender:
                 draft.recipients = tuple(key for key in draft.recipients if key not in arrived)
                 await (drafts.save if draft.recipients else drafts.delete)(draft)
 
-    async def wait_for_pending(self) -> None:
+    async def wait_for_pending_sends(self) -> None:
         """Wait for all sends in progress."""
         if self._tasks:
             await asyncio.wait(self._tasks)
@@ -118,7 +118,10 @@ class PromptSender:
             for key in draft.recipients
         }
         sent = await asyncio.gather(
-            *(send_text(window_state, key, draft.text, draft.id_shared_across_windows) for key in draft.recipients)
+            *(
+                send_prompt_or_message(window_state, key, draft.text, draft.id_shared_across_windows)
+                for key in draft.recipients
+            )
         )
         outcomes = dict(zip(draft.recipients, sent, strict=True))
         if failed := {key: outcome.sentence for key, outcome in outcomes.items() if not outcome.good}:

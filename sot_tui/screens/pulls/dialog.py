@@ -26,7 +26,7 @@ from sot_tui.screens.pulls import jobs
 from sot_tui.screens.pulls.paged_text import PagedText
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.radio_choice import RadioGroup, RadioOption
-from sot_tui.screens.widgets.status_lines import KeyLine
+from sot_tui.screens.widgets.status_lines import KeyHintLine
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -104,7 +104,7 @@ class PullRequestDialog(YesNoDialog[None]):
                 yield ConfirmationButton("Cancel", "back", id="pull-back")
                 yield ConfirmationButton("Push", "confirm", id="pull-confirm", variant="primary")
                 yield Button(Content("Ask agent"), id="pull-reply", compact=True)
-            yield KeyLine(KeyContext.PULL_REQUEST)
+            yield KeyHintLine(KeyContext.PULL_REQUEST)
 
     def on_mount(self) -> None:
         self.action_reload()
@@ -175,7 +175,7 @@ class PullRequestDialog(YesNoDialog[None]):
         if not self.is_open:
             return
         plan, width = self._plan, self.usable_width(_MAX_WIDTH) - 1
-        heading = self.window_state.prefix_with_machine(plan.heading if plan else "Pull request")
+        heading = self.window_state.prefix_title_with_machine(plan.heading if plan else "Pull request")
         self.set_widget_text("pull-heading", show.make_sanitized_content(heading, "b"))
         editable = plan if not self._output else None
         shown = dict.fromkeys(("title", "body", "as"), bool(editable and editable.opens))

@@ -20,7 +20,7 @@ from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
 from sot_tui.screens.merging import follow_up
 from sot_tui.screens.pulls import jobs
 from sot_tui.screens.pulls.paged_text import PagedText
-from sot_tui.screens.widgets.status_lines import KeyLine
+from sot_tui.screens.widgets.status_lines import KeyHintLine
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -55,7 +55,7 @@ class FeedbackDialog(YesNoDialog[None]):
                 yield ConfirmationButton("Cancel", "back", id="feedback-back")
                 yield Button(Content("Mark seen"), id="feedback-mark_seen", compact=True)
                 yield ConfirmationButton("Send", "confirm", id="feedback-confirm", variant="primary")
-            yield KeyLine(KeyContext.FEEDBACK)
+            yield KeyHintLine(KeyContext.FEEDBACK)
 
     def on_mount(self) -> None:
         self._fetch_feedback()
@@ -98,13 +98,13 @@ class FeedbackDialog(YesNoDialog[None]):
         if self.get_cached_child("feedback-text", PagedText).show_unseen_page():
             self._show_status("Read to the end, then send again", is_error=False)
         else:
-            self._start_handling_feedback(send=True)
+            self._start_send_or_mark_seen(send=True)
 
     def action_mark_seen(self) -> None:
         """Mark the feedback as handled without sending it."""
-        self._start_handling_feedback(send=False)
+        self._start_send_or_mark_seen(send=False)
 
-    def _start_handling_feedback(self, *, send: bool) -> None:
+    def _start_send_or_mark_seen(self, *, send: bool) -> None:
         if self._feedback:
             self._is_busy = True
             self.app.run_worker(self._send_or_mark_feedback_seen(self._feedback, send=send), exit_on_error=False)

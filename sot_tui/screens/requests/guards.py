@@ -20,7 +20,7 @@ def is_too_soon_to_answer(window_state: WindowState, shown_at: float) -> bool:
     return window_state.typed_at - window_state.screen_lag < shown_at + dialogs.READ_SECS
 
 
-def invalid_answer_message(question: AgentQuestion, key: str) -> str:
+def explain_invalid_answer(question: AgentQuestion, key: str) -> str:
     """Return the error message for a key that matches none of a question's answers."""
     if not question.answers:
         return f"No number answers this. Press {key_label_for('open')} to go to its terminal"

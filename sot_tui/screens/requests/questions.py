@@ -10,7 +10,7 @@ from sot_tui.agents.doors.request_form import NO, QUESTION
 from sot_tui.base.light_typing import NamedTuple
 
 if TYPE_CHECKING:
-    from sot_tui.engine.client import RowDialog
+    from sot_tui.engine.client import TerminalDialogContent
     from sot_tui.fleet.values import Request
 
 NO_KEY, SUBMIT_KEY, TERMINAL_KEY = str(effects.NO_NUMBER), "enter", "terminal"
@@ -42,7 +42,7 @@ class AgentQuestion(NamedTuple):
     answers: tuple[AnswerOption, ...]
     """Empty if only the agent's terminal can answer it."""
     request: Request | None = None
-    dialog: RowDialog | None = None
+    dialog: TerminalDialogContent | None = None
     unfinished: frozenset[str] = frozenset()
     """The keys after which a dialog stays open, because they only tick a box or open a field in it."""
 
@@ -51,7 +51,7 @@ class AgentQuestion(NamedTuple):
         return next((answer for answer in self.answers if answer.key == key), None)
 
     @property
-    def listed_answers(self) -> tuple[AnswerOption, ...]:
+    def answers_to_display(self) -> tuple[AnswerOption, ...]:
         """The answers to display. The built-in No (key 0) is left out if the agent offers its own, but still works."""
         has_own_no = any(answer.effect == effects.DENY and answer.key != NO_KEY for answer in self.answers)
         return tuple(answer for answer in self.answers if not (has_own_no and answer.key == NO_KEY))
@@ -90,18 +90,18 @@ def question_from_request(request: Request) -> AgentQuestion:
 def _get_option_effect(request: Request, index: int) -> str:
     if index < len(request.effects):
         return request.effects[index]
-    return effects.CHOICE if request.kind == QUESTION else effects.classify_option_label(request.options[index])
+    return effects.CHOICE if request.kind == QUESTION else effects.classify_effect_by_label(request.options[index])
 
 
-def question_from_dialog(dialog: RowDialog) -> AgentQuestion:
+def question_from_dialog(dialog: TerminalDialogContent) -> AgentQuestion:
     """Build the question for a dialog in an agent's terminal. Every line is kept, as text or as an answer label."""
     lines, labels = (dialog.lines, dialog.labels) if dialog.labels else _split_text_and_options(dialog)
-    known = dialog.effects or [effects.classify_option_label(label.partition("\n")[0]) for label in labels]
+    known = dialog.effects or [effects.classify_effect_by_label(label.partition("\n")[0]) for label in labels]
     answers = map(AnswerOption, dialog.keys, labels, known)
     return AgentQuestion(lines, (*answers, AnswerOption(NO_KEY, NO, effects.DENY)), None, dialog)
 
 
-def option_line_ranges(dialog: RowDialog) -> list[range]:
+def option_line_ranges(dialog: TerminalDialogContent) -> list[range]:
     """Return the range of lines that each option of a numbered dialog occupies.
 
     Numbered lines above the options count as part of the question's text.
@@ -120,7 +120,7 @@ def option_line_ranges(dialog: RowDialog) -> list[range]:
     return spans
 
 
-def _split_text_and_options(dialog: RowDialog) -> tuple[tuple[str, ...], tuple[str, ...]]:
+def _split_text_and_options(dialog: TerminalDialogContent) -> tuple[tuple[str, ...], tuple[str, ...]]:
     spans = option_line_ranges(dialog)
     labels = ("\n".join(dialog.lines[index].strip() for index in span).partition(".")[2].strip() for span in spans)
     text = (line for index, line in enumerate(dialog.lines) if not any(index in span for span in spans))

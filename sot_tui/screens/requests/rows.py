@@ -14,7 +14,7 @@ from textual.content import Content
 
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.screens import show
-from sot_tui.screens.actions import describe_key_for_answer
+from sot_tui.screens.actions import format_answer_key
 from sot_tui.screens.requests.questions import NO_KEY, SUBMIT_KEY, TERMINAL_KEY, TICK
 
 if TYPE_CHECKING:
@@ -101,7 +101,7 @@ def render_answers(question: AgentQuestion, width: int, ticks: Collection[str] =
     if not question.answers:
         return [QuestionRow(_prefix_with_key("enter", Content("Answer it in its terminal")), TERMINAL_KEY)]
     rows: list[QuestionRow] = []
-    for answer in question.listed_answers:
+    for answer in question.answers_to_display:
         if answer.key == SUBMIT_KEY:
             label = f"Submit {len(ticks)} ticked" if ticks else "Submit, once something is ticked"
             rows.append(
@@ -129,17 +129,17 @@ def _render_option(answer: AnswerOption, room: int, ticks: Collection[str], *, i
 
 
 def _prefix_with_key(key: str, label: Content) -> Content:
-    return Content.assemble(" ", (describe_key_for_answer(key), _KEY_STYLE), "  ", label)
+    return Content.assemble(" ", (format_answer_key(key), _KEY_STYLE), "  ", label)
 
 
 def render_footer(question: AgentQuestion, width: int) -> list[QuestionRow]:
     """Render the rows below an agent's own dialog: extra answer keys, and which answers need confirmation."""
     if question.dialog and question.dialog.labels:
         return render_answers(question, width)
-    lacks_no = question.listed_answers == question.answers
+    lacks_no = question.answers_to_display == question.answers
     rows = render_answers(question._replace(answers=question.answers[-1:]), width) if lacks_no else []
     warnings = ", ".join(
-        f"{describe_key_for_answer(answer.key)} {answer.warning}" for answer in question.answers if answer.warning
+        f"{format_answer_key(answer.key)} {answer.warning}" for answer in question.answers if answer.warning
     )
     if not warnings:
         return rows or [
@@ -156,7 +156,7 @@ def render_footer(question: AgentQuestion, width: int) -> list[QuestionRow]:
     )
 
 
-def render_rule(text: str, width: int, style: str) -> QuestionRow:
+def render_divider_line(text: str, width: int, style: str) -> QuestionRow:
     """Render the horizontal rule between a question's text and its answers."""
     label = show.fit_to_width(f" {text} ", max(1, width - 4)).rstrip() + " " if text else ""
     line = "$foreground 30%"
@@ -185,8 +185,7 @@ def build_answer_key_hints(
     hints: list[tuple[Content, str]] = []
     for keys, text in [*groups, ((NO_KEY,), "no")]:
         hints += [
-            (Content.styled(f"{describe_key_for_answer(key)} ", _KEY_STYLE), f"screen.act('answer', '{key}')")
-            for key in keys
+            (Content.styled(f"{format_answer_key(key)} ", _KEY_STYLE), f"screen.act('answer', '{key}')") for key in keys
         ]
         hints.append((Content.styled(f"{text}  ", "$state-blocked"), ""))
     return hints

@@ -6,7 +6,7 @@ import re
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
-from sot_tui.engine.client import AnswerDialog, AnswerNeed, CommandOutcome
+from sot_tui.engine.client import AnswerAgentRequest, AnswerDialog, CommandOutcome
 from sot_tui.fleet import overview, state as rules
 from sot_tui.fleet.values import State
 
@@ -47,7 +47,7 @@ async def send_answer(
     try:
         if question.request:
             outcome = await window_state.client.run_command(
-                AnswerNeed(question.request.id, tuple(map(int, keys)), text)
+                AnswerAgentRequest(question.request.id, tuple(map(int, keys)), text)
             )
         elif row and question.dialog:
             outcome = await window_state.client.run_command(AnswerDialog(row.id, keys[0], question.dialog.lines))

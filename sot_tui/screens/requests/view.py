@@ -79,7 +79,7 @@ class RequestView(show.SafeText):
         """
         text, answers = self._render_question_text(question, width), rows.render_answers(question, width, ticks)
         if room - 1 - len(answers) < min(len(text), _MIN_TEXT_ROWS):
-            text, answers = (*text, rows.render_rule("", width, ""), *answers), []
+            text, answers = (*text, rows.render_divider_line("", width, ""), *answers), []
         if question != self._question:
             self.all_seen = False
         if (question, width, len(text)) != (self._question, self._width, self.total_rows):
@@ -90,7 +90,9 @@ class RequestView(show.SafeText):
         end = self.top + self.page_rows
         remarks = [f"↓ {show.pluralize(len(text) - end, 'more line')}"] * (end < len(text))
         remarks += [f"↑ {self.top:,} above"] * bool(self.top) + [f"{waiting} more waiting"] * bool(waiting)
-        rule = rows.render_rule(" · ".join(remarks), width, "b $state-blocked" if end < len(text) else "$second")
+        rule = rows.render_divider_line(
+            " · ".join(remarks), width, "b $state-blocked" if end < len(text) else "$second"
+        )
         self._show_rows([*[rows.QuestionRow(Content(""))] * gap, *text[self.top : end], rule, *answers])
 
     def _render_question_text(self, question: AgentQuestion, width: int) -> Sequence[QuestionRow]:
@@ -112,7 +114,7 @@ class RequestView(show.SafeText):
     def are_all_answers_visible(self) -> bool:
         """Whether all answers are on the screen."""
         shown = {row.key for row in self._visible}
-        return self._question is not None and all(answer.key in shown for answer in self._question.listed_answers)
+        return self._question is not None and all(answer.key in shown for answer in self._question.answers_to_display)
 
     def mark_seen(self) -> None:
         """Record the question's visible rows as read, unless rows above them were skipped. Call after drawing."""

@@ -58,7 +58,7 @@ class LiveTerminal(TerminalDisplay):
         if viewer is self._viewer and self.is_typing and self.app.app_focus and self.app.focused is self:
             self.post_message(self.Copied(text))
 
-    def follow_agent_terminal(self, row: RowSnapshot | None, client: EngineClient | None = None) -> None:
+    def switch_to_agent_terminal(self, row: RowSnapshot | None, client: EngineClient | None = None) -> None:
         """Show an agent's terminal, connecting if needed, or disconnect if given None.
 
         For an agent on another machine, `client` is the connection to that machine's engine.

@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.fleet.values import Request
     from sot_tui.screens.requests.questions import AgentQuestion
-    from sot_tui.screens.terminal.question import ScreenDialog
+    from sot_tui.screens.terminal.question import DetectedTerminalDialog
     from sot_tui.screens.window_state import WindowState
     from sot_tui.wake.terminal import ScreenSnapshot
 
@@ -62,7 +62,7 @@ class ShownQuestion(NamedTuple):
         return self.question.request if self.question else None
 
 
-class Pane(Horizontal):
+class AgentPane(Horizontal):
     """Shows the selected agent's terminal or conversation, and its open question."""
 
     BLANK = True
@@ -103,7 +103,7 @@ class Pane(Horizontal):
         """Monotonic time at which the shown question last changed."""
         self._line: AgentListEntry | None = None
         self._placeholder = Content("")
-        self._parsed_dialog: tuple[ScreenSnapshot | None, ScreenDialog | None] = (None, None)
+        self._parsed_dialog: tuple[ScreenSnapshot | None, DetectedTerminalDialog | None] = (None, None)
         self._recent_messages: tuple[str, tuple[InboxMessage, ...]] = ("", ())
         self._recent_messages_key: object = None
         self._last_posted_state: object = None
@@ -113,7 +113,7 @@ class Pane(Horizontal):
         labels = self._labels
         yield labels["divider"]
         views = (labels["known"], self.view, self.conversation)
-        yield show.BlankContainer(labels["card"], *views, self.request_view, self._search_line, labels["panel"])
+        yield show.NonPaintingContainer(labels["card"], *views, self.request_view, self._search_line, labels["panel"])
 
     def on_mount(self) -> None:
         """Redraw after every layout change, since that can hide or reveal part of a question."""
@@ -124,7 +124,7 @@ class Pane(Horizontal):
         self._line, self._placeholder, self._watched = line, placeholder, watched
         self._window_state = machine = self._window_state.machine_state_for_entry(line)
         is_reachable = watched and not machine.outage
-        self.view.follow_agent_terminal(
+        self.view.switch_to_agent_terminal(
             rules.find_terminal(machine.fleet, line.agent) if line and is_reachable else None, machine.client
         )
         self._choose_terminal_or_transcript()
@@ -158,7 +158,7 @@ class Pane(Horizontal):
         self._choose_terminal_or_transcript()
 
     @on(TerminalView.NoScrollback)
-    def _scroll_in_conversation(self, event: TerminalView.NoScrollback) -> None:
+    def _scroll_into_conversation(self, event: TerminalView.NoScrollback) -> None:
         if self._line and not self.shows_conversation:
             self._scrolled_back = self._line.key
             self._choose_terminal_or_transcript()
@@ -190,7 +190,7 @@ class Pane(Horizontal):
         self._redraw_pane()
 
     @on(TerminalView.Changed)
-    def _terminal_changed(self, event: TerminalView.Changed) -> None:
+    def _handle_terminal_change(self, event: TerminalView.Changed) -> None:
         event.stop()  # it comes with every frame, and would wake each container above
         self._redraw_pane()
 
@@ -295,7 +295,7 @@ class Pane(Horizontal):
             return self._fill_question_view(request, width)
         view.display = has_terminal
         if dialog and not view.is_typing:
-            return self._show_dialog(dialog, width)
+            return self._show_terminal_dialog(dialog, width)
         view.hide_rows_from(None)
         is_watching = view.current_snapshot and not view.is_typing
         self.request_view.show_note(
@@ -304,7 +304,7 @@ class Pane(Horizontal):
         # A hook may hold a request that the agent does not draw.
         return ShownQuestion(None if dialog else request), range(0)
 
-    def _show_dialog(self, dialog: ScreenDialog, width: int) -> tuple[ShownQuestion, range]:
+    def _show_terminal_dialog(self, dialog: DetectedTerminalDialog, width: int) -> tuple[ShownQuestion, range]:
         """Show a dialog from the agent's terminal that can only be answered by sending it keys."""
         view, asked = self.view, dialog.question
         footer = rows.render_footer(asked, width)
@@ -317,7 +317,7 @@ class Pane(Horizontal):
         view.hide_rows_from(dialog.rows.stop)
         self._terminal_rows = dialog.rows.stop
         self.request_view.show_footer(footer)
-        shown = view.to_window_rows(dialog.rows, dialog.columns)
+        shown = view.terminal_rows_to_window_rows(dialog.rows, dialog.columns)
         if shown:
             self._keys_by_row = {shown.start + row - dialog.rows.start: key for row, key in dialog.keys_by_row.items()}
         return ShownQuestion(asked, self._is_question_fully_visible() and bool(shown) and not is_cut), shown
@@ -335,7 +335,7 @@ class Pane(Horizontal):
                 request, width, gap=int(self._question_fits_with_spare_rows(request, width, 1))
             )
         if line.state is State.BLOCKED:
-            asks = show.make_sanitized_content(wording.format_summary(fleet, line, now), "$state-blocked")
+            asks = show.make_sanitized_content(wording.format_agent_summary(fleet, line, now), "$state-blocked")
             note(
                 asks
                 + "\n"
@@ -344,21 +344,23 @@ class Pane(Horizontal):
         elif rules.find_terminal(fleet, line.agent) or line.state is not State.ENDED:
             note(wording.format_note_below_terminal(fleet, line, now))
         else:
-            note(show.make_sanitized_content(wording.format_status(fleet, line, now)))
+            note(show.make_sanitized_content(wording.format_agent_state_and_summary(fleet, line, now)))
         return ShownQuestion(), range(0)
 
-    def _find_questions(self, line: AgentListEntry | None) -> tuple[AgentQuestion | None, ScreenDialog | None]:
+    def _find_questions(
+        self, line: AgentListEntry | None
+    ) -> tuple[AgentQuestion | None, DetectedTerminalDialog | None]:
         """Return an agent's first open request, and the dialog on its screen."""
         if line is None or line.state is not State.BLOCKED or self._window_state.outage:
             return None, None
         waiting = rules.list_answerable_requests(self._window_state.fleet, line.agent, self._window_state.now())
         self._further_requests = max(0, len(waiting) - 1)
         if not waiting:
-            return None, None if self.view.is_typing else self._find_screen_dialog()
+            return None, None if self.view.is_typing else self._find_terminal_dialog()
         request = questions.question_from_request(waiting[0])
         if waiting[0].door == MAIL:  # it blocks nothing in the terminal
             return None if self.has_class("entered") else request, None
-        return request, self._find_screen_dialog()
+        return request, self._find_terminal_dialog()
 
     def _available_rows(self) -> int:
         """Return the number of rows between the header and the bottom panel."""
@@ -394,7 +396,7 @@ class Pane(Horizontal):
             event.stop()
             self.app.call_later(self.app.run_action, f"act('answer', '{key}')", self.screen)
 
-    def _find_screen_dialog(self) -> ScreenDialog | None:
+    def _find_terminal_dialog(self) -> DetectedTerminalDialog | None:
         screen = self.view.current_snapshot if self.view.is_live else None
         if screen is not self._parsed_dialog[0]:
             self._parsed_dialog = (screen, screen and question.find_dialog(screen))

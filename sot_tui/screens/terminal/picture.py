@@ -261,7 +261,7 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
             self._end = row
             self.repaint()
 
-    def to_window_rows(self, rows: range, columns: int) -> range:
+    def terminal_rows_to_window_rows(self, rows: range, columns: int) -> range:
         """Convert a range of the agent terminal's rows to rows of the dashboard window.
 
         The result is empty unless all of those rows are fully visible.
@@ -271,7 +271,7 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
             return range(0)
         return range(self.region.y + rows.start - top, self.region.y + rows.stop - top)
 
-    def _row_at_line(self, line: int) -> CellRow | None:
+    def _terminal_row_at_widget_line(self, line: int) -> CellRow | None:
         """Return the terminal row shown on a line of the widget, or None if there is none."""
         screen = self._screen
         if screen is None:
@@ -316,7 +316,7 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         return tuple(spans)
 
     def _line_repaint_key(self, line: int) -> tuple[CellRow | None, tuple[tuple[int, int, str], ...], int]:
-        row = self._row_at_line(line)
+        row = self._terminal_row_at_widget_line(line)
         return (row, self._overlay_spans(line, row), self.outer_size.width)
 
     def repaint(self) -> None:
@@ -367,7 +367,7 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
     @property
     def text(self) -> str:
         """The visible text, one line per row."""
-        rows = [self._row_at_line(line) or () for line in range(self.size.height)]
+        rows = [self._terminal_row_at_widget_line(line) or () for line in range(self.size.height)]
         return "\n".join("".join(cell.data for cell in row).rstrip() for row in rows).rstrip("\n")
 
     # -- scrollback ----------------------------------------------------------------------------------------------------

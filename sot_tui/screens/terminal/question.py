@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from rich.cells import cell_len
 
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.engine.client import RowDialog
+from sot_tui.engine.client import TerminalDialogContent
 from sot_tui.screens.requests import questions
 
 if TYPE_CHECKING:
@@ -20,7 +20,7 @@ READ_SECS = 0.6
 """Answer keys are ignored for this long after a question appears, since nobody can read it faster."""
 
 
-class ScreenDialog(NamedTuple):
+class DetectedTerminalDialog(NamedTuple):
     """A dialog found on a terminal's screen, with its position."""
 
     question: AgentQuestion
@@ -31,14 +31,14 @@ class ScreenDialog(NamedTuple):
     """The key of the numbered option on each row of the screen."""
 
 
-def find_dialog(screen: ScreenSnapshot) -> ScreenDialog | None:
+def find_dialog(screen: ScreenSnapshot) -> DetectedTerminalDialog | None:
     """Return the dialog on a terminal's screen. It uses the same detection as the engine does to check an answer."""
     from sot_tui.wake import choices, prompt  # noqa: PLC0415  (not in the first frame)
 
     offer = choices.parse_dialog(screen)
     if offer is None:
         return None
-    dialog = RowDialog(
+    dialog = TerminalDialogContent(
         offer.lines,
         offer.option_number_keys,
         "",
@@ -54,7 +54,7 @@ def find_dialog(screen: ScreenSnapshot) -> ScreenDialog | None:
     else:
         rows = range(max(row for row, text in enumerate(texts) if text) + 1)
     options = zip(dialog.keys, questions.option_line_ranges(dialog), strict=False)
-    return ScreenDialog(
+    return DetectedTerminalDialog(
         questions.question_from_dialog(dialog)._replace(unfinished=unfinished),
         rows,
         max(cell_len(texts[row].rstrip(" ─╌╭╮╰╯│")) for row in rows),

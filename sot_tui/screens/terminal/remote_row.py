@@ -19,7 +19,7 @@ from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import BaseScreen
 from sot_tui.screens.messages.mail import InboxScreen
 from sot_tui.screens.widgets.reader import TextViewer
-from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine, StuckLockBanner
+from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -46,8 +46,8 @@ class RemoteTerminalScreen(BaseScreen[None]):
         yield show.SafeText(id="far-head")
         yield StuckLockBanner(self.window_state)
         yield TextViewer(id="far-text")
-        yield MessageLine(self.window_state)
-        yield KeyLine(KeyContext.REMOTE_TERMINAL)
+        yield StatusMessageLine(self.window_state)
+        yield KeyHintLine(KeyContext.REMOTE_TERMINAL)
 
     def on_mount(self) -> None:
         self._show_header()

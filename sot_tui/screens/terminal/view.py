@@ -146,15 +146,15 @@ class TerminalView(LiveTerminal):
             return
         previous, self._cursor_state = self._cursor_state, state
         if state is None:
-            self._write_to_terminal(_HIDE)
+            self._write_to_outer_terminal(_HIDE)
             return
         self.app.cursor_position = state[0]
         if previous is None or previous[1] != state[1]:
-            self._write_to_terminal(state[1])
+            self._write_to_outer_terminal(state[1])
         # The cursor only moves with the next paint, so force one.
         self.refresh(Region(0, cursor.line if cursor else 0, self.size.width, 1))
 
-    def _write_to_terminal(self, sequence: str) -> None:
+    def _write_to_outer_terminal(self, sequence: str) -> None:
         driver = self.app._driver  # noqa: SLF001  (there is no other way to the terminal)
         if driver is not None and not self.app.is_headless:
             driver.write(sequence)
@@ -172,7 +172,7 @@ class TerminalView(LiveTerminal):
         self._sync_exact_key_mode()
         if self._cursor_state is not None:
             self._cursor_state = None
-            self._write_to_terminal(_HIDE)
+            self._write_to_outer_terminal(_HIDE)
 
     def request_resize_to_window(self, size: tuple[int, int], owner: str) -> None:
         """Resize the agent's terminal to this window's size before the next key is sent."""
@@ -195,12 +195,12 @@ class TerminalView(LiveTerminal):
         self._start_sending_input()
 
     @property
-    def is_sending(self) -> bool:
+    def is_sending_input(self) -> bool:
         """Whether typed input is still being sent."""
         return self._sending_to is not None
 
     def _start_sending_input(self) -> None:
-        if self._pending and self._viewer is not None and not self.is_sending:
+        if self._pending and self._viewer is not None and not self.is_sending_input:
             self._sending_to = self._viewer
             self.run_worker(self._send_queued_input(self._viewer, self._pending), exit_on_error=False)
 
@@ -305,7 +305,9 @@ class TerminalView(LiveTerminal):
                     self.repaint()
             else:
                 text = self.selected_text
-            on_text = any(cell.data.strip() for cell in (self._row_at_line(event.y) or ())[max(0, event.x) :])
+            on_text = any(
+                cell.data.strip() for cell in (self._terminal_row_at_widget_line(event.y) or ())[max(0, event.x) :]
+            )
             self.post_message(self.Marked(text) if text else self.Clicked(event.screen_y, on_text=on_text))
         elif self._held_button:
             self._send_mouse_event("release", event, self._held_button)
@@ -346,7 +348,7 @@ class TerminalView(LiveTerminal):
         """Return the text between two cells. A line that the terminal wrapped is joined, keeping its spaces."""
         parts = []
         for line in range(begin.line, end.line + 1):
-            row = self._row_at_line(line) or ()
+            row = self._terminal_row_at_widget_line(line) or ()
             start = begin.column if line == begin.line else 0
             stop = end.column + 1 if line == end.line else len(row)
             wrapped_cells = self._wrapped_cell_count(line) if line < end.line else 0

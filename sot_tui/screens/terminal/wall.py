@@ -28,7 +28,7 @@ from sot_tui.screens.machines.outage import format_no_waiting_agents_text
 from sot_tui.screens.requests import questions, rows
 from sot_tui.screens.requests.questions import AgentQuestion
 from sot_tui.screens.terminal.live import LiveTerminal
-from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine, StuckLockBanner
+from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -98,18 +98,18 @@ class _ConversationTile(ConversationView, can_focus=False):
     ALLOW_SELECT = False
 
 
-class WallScreen(BaseScreen[tuple[str, list[str]]]):
+class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
     """A grid of agent terminals. Its result is the agent that the user picked, and the list of all agents shown."""
 
     WHERE = KeyContext.WALL
     OFFERS = BLANK = True
     DEFAULT_CSS = """
-    WallScreen #tiles { layout: grid; }
-    WallScreen .tile { border: round $foreground 25%; border-title-color: $foreground; }
-    WallScreen .tile.asks { border: round $state-blocked; }
-    WallScreen .tile.here { border: heavy $primary; }
-    WallScreen .question { height: auto; text-wrap: nowrap; }
-    WallScreen #none { padding: 1 2; }
+    TerminalGridScreen #tiles { layout: grid; }
+    TerminalGridScreen .tile { border: round $foreground 25%; border-title-color: $foreground; }
+    TerminalGridScreen .tile.asks { border: round $state-blocked; }
+    TerminalGridScreen .tile.here { border: heavy $primary; }
+    TerminalGridScreen .question { height: auto; text-wrap: nowrap; }
+    TerminalGridScreen #none { padding: 1 2; }
     """
 
     def __init__(self, window_state: WindowState, selected: str, previous: Sequence[str]) -> None:
@@ -132,9 +132,9 @@ class WallScreen(BaseScreen[tuple[str, list[str]]]):
             ),
             id="none",
         )
-        yield show.BlankContainer(*self._tiles, id="tiles")
-        yield MessageLine(self.window_state)
-        yield KeyLine(KeyContext.WALL)
+        yield show.NonPaintingContainer(*self._tiles, id="tiles")
+        yield StatusMessageLine(self.window_state)
+        yield KeyHintLine(KeyContext.WALL)
 
     def refresh_on_clock_tick(self) -> None:
         """Choose the agents to show, and update their tiles."""
@@ -145,7 +145,9 @@ class WallScreen(BaseScreen[tuple[str, list[str]]]):
         )
         self.selected = self.selected if self.selected in shown else next(iter(shown), "")
         self._grid_columns = max(1, min(across, math.ceil(math.sqrt(len(shown)))))
-        if (grid := self.get_cached_child("tiles", show.BlankContainer).styles).grid_size_columns != self._grid_columns:
+        if (
+            grid := self.get_cached_child("tiles", show.NonPaintingContainer).styles
+        ).grid_size_columns != self._grid_columns:
             grid.grid_size_columns = self._grid_columns  # assigning even the same number would repaint everything
         self.get_cached_child("none", show.SafeText).display = not shown
         for at, (tile, view, conversation) in enumerate(
@@ -157,7 +159,7 @@ class WallScreen(BaseScreen[tuple[str, list[str]]]):
             fleet = machine.fleet
             row = line and rules.find_terminal(fleet, line.agent)
             view.display, conversation.display = row is not None, row is None
-            view.follow_agent_terminal(row, machine.client)
+            view.switch_to_agent_terminal(row, machine.client)
             is_growing = line is not None and line.state is State.WORKING
             conversation.show(None if row else transcript_for_agent(machine, line), is_growing=is_growing)
             if line is not None:
@@ -172,7 +174,7 @@ class WallScreen(BaseScreen[tuple[str, list[str]]]):
                 heading = show.fit_to_width(show.sanitize(line.label.heading), _HEADING_CELLS).rstrip()
                 name = show.make_sanitized_content(f"{shape} {heading}  ", f"b $state-{part}")
                 title = name + show.make_sanitized_content(
-                    wording.format_summary(fleet, line, machine.now()), "$second"
+                    wording.format_agent_summary(fleet, line, machine.now()), "$second"
                 )
                 if title != self._titles[at]:
                     self._titles[at] = tile.border_title = title
@@ -193,12 +195,12 @@ class WallScreen(BaseScreen[tuple[str, list[str]]]):
         asked = (
             questions.question_from_request(waiting[0])
             if waiting
-            else AgentQuestion((wording.format_summary(fleet, line, now),), ())
+            else AgentQuestion((wording.format_agent_summary(fleet, line, now),), ())
         )
         text = rows.render_question_text(asked, width, tinted=not self.app.native_ansi_color)
         shown = text[: max(1, height * 2 // 3 - 1)]
         hidden = show.pluralize(len(text) - len(shown), "more line") if len(text) > len(shown) else ""
-        return Content("\n").join(row.content for row in (rows.render_rule(hidden, width, "$second"), *shown))
+        return Content("\n").join(row.content for row in (rows.render_divider_line(hidden, width, "$second"), *shown))
 
     def on_mount(self) -> None:
         """Show the tiles, and report any marked agents that did not get one."""

@@ -98,7 +98,7 @@ class TextViewer(ScrollKeysMixin, ScrollView, can_focus=True):
         if index >= len(self._lines):
             return Strip.blank(width, self.rich_style)
         line, part = self._lines[index]
-        base = self._get_part_style(part) if part else self.rich_style
+        base = self._get_component_rich_style(part) if part else self.rich_style
         strip = Strip(self._highlight_line(line, base, index), show.cell_width(line)).adjust_cell_length(
             width, self.rich_style
         )
@@ -110,9 +110,9 @@ class TextViewer(ScrollKeysMixin, ScrollView, can_focus=True):
         span = selection.get_span(index) if selection is not None else None
         if span is not None:
             start, end = span[0], len(line) if span[1] == -1 else span[1]
-            spans, style = [(start, end)], base + self._get_part_style("selected")
+            spans, style = [(start, end)], base + self._get_component_rich_style("selected")
         else:
-            spans, style = _find_match_spans(line, self._search_terms), base + self._get_part_style("hit")
+            spans, style = _find_match_spans(line, self._search_terms), base + self._get_component_rich_style("hit")
         pieces: list[Segment] = []
         done = 0
         for start, end in spans:
@@ -120,7 +120,7 @@ class TextViewer(ScrollKeysMixin, ScrollView, can_focus=True):
             done = end
         return [*pieces, Segment(line[done:], base)]
 
-    def _get_part_style(self, part: str) -> Style:
+    def _get_component_rich_style(self, part: str) -> Style:
         return self.get_visual_style(f"reader--{part}").rich_style
 
     def get_selection(self, selection: Selection) -> tuple[str, str] | None:

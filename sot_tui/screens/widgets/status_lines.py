@@ -21,12 +21,12 @@ LOCK_CLEARED_NOTICE_SECS = 10.0
 """How long the banner shows who cleared a dead process's lock."""
 
 
-class MessageLine(show.SafeText):
+class StatusMessageLine(show.SafeText):
     """Shows the result of the last action or, without one, the error of a failing engine service."""
 
     DEFAULT_CSS = """
-    MessageLine { height: auto; max-height: 3; padding: 0 1; color: $foreground; }
-    MessageLine.bad { color: $error; text-style: bold; }
+    StatusMessageLine { height: auto; max-height: 3; padding: 0 1; color: $foreground; }
+    StatusMessageLine.bad { color: $error; text-style: bold; }
     """
 
     def __init__(self, window_state: WindowState) -> None:
@@ -100,10 +100,12 @@ class StuckLockBanner(show.SafeText):
         await self.screen.run_action("act('clear_lock')")
 
 
-class KeyLine(show.Buttons):
+class KeyHintLine(show.Buttons):
     """Clickable hints for the keys of the current screen, as many as fit on one line."""
 
-    DEFAULT_CSS = "KeyLine { height: 1; padding: 0 1; background: $panel; text-wrap: nowrap; text-overflow: ellipsis; }"
+    DEFAULT_CSS = (
+        "KeyHintLine { height: 1; padding: 0 1; background: $panel; text-wrap: nowrap; text-overflow: ellipsis; }"
+    )
 
     def __init__(self, where: actions.KeyContext) -> None:
         super().__init__(id="keys")
@@ -126,7 +128,7 @@ class KeyLine(show.Buttons):
             for action in self._shown
             if (key := actions.format_primary_key(action))
         ]
-        parts = _keep_groups_that_fit(
+        parts = _keep_hint_groups_that_fit(
             self._lead, room - sum(hint.cells for hint in hints if hint.action.name == "help")
         )
         for hint in _choose_hints(hints, room - sum(text.cell_length for text, _ in parts)):
@@ -145,7 +147,7 @@ class _KeyHint(NamedTuple):
         return self.text.cell_length + _GAP
 
 
-def _keep_groups_that_fit(lead: list[tuple[Content, str]], room: int) -> list[tuple[Content, str]]:
+def _keep_hint_groups_that_fit(lead: list[tuple[Content, str]], room: int) -> list[tuple[Content, str]]:
     """Return the first (text, action) pairs of `lead` that fit in `room` cells, without splitting a group.
 
     A group is some clickable keys followed by their label, which is a pair with no action.

@@ -57,7 +57,7 @@ def check_daemon(subject: CheckContext) -> list[DoctorFinding]:
         )
     if not os.environ.get("SOT_SELF_HOST"):
         findings += explain_renamed_host(
-            host, machine_name.short_host_name(home.procs).lower(), machine_name.machine_file_path(os.environ)
+            host, machine_name.short_host_name(home.procs).lower(), machine_name.machine_name_file_path(os.environ)
         )
     if all(finding.level is not FindingLevel.FAULT for finding in findings):  # a fault above would only be repeated
         hub_route = endpoints.find_hub(home, os.environ, host)
@@ -309,14 +309,16 @@ def _gather_service_diagnostics(home: CommHome) -> ServiceDiagnostics:
         lacks = (
             ()
             if status.state is services.ServiceFileState.MISSING
-            else services.find_missing_settings(home.disk, service_file, status.text)
+            else services.find_missing_keep_alive_settings(home.disk, service_file, status.text)
         )
         lingers = services.is_linger_enabled(home.disk) if systemd else None
         exists = status.state is not services.ServiceFileState.MISSING
         sends = (
-            services.read_push_state(home.disk, service_file, status.text) if exists else services.ServicePushState.NONE
+            services.read_notification_state(home.disk, service_file, status.text)
+            if exists
+            else services.ServiceNotificationState.NONE
         )
-        sender = "" if sends is services.ServicePushState.NONE else sends.value
+        sender = "" if sends is services.ServiceNotificationState.NONE else sends.value
         secrets = services.find_omitted_secrets(os.environ) if exists else ()
         secrets_note = services.describe_omitted_secrets(secrets) if secrets else ""
         return ServiceDiagnostics(

@@ -271,7 +271,7 @@ def is_lock_holder_on_this_machine(inspection: LockSnapshot, me: ProcessRecord) 
     return inspection.record.machine == me.machine
 
 
-def assess_direct_delivery(
+def assess_delivery_without_daemon(
     home: CommHome, own: str, record: LockManagerRecord | str | None, *, hub: bool, linux: bool
 ) -> DoctorFinding:
     """Report whether sessions on this machine can append to inboxes without a daemon.
@@ -295,7 +295,7 @@ def assess_direct_delivery(
         if record.writer == home.procs.machine_id():
             fact = f"the inbox lock record names {record.manager}, from before a remount; the dashboard renews it"
             return DoctorFinding(FindingLevel.WARN, what, fact, DASHBOARD)
-        fact = mounts.format_lock_manager_conflict(home, record, own)
+        fact = mounts.format_foreign_lock_manager_error(home, record, own)
         return DoctorFinding(FindingLevel.FAULT, what, fact, f"rm {quote_for_shell(home.lock_manager_file_path)}")
     if not linux:
         return DoctorFinding(
@@ -343,7 +343,7 @@ def _check_home_contents(home: CommHome, host: str) -> list[DoctorFinding]:
     findings.append(assess_registry_lock(home.lock_path, lock, here=is_lock_holder_on_this_machine(lock, me)))
     hub = topology.is_hub(os.environ, host, home.disk) or mounts.is_on_local_disk(home)
     own, record = mounts.identify_lock_manager(home), _read_lock_record(home)
-    findings.append(assess_direct_delivery(home, own, record, hub=hub, linux=linux))
+    findings.append(assess_delivery_without_daemon(home, own, record, hub=hub, linux=linux))
     if isinstance(snapshot, Registry):
         findings.append(assess_inboxes(home, _find_unreadable_inboxes(home, snapshot)))
         findings += _report_shared_inboxes(home, snapshot)

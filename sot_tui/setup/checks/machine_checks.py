@@ -34,7 +34,7 @@ class ObservedTimestamp(NamedTuple):
     at: float
 
 
-def check_host_and_operator(subject: CheckContext) -> list[DoctorFinding]:
+def check_host_name_and_user_address(subject: CheckContext) -> list[DoctorFinding]:
     """Check the machine's name and the user's address."""
     host, settings = subject.host, subject.settings
     if not host:
@@ -50,7 +50,7 @@ def check_host_and_operator(subject: CheckContext) -> list[DoctorFinding]:
 def check_snoozes_and_old_data(subject: CheckContext) -> list[DoctorFinding]:
     """Check the snooze file, and look for data stored under an earlier host name or message folder name."""
     unreadable = assess_snooze_file(paths.snooze_file(os.environ), snoozes.read_snoozes(subject.home, os.environ).error)
-    former = former_names.find_orphaned_data(subject.home, os.environ, subject.host)
+    former = former_names.find_data_left_under_old_names(subject.home, os.environ, subject.host)
     return [
         *unreadable,
         *(DoctorFinding(FindingLevel.WARN, former_names.FINDING_LABEL, *problem) for problem in former),
@@ -63,7 +63,7 @@ def check_scripts(home: CommHome) -> DoctorFinding:
     If both the scripts and an agent's hooks are missing, this finding is hidden: the fix for the hooks installs both.
     """
     status = scripts.inspect_scripts(home, probes.current_release())
-    awaits_setup = status.state is ScriptsState.MISSING and missing_steps.find_targets_without_hooks(
+    awaits_setup = status.state is ScriptsState.MISSING and missing_steps.find_accounts_without_hooks(
         home, os.environ, notify=False
     )
     return assess_scripts(status)._replace(quiet=bool(awaits_setup))
@@ -97,7 +97,7 @@ def check_settings(subject: CheckContext) -> list[DoctorFinding]:
     for variable in probes.DURATION_VARIABLES:
         error = probes.find_env_variable_error(variable)
         if error:
-            findings.append(report_invalid_variable(error, variable.name))
+            findings.append(report_invalid_env_variable(error, variable.name))
     return findings
 
 
@@ -107,7 +107,7 @@ def check_installation(_subject: CheckContext) -> list[DoctorFinding]:
         command = DoctorFinding(FindingLevel.WARN, "command", why, program.INSTALL_ADVICE)
     else:
         run, link = program.find_executable_for_scripts(os.environ), program.build_add_to_path_command(os.environ)
-        command = assess_command_path(*run, program.executable_path(), link)
+        command = assess_command_on_path(*run, program.executable_path(), link)
     level = FindingLevel.FAULT if libraries.describe_library_conflict(pinned_only=True) else FindingLevel.WARN
     fact, _, step = libraries.describe_library_conflict().partition("; ")
     return [command, DoctorFinding(level, "libraries", fact, step)] if fact else [command]
@@ -158,7 +158,7 @@ def assess_settings_file(path: str, warnings: Sequence[str], *, there: bool) -> 
     return (DoctorFinding(FindingLevel.OK, "settings", fact, quiet=not there),)
 
 
-def report_invalid_variable(message: str, name: str) -> DoctorFinding:
+def report_invalid_env_variable(message: str, name: str) -> DoctorFinding:
     """Report an environment variable with an invalid value, which fails every command that reads it."""
     return DoctorFinding(FindingLevel.FAULT, "environment", message, f"unset {name}")
 
@@ -195,7 +195,7 @@ def assess_snooze_file(path: str, error: str) -> tuple[DoctorFinding, ...]:
     )
 
 
-def assess_command_path(name: str, resolved: str, own: str, link: str) -> DoctorFinding:
+def assess_command_on_path(name: str, resolved: str, own: str, link: str) -> DoctorFinding:
     """Check that the `comm-*.sh` scripts in `bin/` would run this installation of sot-tui.
 
     The scripts run the command `name`, which PATH resolves to `resolved`. `own` is this program's path, and `link` is

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from sot_tui.wire.machines.stored import RemoteMachine
 
 
-def check_other_sotd(_subject: CheckContext) -> list[DoctorFinding]:
+def check_for_other_sotd_on_path(_subject: CheckContext) -> list[DoctorFinding]:
     """Report a second program named `sotd` on PATH, and which of the two runs when the user types `sotd`."""
     other = other_sotd.find_other_sotd(os.environ)
     if other is None:

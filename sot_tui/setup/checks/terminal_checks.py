@@ -34,7 +34,7 @@ class TerminalCapabilities(NamedTuple):
 
 
 def check_terminal(subject: CheckContext) -> list[DoctorFinding]:
-    return list(assess_terminal(_detect_terminal(), ascii_signs=subject.settings.get_bool("ascii")))
+    return list(assess_terminal(_detect_terminal_capabilities(), ascii_signs=subject.settings.get_bool("ascii")))
 
 
 def assess_terminal(terminal: TerminalCapabilities, *, ascii_signs: bool) -> tuple[DoctorFinding, ...]:
@@ -50,7 +50,7 @@ def assess_terminal(terminal: TerminalCapabilities, *, ascii_signs: bool) -> tup
     return (
         DoctorFinding(FindingLevel.OK, "terminal", terminal.term),
         DoctorFinding(FindingLevel.OK, "colours", _describe_colours(terminal)),
-        _assess_symbols(terminal, ascii_signs=ascii_signs),
+        _assess_unicode_support(terminal, ascii_signs=ascii_signs),
         *_assess_clipboard(terminal),
         _assess_size(terminal),
     )
@@ -66,7 +66,7 @@ def _describe_colours(terminal: TerminalCapabilities) -> str:
     return "16: each state also has a shape and a word"
 
 
-def _assess_symbols(terminal: TerminalCapabilities, *, ascii_signs: bool) -> DoctorFinding:
+def _assess_unicode_support(terminal: TerminalCapabilities, *, ascii_signs: bool) -> DoctorFinding:
     if ascii_signs:
         return DoctorFinding(FindingLevel.OK, "signs", "ASCII, as the settings ask")
     if terminal.utf8:
@@ -102,7 +102,7 @@ def _assess_size(terminal: TerminalCapabilities) -> DoctorFinding:
     return DoctorFinding(FindingLevel.OK, "size", size)
 
 
-def _detect_terminal() -> TerminalCapabilities:
+def _detect_terminal_capabilities() -> TerminalCapabilities:
     tty_fds = [descriptor for descriptor in (1, 2, 0) if os.isatty(descriptor)]
     term = os.environ.get("TERM", "")
     size: tuple[int, int] | None = None

@@ -151,17 +151,20 @@ class SelfTest:
             "create_row", label="", root=self._project, agent=catalog.SHELL.key, command=command
         )["row"]
         self._clean_up.callback(self._remove_terminal)
-        self._require_success(stand_in_agent.STARTED, "its program did not start")
+        self._get_step_output_or_raise(stand_in_agent.STARTED, "its program did not start")
         return "its program runs on a pseudo-terminal"
 
     def _check_terminal_joins(self) -> str:
-        self._require_success(stand_in_agent.JOINED, "`sot-tui join` did not finish")
-        return f"as @{self._poll_until(self._find_address, 'the daemon did not link its address to the terminal')}"
+        self._get_step_output_or_raise(stand_in_agent.JOINED, "`sot-tui join` did not finish")
+        failure = "the daemon did not link its address to the terminal"
+        return f"as @{self._poll_until(self._find_test_terminal_address, failure)}"
 
     def _check_mail_arrives(self) -> str:
-        self._connect().send_request("comm.file", to=self._find_address(), text=_MESSAGE, **{"from": "doctor"})
+        self._connect().send_request(
+            "comm.file", to=self._find_test_terminal_address(), text=_MESSAGE, **{"from": "doctor"}
+        )
         self._home.disk.write_new_file(f"{self._project}/{stand_in_agent.MAIL_SENT}", b"")
-        output = self._require_success(stand_in_agent.POLLED, "`sot-tui poll` did not finish")
+        output = self._get_step_output_or_raise(stand_in_agent.POLLED, "`sot-tui poll` did not finish")
         if output.count(_MESSAGE) != 1:
             raise RefusedError(f"one message was sent, but `sot-tui poll` printed: {output}")
         return "it read the message that was sent to it"
@@ -175,7 +178,9 @@ class SelfTest:
 
     def _check_agent_is_listed_once(self) -> str:
         def find_entries_with_session() -> list[Mapping[str, Any]]:
-            entries = [entry for entry in self._fetch_entries() if entry["row"] == self._row or has_session(entry)]
+            entries = [
+                entry for entry in self._fetch_agents_and_sessions() if entry["row"] == self._row or has_session(entry)
+            ]
             return entries if any(map(has_session, entries)) else []
 
         def has_session(entry: Mapping[str, Any]) -> bool:
@@ -186,14 +191,14 @@ class SelfTest:
             raise RefusedError(f"the terminal and its session are listed as {len(entries)} agents")
         return "the terminal and its session are one agent"
 
-    def _find_address(self) -> str | None:
-        return next((entry["handle"] for entry in self._fetch_entries() if entry["row"] == self._row), None)
+    def _find_test_terminal_address(self) -> str | None:
+        return next((entry["handle"] for entry in self._fetch_agents_and_sessions() if entry["row"] == self._row), None)
 
-    def _fetch_entries(self) -> list[Mapping[str, Any]]:
+    def _fetch_agents_and_sessions(self) -> list[Mapping[str, Any]]:
         listing = self._connect().send_request("tui.fleet")
         return [*listing["agents"], *listing["sessions"]]
 
-    def _require_success(self, step: str, timeout_error: str) -> str:
+    def _get_step_output_or_raise(self, step: str, timeout_error: str) -> str:
         """Return the output of one of the stand-in agent's steps. Raises RefusedError if the step failed."""
         code, output = self._wait_for_step_result(step, timeout_error)
         if code:

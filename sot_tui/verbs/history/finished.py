@@ -34,8 +34,8 @@ In the dashboard, press W.
 def main(argv: list[str]) -> int:
     """Print the finished turns. Exit codes: 0, 2 (usage)."""
     args = options.parse_args(argv, USAGE)
-    if args.parse_or_positional_error:
-        return report_usage_error(USAGE, f"sot-tui finished: {args.parse_or_positional_error}")
+    if args.error_for_options_only_command:
+        return report_usage_error(USAGE, f"sot-tui finished: {args.error_for_options_only_command}")
     archive = TranscriptArchive(get_current_comm_home(), os.environ)
     groups = finished.list_finished_turns(archive, only_today=args.has_option("--today"))
     if args.has_option("--json"):

@@ -35,8 +35,8 @@ def main(argv: list[str]) -> int:
     Exit codes: 0, 1 (an error, or another client's scripts are in the way), 2 (usage).
     """
     args = options.parse_args(argv, USAGE)
-    if args.parse_or_positional_error:
-        return report_usage_error(USAGE, f"sot-tui install: {args.parse_or_positional_error}")
+    if args.error_for_options_only_command:
+        return report_usage_error(USAGE, f"sot-tui install: {args.error_for_options_only_command}")
     if {"--steward", "--no-steward"} <= args.values.keys():
         return report_usage_error(USAGE, "sot-tui install: give --steward or --no-steward, not both")
     steward = args.has_option("--steward") or (False if args.has_option("--no-steward") else None)

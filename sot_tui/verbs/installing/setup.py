@@ -40,9 +40,9 @@ Exits with 1 if you decline, or if an agent's files could not be read or changed
 def main(argv: list[str]) -> int:
     """Preview, confirm and apply the setup. Exit with 1 if declined or anything failed, and 2 on a usage error."""
     args = options.parse_args(argv, USAGE)
-    if args.parse_or_positional_error or (args.has_option("--yes") and args.has_option("--dry-run")):
+    if args.error_for_options_only_command or (args.has_option("--yes") and args.has_option("--dry-run")):
         return report_usage_error(
-            USAGE, f"sot-tui setup: {args.parse_or_positional_error or 'give --yes or --dry-run, not both'}"
+            USAGE, f"sot-tui setup: {args.error_for_options_only_command or 'give --yes or --dry-run, not both'}"
         )
     home, removes = get_current_comm_home(), args.has_option("--remove")
     if not removes:
@@ -92,4 +92,4 @@ def _print_result(plan: SetupPlan, result: SetupResult) -> None:
     for line in (*(f"Backup: {path}" for path in result.backups), *result.next_steps):
         print_result(line)
     if result.done and not plan.removes:
-        print_result(f"To undo it: {program.qualify_command_if_not_on_path('sot-tui setup --remove', os.environ)}")
+        print_result(f"To undo it: {program.use_full_path_if_not_on_path('sot-tui setup --remove', os.environ)}")

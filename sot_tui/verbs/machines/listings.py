@@ -48,7 +48,7 @@ def fetch_agents(session: RemoteDaemonSession) -> dict[str, Any]:
     return {**own, "needs_you": [need for need in needs if need["handle"] not in others]}
 
 
-def build_empty_listing(home: CommHome) -> dict[str, Any]:
+def build_empty_agent_listing(home: CommHome) -> dict[str, Any]:
     """Return a `list --json` document without any agents, to which other machines' agents can be added."""
     from sot_tui.fleet import as_json  # noqa: PLC0415  (the text listing does not need it)
 
@@ -78,7 +78,7 @@ def _get_connection_state(reply: MachineReply) -> ConnectionState:
     return ConnectionState.NEEDS_UPGRADE if isinstance(reply.error, MachineNeedsUpgrade) else ConnectionState.LOST
 
 
-def merge_needs_listings(local: dict[str, Any], replies: Sequence[MachineReply]) -> dict[str, Any]:
+def merge_pending_request_listings(local: dict[str, Any], replies: Sequence[MachineReply]) -> dict[str, Any]:
     """Return the document of `needs --json` for all machines. Ids and names from other machines end in `@machine`."""
     if not replies:
         return local

@@ -96,7 +96,7 @@ def _create_waiter_by_display_name(home: CommHome, snapshot: registry.Registry, 
     if not agent.label:
         return AgentWaiter(home, agent.handle, None, "")
     session = rules.find_session(fleet, agent)
-    return UnjoinedAgentWaiter(home, name, agent.handle, session.id if session else "")
+    return AddresslessAgentWaiter(home, name, agent.handle, session.id if session else "")
 
 
 def parse_timeout(args: options.ParsedArgs) -> float:
@@ -225,7 +225,7 @@ class RemoteAgentWaiter(AgentWaiter):
         return WaitResult(outcome, get_str(reply, "text")) if outcome in EXIT_CODES else None
 
 
-class UnjoinedAgentWaiter(AgentWaiter):
+class AddresslessAgentWaiter(AgentWaiter):
     """Waits for an agent that has no messaging address yet, and keeps tracking it if it gets one meanwhile."""
 
     def __init__(self, home: CommHome, name: str, key: str, session_id: str) -> None:

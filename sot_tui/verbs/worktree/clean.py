@@ -85,7 +85,7 @@ def main(argv: list[str]) -> int:
         reason = (
             reason
             or worktrees.find_reason_to_keep_base_worktree(state, remaining.values())
-            or remove_worktree.find_hidden_removal_blocker(state.tree.path)
+            or remove_worktree.find_blocker_not_shown_by_git_status(state.tree.path)
         )
         reason = reason or _remove_worktree_and_branch(repo, state, dry=args.has_option("--dry-run"))
         if reason:

@@ -150,7 +150,10 @@ class _MergeCommand:
         for folder, agent in agents.items():
             try:
                 with self._relay:
-                    session, send_task = rules.find_session(self._fleet, agent), partial(self._send_task, agent)
+                    session, send_task = (
+                        rules.find_session(self._fleet, agent),
+                        partial(self._send_task_to_agent, agent),
+                    )
                     owner = pull_request.AgentBeingMerged(
                         folder, session, send_task, self._ask_user_to_confirm, self._caller.row
                     )
@@ -275,7 +278,7 @@ class _MergeCommand:
         code = report_failure(f"{_PREFIX} {subject}{result.message}{hint}")
         if result.fix_prompt and asks:
             try:
-                self._send_task(merge.agent, result.fix_prompt)
+                self._send_task_to_agent(merge.agent, result.fix_prompt)
             except RefusedError as error:
                 report_failure(f"{_PREFIX} {error.message}")
         return code
@@ -307,7 +310,7 @@ class _MergeCommand:
         ):
             raise RefusedError(ended.message)
 
-    def _send_task(self, agent: Agent, task: str) -> None:
+    def _send_task_to_agent(self, agent: Agent, task: str) -> None:
         if not (accepts_prompts(self._fleet, agent) and _send_task_as_prompt(self._home, agent.handle, task)):
             _send_task_as_message(self._home, self._caller, agent.handle, task)
 

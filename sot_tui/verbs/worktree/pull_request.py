@@ -63,7 +63,7 @@ def run_pull_request_flow_if_needed(context: MergeContext, agent: AgentBeingMerg
         return _report_nothing_to_push(plan, agent, args)
     if plan.step in PUSHING_STEPS and args.has_option("--on-github"):
         raise RefusedError(f"{plan.checkout.branch} has commits that no pull request has. Push them with --pr first")
-    options = _build_options(plan, args, method)
+    options = _build_pull_request_options(plan, args, method)
     _print_plan(plan, options)
     obstacle = plan.blocker
     if args.has_option("--dry-run"):
@@ -106,7 +106,7 @@ def _should_use_pull_request(context: MergeContext, folder: str, args: ParsedArg
     }
 
 
-def _build_options(plan: plans.PullRequestPlan, args: ParsedArgs, method: str) -> steps.PullRequestOptions:
+def _build_pull_request_options(plan: plans.PullRequestPlan, args: ParsedArgs, method: str) -> steps.PullRequestOptions:
     title, body = plan.text
     if message := args.values.get("--message", "").strip():
         title, _, body = message.partition("\n")

@@ -39,8 +39,8 @@ _REGISTRY_UNREADABLE = "FAILED: the registry could not be read; nobody was remin
 def main(argv: list[str]) -> int:
     """Send reminders, or merge. Exit codes: 0, 1 (partly or wholly failed), 2 (usage)."""
     args = options.parse_args(argv, USAGE)
-    if args.parse_or_positional_error:
-        return report_usage_error(USAGE, f"{_PREFIX} {args.parse_or_positional_error}")
+    if args.error_for_options_only_command:
+        return report_usage_error(USAGE, f"{_PREFIX} {args.error_for_options_only_command}")
     home = get_current_comm_home()
     caller = identify_caller(home)
     if caller.refusal:

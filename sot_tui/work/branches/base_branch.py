@@ -68,24 +68,26 @@ class BaseFinder:
 
     def find_base(self, branch: str, head: str, origin: WorktreeOrigin | None) -> BaseBranch:
         """Return the base of a linked worktree that is at the commit `head`. `branch` is empty if it is detached."""
-        return self._find_base(branch, head, origin, frozenset())
+        return self._find_base_recursively(branch, head, origin, frozenset())
 
     def list_base_branch_chain(self, name: str) -> tuple[str, ...]:
         """Return the base of the branch `name`, then that branch's base, and so on."""
         chain = [name]
-        while (branch := self._read_branch(chain[-1])).commit and not _LONG_LIVED.fullmatch(chain[-1]):
+        while (branch := self._read_branch_refs_cached(chain[-1])).commit and not _LONG_LIVED.fullmatch(chain[-1]):
             base = self.find_base(branch.name, branch.commit, self._read_branch_worktree_origin(branch)).name
             if not base or base in chain:
                 break
             chain.append(base)
         return tuple(chain[1:])
 
-    def _find_base(self, branch: str, head: str, origin: WorktreeOrigin | None, above: frozenset[str]) -> BaseBranch:
+    def _find_base_recursively(
+        self, branch: str, head: str, origin: WorktreeOrigin | None, above: frozenset[str]
+    ) -> BaseBranch:
         """Return the base of `branch`. `above` lists the branches stacked on it, which cannot also be its base."""
         if origin and origin.base:
             candidates = [origin.base, *origin.fallbacks]
         else:
-            candidates = [self._find_starting_branch(branch)] if branch and head else []
+            candidates = [self._find_parent_branch_in_reflog(branch)] if branch and head else []
         deleted = ""
         for name in filter(None, candidates):
             base = self._read_renamed_branch(name)
@@ -99,16 +101,16 @@ class BaseFinder:
         name = self._find_closest_branch(branch, "" if deleted else head)
         return BaseBranch(name, name and refs.HEADS + name, deleted)
 
-    def _read_branch(self, name: str) -> refs.BranchRefs:
+    def _read_branch_refs_cached(self, name: str) -> refs.BranchRefs:
         if name not in self._branches:
-            self._branches[name] = refs.read_branch(self._reader, name)
+            self._branches[name] = refs.read_branch_refs(self._reader, name)
         return self._branches[name]
 
     def _read_renamed_branch(self, name: str) -> refs.BranchRefs:
         """Look up the branch `name`. If it no longer exists because it was renamed, look up its new name."""
-        branch = self._read_branch(name)
+        branch = self._read_branch_refs_cached(name)
         new_name = "" if branch.commit else refs.find_name_after_branch_rename(self._reader, name)
-        return self._read_branch(new_name) if new_name else branch
+        return self._read_branch_refs_cached(new_name) if new_name else branch
 
     def _choose_base_skipping_merged_parent(
         self, parent: refs.BranchRefs, head: str, above: frozenset[str]
@@ -122,7 +124,7 @@ class BaseFinder:
         if not head or not self._is_short_lived_branch(parent):
             return unchanged
         tip, origin = parent.commit or parent.remotes[parent.preferred_ref], self._read_branch_worktree_origin(parent)
-        base = self._find_base(parent.name if parent.commit else "", tip, origin, above)
+        base = self._find_base_recursively(parent.name if parent.commit else "", tip, origin, above)
         if base.name in {"", parent.name}:
             return unchanged
         reflog = refs.read_reflog(self._reader, parent.preferred_ref) if parent.commit and not origin else []
@@ -146,7 +148,7 @@ class BaseFinder:
         git_folder = branch.folder and worktrees.read_git_folder_link(branch.folder)
         return read_worktree_origin(git_folder) if git_folder else None
 
-    def _find_starting_branch(self, branch: str) -> str:
+    def _find_parent_branch_in_reflog(self, branch: str) -> str:
         """Return the branch that `branch` was created from according to the reflogs, or ""."""
         reflog = refs.read_reflog(self._reader, refs.HEADS + branch)
         source = reflog[-1].action.partition("branch: Created from ")[2] if reflog else ""
@@ -167,7 +169,7 @@ class BaseFinder:
         ref = self._reader.read_output_text("rev-parse", "-q", "--verify", "--symbolic-full-name", source) or source
         if ref.startswith(refs.REMOTES):
             name = ref.split("/", 3)[-1]
-            return name if self._read_branch(name).preferred_ref else ""
+            return name if self._read_branch_refs_cached(name).preferred_ref else ""
         return "" if ref.startswith("refs/tags/") else ref.removeprefix(refs.HEADS)
 
     def _list_main_checkout_branches(self, at: int) -> list[str]:
@@ -194,7 +196,7 @@ class BaseFinder:
         if branch and branch == default:
             return ""
         names = [name for name in dict.fromkeys((default, current)) if name and name != branch]
-        branches = [found for found in (self._read_branch(name) for name in names) if found.commit]
+        branches = [found for found in (self._read_branch_refs_cached(name) for name in names) if found.commit]
 
         def count_missing_commits(other: refs.BranchRefs) -> int:
             excluded = (other.commit, *other.remotes.values())

@@ -53,7 +53,7 @@ class TargetComparison(NamedTuple):
         return not self.unmerged and not self.reverted
 
 
-class _CopiedBranchTip(NamedTuple):
+class _SquashedOrRebasedTip(NamedTuple):
     """Evidence that a branch's commits up to `tip` were squashed or rebased onto its target branch."""
 
     tip: str
@@ -70,7 +70,7 @@ def compare_with_target(
     `known_squashes` maps a squash commit in the target to the branch tip that it squashed, as reported by a merged pull
     request. Raises UnreadableError.
     """
-    target_refs = refs.read_branch(reader, target)
+    target_refs = refs.read_branch_refs(reader, target)
     heads = list(dict.fromkeys(filter(None, (target_refs.commit, *target_refs.remotes.values()))))
     if not heads:
         raise UnreadableError(f"there is no branch {target}")
@@ -92,7 +92,7 @@ def compare_with_target(
     squashed: list[str] = []
     reverted: list[str] = []
     with suppress(UnreadableError):  # a partial clone may lack the contents
-        own_merged = _list_own_merged_commits(reader, branch, fork) if branch and heads != [fork] else []
+        own_merged = _list_merged_commits_made_on_branch(reader, branch, fork) if branch and heads != [fork] else []
         for head in heads:
             reverted += find_reverted_commits(reader, head, own_merged)
         held = [_find_squashed_commits(reader, head, tip, unmerged, known_squashes or {}) for head in heads]
@@ -109,13 +109,13 @@ def compare_with_target(
     return comparison._replace(squashed=tuple(dict.fromkeys(squashed)), reverted=tuple(dict.fromkeys(reverted)))
 
 
-def was_committed_to(reader: GitReader, branch: str) -> bool | None:
+def has_commit_made_on_branch(reader: GitReader, branch: str) -> bool | None:
     """Return whether a branch holds a commit that was made on it. None if its reflog does not go back to its creation.
 
     This distinguishes a merged branch from a new one with no work yet. Comparing either with its target shows nothing.
     """
     reflog = refs.read_reflog(reader, refs.HEADS + branch) if branch else []
-    if reflog and _list_own_merged_commits(reader, branch, reflog[0].commit):
+    if reflog and _list_merged_commits_made_on_branch(reader, branch, reflog[0].commit):
         return True
     return False if reflog and reflog[-1].action.startswith("branch: Created") else None
 
@@ -126,7 +126,7 @@ def _list_commits(reader: GitReader, tip: str, excluded: Sequence[str]) -> tuple
     )
 
 
-def _list_own_merged_commits(reader: GitReader, branch: str, fork: str) -> list[str]:
+def _list_merged_commits_made_on_branch(reader: GitReader, branch: str, fork: str) -> list[str]:
     """Return the ancestors of `fork` that were committed on `branch`, oldest first."""
     reflog = refs.read_reflog(reader, refs.HEADS + branch)
     own = {entry.identity for entry in reflog if entry.action.startswith(_COMMIT_ACTIONS)}
@@ -196,7 +196,7 @@ def _find_squashed_ancestors(
     paths = set().union(*patches.read_changed_paths(reader, [("", item) for item in unmerged[-MAX_COMPARED_COMMITS:]]))
     if not paths or not _read_commit_messages(reader, tip, head, paths):
         return []
-    found = [_find_newest_landed_commit(reader, head, tip, known_squashes)]
+    found = [_find_newest_commit_copied_to_target(reader, head, tip, known_squashes)]
     if found != [tip]:
         # A stacked branch has its parent's first commits, but only the parent's whole work matches the squash.
         related = reader.read_output_text(
@@ -204,12 +204,14 @@ def _find_squashed_ancestors(
             refs.HEADS, SQUASHED_REFS,
         ).split()  # fmt: skip
         for other in [commit for commit in dict.fromkeys(related) if commit not in unmerged][:_MAX_RELATED_BRANCHES]:
-            held = _find_newest_landed_commit(reader, head, other, known_squashes)
+            held = _find_newest_commit_copied_to_target(reader, head, other, known_squashes)
             found.append(held and reader.read_output_text("merge-base", held, tip))
     return [commit for commit in found if commit in unmerged]
 
 
-def _find_newest_landed_commit(reader: GitReader, head: str, tip: str, known_squashes: Mapping[str, str]) -> str:
+def _find_newest_commit_copied_to_target(
+    reader: GitReader, head: str, tip: str, known_squashes: Mapping[str, str]
+) -> str:
     """Return the newest commit up to which all of a branch's work was copied to `head` and not reverted, or ""."""
     fork, commits = reader.read_output_text("merge-base", tip, head), _list_commits(reader, tip, [head])
     if not fork or not commits:
@@ -231,7 +233,7 @@ def _find_newest_landed_commit(reader: GitReader, head: str, tip: str, known_squ
         copy: known_squashes.get(copy) or "".join(re.findall(rf"(?m)^{SQUASH_TRAILER}(\w+)$", message)[-1:])
         for copy, message in messages.items()
     }
-    for arrival in _find_tips_copied_to_target(reader, fork, changed, squashes, is_whole_branch=recent == commits):
+    for arrival in _find_squashed_or_rebased_tips(reader, fork, changed, squashes, is_whole_branch=recent == commits):
         work, last_copy = patches.read_patch(reader, fork, arrival.tip), arrival.copies[0]
         named = _parse_reverted_commit_ids(_read_commit_messages(reader, last_copy, head, paths))
         if not any(copy.startswith(named) for copy in arrival.copies) and not _find_reverted_files(
@@ -241,9 +243,9 @@ def _find_newest_landed_commit(reader: GitReader, head: str, tip: str, known_squ
     return ""
 
 
-def _find_tips_copied_to_target(
+def _find_squashed_or_rebased_tips(
     reader: GitReader, fork: str, changed: dict[str, set[str]], squashes: dict[str, str], *, is_whole_branch: bool
-) -> Iterator[_CopiedBranchTip]:
+) -> Iterator[_SquashedOrRebasedTip]:
     """Yield each commit of a branch that was squashed or rebased onto the target, newest first.
 
     `changed` has the paths that differ between `fork` and each commit, oldest first. `squashes` has the target's
@@ -275,9 +277,9 @@ def _find_tips_copied_to_target(
         earlier = [copy for copy, squashed in squashes.items() if squashed in commits[:index]]
         claimed = next((copy for copy, squashed in squashes.items() if squashed == commit), "")
         if copy := find_equivalent_commit(fork, commit, changed[commit]) or claimed:
-            yield _CopiedBranchTip(commit, (copy, *earlier))
+            yield _SquashedOrRebasedTip(commit, (copy, *earlier))
         elif index < len(rebased):
-            yield _CopiedBranchTip(commit, tuple(rebased[index::-1]))
+            yield _SquashedOrRebasedTip(commit, tuple(rebased[index::-1]))
 
 
 def _read_commit_messages(reader: GitReader, old: str, new: str, paths: Collection[str]) -> dict[str, str]:

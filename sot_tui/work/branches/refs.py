@@ -46,7 +46,7 @@ class ReflogEntry(NamedTuple):
     action: str
 
 
-def read_branch(reader: GitReader, name: str) -> BranchRefs:
+def read_branch_refs(reader: GitReader, name: str) -> BranchRefs:
     """Look up a branch and its remote-tracking branches. A commit id is accepted in place of a branch name."""
     if re.fullmatch(r"[0-9a-f]{40}|[0-9a-f]{64}", name):
         return BranchRefs(name, name, {})

@@ -45,12 +45,12 @@ def choose_start_point(folder: str, requested: str) -> StartPoint:
         return StartPoint(requested, requested, "")
     if not git.run(folder, "check-ref-format", refs.HEADS + requested).ok:
         raise not_found
-    branch, remotes = refs.read_branch(GitReader(folder), requested), git.read_output(folder, "remote").split()
+    branch, remotes = refs.read_branch_refs(GitReader(folder), requested), git.read_output(folder, "remote").split()
     named_remote = "" if branch.commit else _find_remote(remotes, refs.REMOTES + requested)
     if named_remote:
         alias = git.read_output_or_empty(folder, "symbolic-ref", "-q", refs.REMOTES + requested)  # origin/HEAD
         remote_ref = alias or refs.REMOTES + requested
-        branch = refs.read_branch(GitReader(folder), remote_ref.removeprefix(f"{refs.REMOTES}{named_remote}/"))
+        branch = refs.read_branch_refs(GitReader(folder), remote_ref.removeprefix(f"{refs.REMOTES}{named_remote}/"))
     else:
         remote_ref = next(iter(branch.remotes), "" if branch.commit else f"{refs.REMOTES}origin/{requested}")
     remote_name = remote_ref.removeprefix(refs.REMOTES)

@@ -90,13 +90,13 @@ class _MergeCommitBuilder:
         if any(change.mode == change.old_mode == inspection.SUBMODULE_MODE for change in plan.changes):
             scratch.check_out_submodules()  # git looks into a submodule to merge two of its commits
             set_up_tree = ""
-        {SQUASH: self._squash, REBASE: self._rebase}.get(self._options.method, self._merge)()
+        {SQUASH: self._squash, REBASE: self._rebase}.get(self._options.method, self._create_merge_commit)()
         commit, tree = scratch.read_git_output("rev-parse", "HEAD", "HEAD^{tree}").split()
         if commit == plan.commits.start:
             return BuiltCommit(plan.onto, ())
         if commit != plan.source.head:
             scratch.copy_objects_to_repository(commit)
-        changes = plan.changes if tree == plan.result.tree else self._validate_unpredicted_commit(commit)
+        changes = plan.changes if tree == plan.result.tree else self._validate_commit_differing_from_plan(commit)
         if self._options.check and plan.settings.check:
             if self._runs_hooks:  # they may have edited files without committing them
                 scratch.restore_files(keep_untracked=set_up_tree == tree)
@@ -120,11 +120,11 @@ class _MergeCommitBuilder:
         self._context.begin_stage(MergeStage.BUILDING)
         return plan.result.tree
 
-    def _merge(self) -> None:
+    def _create_merge_commit(self) -> None:
         message = self._options.message
         args = ("--no-ff", "--file", self._scratch.write_message_file(message)) if message else ()
         with self._treat_earlier_squashes_as_merges():
-            self._run_merge(*args)
+            self._run_git_merge(*args)
             # A recorded resolution, or `--no-commit` in the branch's mergeOptions, leaves the commit to the user.
             if self._scratch.read_git_output("rev-parse", "HEAD") == self._plan.commits.start:
                 self._commit("--no-edit", *["--cleanup=strip"] * self._used_rerere)
@@ -132,7 +132,7 @@ class _MergeCommitBuilder:
     def _squash(self) -> None:
         plan, scratch = self._plan, self._scratch
         with self._treat_earlier_squashes_as_merges():
-            self._run_merge("--squash", "--ff")  # `merge.ff` is about merge commits, yet git would refuse over it
+            self._run_git_merge("--squash", "--ff")  # `merge.ff` is about merge commits, yet git would refuse over it
         if scratch.read_git_output("diff-index", "--cached", "--name-only", "--ignore-submodules=none", "HEAD", "--"):
             message = messages.add_squash_trailer(plan, self._options.message or messages.default_squash_message(plan))
             self._commit("--file", scratch.write_message_file(message))
@@ -150,9 +150,9 @@ class _MergeCommitBuilder:
                 self._stage_rerere_resolutions(outcome)
                 outcome = self._run_git("rebase", "--continue")
         self._scratch.run_git_without_hooks("switch", "--quiet", plan.target)
-        self._run_merge("--ff-only", "--no-squash")
+        self._run_git_merge("--ff-only", "--no-squash")
 
-    def _run_merge(self, *args: str) -> None:
+    def _run_git_merge(self, *args: str) -> None:
         common = ("--quiet", "--no-stat", "--no-edit", *self._no_verify)
         if (outcome := self._run_git("merge", *common, *args, self._plan.source.branch)).code:
             self._stage_rerere_resolutions(outcome)
@@ -209,14 +209,14 @@ class _MergeCommitBuilder:
             self._plan, scratch.path, outcome, hooks.read_failed_hook(scratch.hooks_folder)
         )
 
-    def _validate_unpredicted_commit(self, commit: str) -> list[inspection.ChangedPath]:
+    def _validate_commit_differing_from_plan(self, commit: str) -> list[inspection.ChangedPath]:
         """Check a merge commit that differs from the plan's prediction, and return the paths that it changes.
 
         A hook, a merge option or a rebase can cause the difference. Raises MergeStoppedError if the commit is unfit.
         """
         plan, top = self._plan, self._plan.source.path
         changes = inspection.list_changed_paths(top, plan.onto, commit)
-        defects = inspection.find_defects(top, plan.checkout, plan.commits.start, commit)
+        defects = inspection.find_merge_result_defects(top, plan.checkout, plan.commits.start, commit)
         if any(defects):
             raise MergeStoppedError(
                 MergeFailure.UNFIT,

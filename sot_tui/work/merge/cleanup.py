@@ -70,7 +70,7 @@ def find_reason_to_keep_worktree(
     if any(reasons):
         return "; ".join(filter(None, reasons))
     return remove_worktree.find_stacked_worktree_blocker(repo, tree, target) or (
-        remove_worktree.find_hidden_removal_blocker(tree.path, [item.row for item in ending or ()])
+        remove_worktree.find_blocker_not_shown_by_git_status(tree.path, [item.row for item in ending or ()])
     )
 
 

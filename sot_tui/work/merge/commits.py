@@ -8,7 +8,7 @@ from sot_tui.work.branches import landed, refs
 from sot_tui.work.timed_process import GitReader
 
 
-class MergeCommits(NamedTuple):
+class CommitsToMerge(NamedTuple):
     """The commits of a branch that a merge would add, and how the branch relates to its target."""
 
     start: str
@@ -28,7 +28,7 @@ class MergeCommits(NamedTuple):
 
 def select_commits_to_merge(
     folder: str, branch: str, tip: str, target: str, onto: str, *, is_current: bool
-) -> MergeCommits:
+) -> CommitsToMerge:
     """Select the commits of `branch` to merge onto the commit `onto`.
 
     With `is_current`, `onto` is the tip of `target`. Otherwise it is the tip that `target` would have after other
@@ -51,7 +51,7 @@ def select_commits_to_merge(
         stdin_data="\n".join(comparison.unmerged).encode(),
     ) if comparison.unmerged else ""  # fmt: skip
     knows_of_revert = comparison.reverted and landed.find_reverted_commits(reader, comparison.fork, comparison.reverted)
-    return MergeCommits(
+    return CommitsToMerge(
         start, comparison.fork, tuple(line[1:] for line in subjects.split("\n") if line.startswith(">")), earlier,
         behind=comparison.behind if is_current
         else int(git.read_output(folder, "rev-list", "--count", f"{tip}..{onto}")),

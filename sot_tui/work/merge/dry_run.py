@@ -23,7 +23,7 @@ class TrialMerge(NamedTuple):
     conflicts: tuple[str, ...] = ()
 
 
-def try_merge(folder: str, onto: str, tip: str, earlier: list[str]) -> TrialMerge:
+def compute_trial_merge(folder: str, onto: str, tip: str, earlier: list[str]) -> TrialMerge:
     """Compute the merge of `tip` into `onto`. Raises RefusedError if git fails.
 
     `earlier` lists former tips of the branch that were already squashed into the target. They are treated as merged, so

@@ -139,12 +139,12 @@ def _lock_journal(git_folder: str) -> Iterator[int]:
         os.close(journal)
 
 
-def _list_written_files(changes: Sequence[inspection.ChangedPath]) -> list[inspection.ChangedPath]:
+def _list_added_or_modified_files(changes: Sequence[inspection.ChangedPath]) -> list[inspection.ChangedPath]:
     return [change for change in changes if change.mode not in {inspection.ABSENT_MODE, inspection.SUBMODULE_MODE}]
 
 
 def _has_disk_space(top: str, git_folder: str, changes: Sequence[inspection.ChangedPath]) -> bool:
-    blobs = "".join(f"{change.id}\n" for change in _list_written_files(changes))
+    blobs = "".join(f"{change.id}\n" for change in _list_added_or_modified_files(changes))
     sizes = git.read_output(top, "cat-file", "--batch-check=%(objectsize)", stdin_data=blobs.encode()).split("\n")
     disk, needed = os.statvfs(top), _SPARE_BYTES
     with suppress(FileNotFoundError):
@@ -157,7 +157,7 @@ def _revert_written_files(top: str, old: str, new: str) -> None:
     changes = inspection.list_changed_paths(top, old, new)
     if not git.run(top, "diff-index", "--cached", "--quiet", old, "--").ok:
         git.read_output(top, "read-tree", "-m", "-i", new, old)
-    for change in _list_written_files(changes):
+    for change in _list_added_or_modified_files(changes):
         if _was_written_by_merge(top, change.name, change.id):
             os.unlink(f"{top}/{change.name}")
             with suppress(OSError):

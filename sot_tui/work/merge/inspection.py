@@ -24,7 +24,7 @@ class ChangedPath(NamedTuple):
     id: str
 
 
-class ResultDefects(NamedTuple):
+class MergeResultDefects(NamedTuple):
     """The paths at which a merge result has conflict markers or unpushed submodule commits."""
 
     files_with_markers: tuple[str, ...] = ()
@@ -48,13 +48,13 @@ def list_changed_paths(folder: str, old: str, new: str, *options: str) -> list[C
     return changes
 
 
-def find_defects(source: str, checkout: str, onto: str, result: str) -> ResultDefects:
+def find_merge_result_defects(source: str, checkout: str, onto: str, result: str) -> MergeResultDefects:
     """Return the conflict markers and unpushed submodule commits that `result` adds to `onto`.
 
     `source` is the agent's worktree, and `checkout` is the user's.
     """
     submodules = [change for change in list_changed_paths(source, onto, result) if change.mode == SUBMODULE_MODE]
-    return ResultDefects(
+    return MergeResultDefects(
         _find_conflict_markers(source, onto, result),
         tuple(
             change.name for change in submodules if not _is_submodule_commit_reachable(source, checkout, result, change)

@@ -13,7 +13,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.github.status_text import describe_status
 from sot_tui.work import checkout, git, project, worktree_journal, worktree_state, worktrees
 from sot_tui.work.merge import cleanup, dry_run, fast_forward, hooks, inspection, target as targets, uncommitted
-from sot_tui.work.merge.commits import MergeCommits, select_commits_to_merge
+from sot_tui.work.merge.commits import CommitsToMerge, select_commits_to_merge
 from sot_tui.work.pulls.tracking import PullRequestTracker
 
 if TYPE_CHECKING:
@@ -43,7 +43,7 @@ class MergeOptions(NamedTuple):
     hooks: bool = True
     """False skips the hooks that git's `--no-verify` skips."""
     merge_id: str = ""
-    """An id of the caller's choice, by which `records.find_landed_merge` finds this merge after a crash."""
+    """The caller's own id, by which `records.find_record_of_completed_merge` finds this merge after a crash."""
 
 
 class MergePlan(NamedTuple):
@@ -61,11 +61,11 @@ class MergePlan(NamedTuple):
     config: Mapping[str, str]
     settings: project.ProjectSettings
     hooks: tuple[hooks.Hook, ...]
-    commits: MergeCommits
+    commits: CommitsToMerge
     result: dry_run.TrialMerge
     changes: tuple[inspection.ChangedPath, ...]
     """What the merge changes in the target. Empty if it conflicts."""
-    defects: inspection.ResultDefects
+    defects: inspection.MergeResultDefects
     shortstat: str
     target_folder: str
     """The folder in which the target branch is checked out, or ""."""
@@ -244,15 +244,23 @@ def plan_merge_of_committed_work(
         raise RefusedError(f"The git setting sot-tui.method must be merge, squash, rebase or pr, not {settings.method}")
     start, result, changes = commits.start, dry_run.TrialMerge(onto), []
     if commits.subjects:
-        result = dry_run.try_merge(user_checkout, start, tip, list(commits.earlier_tips))
+        result = dry_run.compute_trial_merge(user_checkout, start, tip, list(commits.earlier_tips))
         changes = inspection.list_changed_paths(top, onto, result.tree) if result.tree else []
     compared = (start, result.tree) if result.tree else (commits.fork, tip)
     size = git.read_output(top, "diff-tree", "-r", "-M", "--shortstat", *compared) if commits.subjects else ""
     state = targets.inspect_target_checkout(repo, target, changes, all_occupants)
-    if (state.blocker or state.interrupted) and state.folder and _is_being_merged_into(state.folder, target, current):
+    if (
+        (state.blocker or state.interrupted)
+        and state.folder
+        and _is_target_moving_or_moved(state.folder, target, current)
+    ):
         state = targets.TargetCheckout(state.folder)  # it is inspected again once that merge has finished
     config = dict(entries)
-    defects = inspection.find_defects(top, user_checkout, start, result.tree) if changes else inspection.ResultDefects()
+    defects = (
+        inspection.find_merge_result_defects(top, user_checkout, start, result.tree)
+        if changes
+        else inspection.MergeResultDefects()
+    )
     return MergePlan(
         repo, work_tree.common, source, target, onto, user_checkout, config, settings,
         hooks=hooks.find_hooks(user_checkout, work_tree.common, config, onto, changes),
@@ -267,7 +275,7 @@ def read_branch_tip(folder: str, branch: str) -> str:
     return git.read_output_or_empty(folder, "show-ref", "--verify", "--hash", f"refs/heads/{branch}")
 
 
-def _is_being_merged_into(folder: str, target: str, onto: str) -> bool:
+def _is_target_moving_or_moved(folder: str, target: str, onto: str) -> bool:
     return fast_forward.is_fast_forward_in_progress(folder) or read_branch_tip(folder, target) != onto
 
 

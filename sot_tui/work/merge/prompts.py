@@ -12,7 +12,7 @@ from sot_tui.work.worktrees import join_truncated
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.work.merge.inspection import ResultDefects
+    from sot_tui.work.merge.inspection import MergeResultDefects
     from sot_tui.work.merge.plan import MergePlan
 
 _MAX_LISTED_FILES = 50
@@ -40,7 +40,7 @@ def build_restore_reverted_work_prompt(plan: MergePlan) -> str:
     )
 
 
-def build_fix_defects_prompt(plan: MergePlan, defects: ResultDefects) -> str:
+def build_fix_defects_prompt(plan: MergePlan, defects: MergeResultDefects) -> str:
     """Ask the agent to remove conflict markers, or to publish the submodule commits that its branch points at."""
     if defects.files_with_markers:
         return (

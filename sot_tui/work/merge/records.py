@@ -63,7 +63,7 @@ def list_refs_containing_commit(folder: str, commit: str) -> list[str]:
     return git.read_output(folder, "for-each-ref", "--format=%(refname)", f"--contains={commit}", *kinds).split()
 
 
-def find_landed_merge(home: CommHome, folder: str, merge_id: str) -> MergeRecord | None:
+def find_record_of_completed_merge(home: CommHome, folder: str, merge_id: str) -> MergeRecord | None:
     """Return the record of the merge with this id, or None unless its target branch contains the result.
 
     First waits for the git process of a killed merge, which may still be moving the target. `folder` is any checkout of

@@ -208,7 +208,7 @@ class ScratchWorktree:
         os.makedirs(f"{folder}/refs/heads")
         _write_file(f"{folder}/objects/info/alternates", "../../../objects\n")
         _write_file(f"{folder}/HEAD", f"ref: refs/heads/{plan.target}\n")
-        _write_file(f"{folder}/packed-refs", self._format_refs())
+        _write_file(f"{folder}/packed-refs", self._format_packed_refs())
         if plan.uses_rerere:
             os.makedirs(f"{plan.common}/rr-cache", exist_ok=True)
         for name in _SHARED_GIT_FOLDERS:
@@ -223,7 +223,7 @@ class ScratchWorktree:
         if missing := self._list_missing_config_files():
             self._write_config(missing)
 
-    def _format_refs(self) -> str:
+    def _format_packed_refs(self) -> str:
         plan = self._plan
         listing = git.read_output(plan.source.path, "for-each-ref", "--format=%(objectname) %(refname)", *_COPIED_REFS)
         refs = {line.partition(" ")[2]: line.partition(" ")[0] for line in listing.split("\n") if line}

@@ -73,7 +73,7 @@ def dry_run_plan(
         with locking.lock_repository(context, shown.common, shown.target_folder):
             plan = _replan_if_outdated(context, shown, repair=False)
             if onto:
-                plan = _replan_for_commit(context, plan, plan.source.head, onto)
+                plan = _replan_for_source_tip(context, plan, plan.source.head, onto)
             _raise_if_blocked(plan, options)
             if plan.will_commit_uncommitted_files(options):
                 tip = uncommitted.preview_commit(plan.source, options.commit_message)
@@ -116,10 +116,10 @@ def _replan_if_outdated(context: MergeContext, shown: MergePlan, *, repair: bool
         or shown.interrupted
         or dict(project.read_git_config(shown.checkout)) != shown.config
     ):
-        plan = _replan_for_commit(context, shown, shown.source.head)
+        plan = _replan_for_source_tip(context, shown, shown.source.head)
     if repair and plan.interrupted and not plan.target_blocker:
         fast_forward.undo_interrupted_fast_forward(plan.target_folder)
-        plan = _replan_for_commit(context, shown, shown.source.head)
+        plan = _replan_for_source_tip(context, shown, shown.source.head)
     if (plan.settings.setup, plan.settings.check) != (shown.settings.setup, shown.settings.check):
         raise MergeStoppedError(MergeFailure.BRANCH_CHANGED, "The project's commands have changed. Look again")
     if len(plan.commit_subjects) > len(shown.commit_subjects):
@@ -127,7 +127,7 @@ def _replan_if_outdated(context: MergeContext, shown: MergePlan, *, repair: bool
     return plan
 
 
-def _replan_for_commit(context: MergeContext, shown: MergePlan, tip: str, onto: str = "") -> MergePlan:
+def _replan_for_source_tip(context: MergeContext, shown: MergePlan, tip: str, onto: str = "") -> MergePlan:
     work_tree = checkout.find_checkout(shown.source.path)._replace(head=tip, base=shown.target)
     occupants = context.list_occupants()
     present = targets.list_agents_and_shells_in_checkout(shown.source.path, occupants)
@@ -143,7 +143,7 @@ def _replan_for_commit(context: MergeContext, shown: MergePlan, tip: str, onto: 
 
 def _replan_after_committing_files(context: MergeContext, plan: MergePlan, tip: str, onto: str = "") -> MergePlan:
     """Plan the merge again for `tip`, the new commit that holds the agent's previously uncommitted files."""
-    new_plan = _replan_for_commit(context, plan, tip, onto)
+    new_plan = _replan_for_source_tip(context, plan, tip, onto)
     if new_plan.settings != plan.settings:
         raise MergeStoppedError(MergeFailure.BRANCH_CHANGED, "The project's commands have changed. Look again")
     return new_plan._replace(uncommitted_files=(), keep_reason=plan.keep_reason_if_committed)
@@ -249,7 +249,9 @@ def _back_up_tip_and_remove_worktree(
     try:
         is_in_history = ("merge-base", "--is-ancestor", source.head, result.commit or plan.onto)
         if (plan.commit_subjects or plan.commits.earlier_tips) and not git.run(source.path, *is_in_history).ok:
-            remove_worktree.save_commit_ref(source.path, remove_worktree.SQUASHED_REFS, source.branch, source.head)
+            remove_worktree.save_commit_as_backup_ref(
+                source.path, remove_worktree.SQUASHED_REFS, source.branch, source.head
+            )
         if not options.clean:
             return result
         context.on_stage(MergeStage.CLEANUP)

@@ -55,7 +55,7 @@ def commit_all_files(
     if read_uncommitted_files(tree.path).partly_staged:
         staged = git.read_output(tree.path, "write-tree")
         saved = git.read_output(tree.path, "commit-tree", "-p", tree.head, "-m", "Staged changes", staged)
-        remove_worktree.save_commit_ref(tree.path, remove_worktree.REFLOG_REFS, tree.branch, saved)
+        remove_worktree.save_commit_as_backup_ref(tree.path, remove_worktree.REFLOG_REFS, tree.branch, saved)
     with _stage_all_in_temporary_index(tree.path) as index:
         wrappers = f"{os.path.dirname(index)}/hooks"
         hooks.write_hook_wrappers(wrappers, installed_hooks, announce=True)

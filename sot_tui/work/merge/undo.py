@@ -134,7 +134,7 @@ def execute_undo(context: MergeContext, shown: UndoPlan) -> MergeResult:
 
 def _restore_state_before_merge(plan: UndoPlan) -> MergeResult:
     record, top = plan.record, plan.repo.main.path
-    remove_worktree.save_commit_ref(top, UNDONE_REFS, record.target, record.new)
+    remove_worktree.save_commit_as_backup_ref(top, UNDONE_REFS, record.target, record.new)
     if plan.restores_branch:
         git.read_output(top, "update-ref", "-m", "undo merge", git.to_full_ref_name(record.branch), record.tip, "")
     if plan.target_folder:

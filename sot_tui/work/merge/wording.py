@@ -14,7 +14,7 @@ from sot_tui.work.worktrees import join_truncated
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.work.merge.inspection import ResultDefects
+    from sot_tui.work.merge.inspection import MergeResultDefects
     from sot_tui.work.merge.plan import MergePlan
 
 _VERBS = {SQUASH: ("Squash", "Squashed", "into"), REBASE: ("Rebase", "Rebased", "onto")}
@@ -104,7 +104,7 @@ def describe_conflict(plan: MergePlan, files: Sequence[str]) -> str:
     return f"{plan.source.branch} conflicts with {plan.target}" + (f" in {join_truncated(files, 3)}" if files else "")
 
 
-def describe_defects(plan: MergePlan, defects: ResultDefects) -> str:
+def describe_defects(plan: MergePlan, defects: MergeResultDefects) -> str:
     if defects.files_with_markers:
         return f"{plan.source.branch} adds conflict markers to {join_truncated(defects.files_with_markers, 3)}"
     return (
@@ -120,7 +120,7 @@ def will_remove_worktree(plan: MergePlan, options: MergeOptions) -> bool:
 
 def describe_plan(plan: MergePlan, options: MergeOptions) -> list[tuple[str, str]]:
     """Return everything that the merge will do, and what it skips, as (label, text) pairs."""
-    source, details = plan.source, _describe_merge(plan, options) if has_work_to_merge(plan, options) else []
+    source, details = plan.source, _list_merge_summary_fields(plan, options) if has_work_to_merge(plan, options) else []
     if plan.uncommitted_files and not plan.will_commit_uncommitted_files(options):
         count = _pluralize(len(plan.uncommitted_files), "file")
         details.append(("Left out", f"{count} not committed: {join_truncated(plan.uncommitted_files, 3)}"))
@@ -138,7 +138,7 @@ def describe_plan(plan: MergePlan, options: MergeOptions) -> list[tuple[str, str
     return [(label, text) for label, text in details if text]
 
 
-def _describe_merge(plan: MergePlan, options: MergeOptions) -> list[tuple[str, str]]:
+def _list_merge_summary_fields(plan: MergePlan, options: MergeOptions) -> list[tuple[str, str]]:
     counts = {word: int(count) for count, word in re.findall(r"(\d+) (file|ins|del)", plan.shortstat)}
     size = f"{_pluralize(counts.get('file', 0), 'file')}, +{counts.get('ins', 0)} -{counts.get('del', 0)}"
     check, hooks = plan.settings.check if options.check else "", plan.hooks_to_run(options)

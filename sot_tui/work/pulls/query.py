@@ -135,12 +135,14 @@ def list_open_pull_requests(folder: str, branch: str, timeout: float) -> tuple[P
     """
     result = gh.run(folder, "pr", "list", f"--head={branch}", f"--json={_LIST_FIELDS}", timeout=timeout)
     try:
-        return tuple(_parse_pull_request(_as_graphql_node(item))[0] for item in json.loads(result.out))
+        return tuple(
+            _parse_pull_request(_restore_graphql_nesting_of_checks(item))[0] for item in json.loads(result.out)
+        )
     except (ValueError, LookupError, TypeError, AttributeError, RecursionError):
         raise RefusedError(UNREADABLE if result.ok else result.error) from None
 
 
-def _as_graphql_node(item: Any) -> Any:
+def _restore_graphql_nesting_of_checks(item: Any) -> Any:
     """Restore the nesting of a pull request's checks, which `gh pr list` flattens."""
     commit = {"statusCheckRollup": {"contexts": {"nodes": item.get("statusCheckRollup")}}}
     return item | {"statusCheckRollup": {"nodes": [{"commit": commit}]}}

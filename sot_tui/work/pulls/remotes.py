@@ -44,7 +44,7 @@ class RemoteLayout(NamedTuple):
     """The clone's git config."""
 
     @property
-    def push_owners(self) -> set[str]:
+    def owners_of_push_repositories(self) -> set[str]:
         """The owners, in lower case, of the repositories that the clone pushes to."""
         return {remote.pushes_to.owner.lower() for remote in self.remotes if remote.pushes_to}
 
@@ -121,15 +121,17 @@ def has_github_remote(folder: str) -> bool:
 def _parse_github_url(folder: str, url: str) -> GitHubRepository | None:
     if not (match := _URL.fullmatch(url)):
         return None
-    host = _normalize_host(match["host"])
+    host = _normalize_github_hostname(match["host"])
     if not _is_github_host(folder, host):
-        host = _normalize_host(_resolve_ssh_alias(match["host"])) if "ssh" in (match["scheme"] or "ssh") else ""
+        host = (
+            _normalize_github_hostname(_resolve_ssh_alias(match["host"])) if "ssh" in (match["scheme"] or "ssh") else ""
+        )
         if not (host and _is_github_host(folder, host)):
             return None
     return GitHubRepository(host, match["owner"], match["name"])
 
 
-def _normalize_host(host: str) -> str:
+def _normalize_github_hostname(host: str) -> str:
     return "github.com" if host.lower() in {"ssh.github.com", "www.github.com"} else host.lower()
 
 

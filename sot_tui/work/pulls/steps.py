@@ -146,7 +146,7 @@ def _run_planned_action(context: MergeContext, plan: PullRequestPlan, options: P
 def _open_pull_request(plan: PullRequestPlan, pushed: push.PushPlan, options: PullRequestOptions) -> PullRequest:
     fork_owner = "" if plan.head_repository.is_same_as(plan.project) else plan.head_repository.owner
     head = f"{fork_owner}:{pushed.branch}" if fork_owner else pushed.branch
-    args = ["pr", "create", f"--repo={plan.project.gh_argument}", f"--base={plan.base}", f"--head={head}"]
+    args = ["pr", "create", f"--repo={plan.project.gh_repo_option_value}", f"--base={plan.base}", f"--head={head}"]
     args += [f"--title={options.title.strip()}", "--body-file=-", *["--draft"] * options.draft]
     body = options.body.encode(errors="replace")
     created = gh.run(plan.checkout.top, *args, timeout=_WRITE_TIMEOUT_S, stdin_data=body)
@@ -167,7 +167,9 @@ def _mark_ready_or_merge_pull_request(
         args = ["merge", f"--{options.method or plan.merge_methods[0]}", f"--match-head-commit={pull.head}"]
         args += ["--auto"] * (plan.step is PullRequestStep.AUTO_MERGE)
     context.on_stage(MergeStage.LANDING)
-    result = gh.run("/", "pr", *args, f"--repo={plan.project.gh_argument}", str(pull.number), timeout=_WRITE_TIMEOUT_S)
+    result = gh.run(
+        "/", "pr", *args, f"--repo={plan.project.gh_repo_option_value}", str(pull.number), timeout=_WRITE_TIMEOUT_S
+    )
     status = PullRequestTracker(context.home).refresh_now(plan.folder, plan.checkout)
     if status.pull and status.pull.state == MERGED:  # even if gh's reply was lost
         after = plan_clean_up_after_merge(context.home, plan._replace(pull=status.pull), context.list_occupants())
@@ -196,7 +198,7 @@ def _remove_worktree_if_requested(
         if reason := plan.blocker or plan.removal.keep_reason:
             raise RefusedError(reason)
         context.on_stage(MergeStage.CLEANUP)
-        remove_worktree.save_commit_ref(source.path, SQUASHED_REFS, source.branch, source.head)
+        remove_worktree.save_commit_as_backup_ref(source.path, SQUASHED_REFS, source.branch, source.head)
         return f"{summary}. {cleanup.remove_merged_worktree(context, source, plan.removal.target, plan.removal.rows)}"
     except (SotError, OSError) as error:
         return f"{summary}. Its folder stays: {describe_error(error)}"

@@ -88,7 +88,7 @@ class PullRequestTracker:
             with_text=with_text,
         )
         pulls = self._cache_github_reply(
-            checkout.common, layout.project, reply, layout.push_owners, {pull.number} if pull else ()
+            checkout.common, layout.project, reply, layout.owners_of_push_repositories, {pull.number} if pull else ()
         )
         return matching.find_pull_request(checkout, pulls), reply
 
@@ -109,17 +109,17 @@ class PullRequestTracker:
             return status
         with suppress(SotError, OSError):  # gh knows no repository either, or the cache cannot be written
             if not remotes.has_github_remote(checkout.top):
-                self._poll_without_remote(checkout, timeout)
+                self._poll_clone_without_github_remote(checkout, timeout)
             elif _may_have_open_pull_request(status, checkout):
                 self.poll_repository(checkout.common, [checkout], timeout)
         return self.link_folder_to_pull_request(folder, checkout)
 
-    def _poll_without_remote(self, checkout: Checkout, timeout: float) -> None:
+    def _poll_clone_without_github_remote(self, checkout: Checkout, timeout: float) -> None:
         """Cache a branch's open pull requests for a clone that has no remote on a known GitHub host.
 
         gh may still find the repository, for example through a wrapper script.
         """
-        if self._claim_poll(checkout.common, GitHubRepository()) is None:
+        if self._reserve_next_github_request(checkout.common, GitHubRepository()) is None:
             return
         pulls = query.list_open_pull_requests(checkout.top, checkout.branch, timeout)
         with self.cache.edit_under_lock() as contents:
@@ -129,7 +129,7 @@ class PullRequestTracker:
                 pulls=(*pulls, *others), fetched_at=self._clock.now(), error=""
             )
 
-    def _claim_poll(self, git_dir: str, address: GitHubRepository | None) -> CacheContents | None:
+    def _reserve_next_github_request(self, git_dir: str, address: GitHubRepository | None) -> CacheContents | None:
         """Reserve the next GitHub request for a clone by recording the time, and return the cache's contents.
 
         Returns None if the last request was too recent. `address` is the clone's GitHub repository, or None to use the
@@ -152,7 +152,7 @@ class PullRequestTracker:
         and OSError if the cache cannot be written.
         """
         layout = remotes.read_remote_layout(next(iter(unlinked)).top) if unlinked else None
-        if (contents := self._claim_poll(git_dir, layout.project if layout else None)) is None:
+        if (contents := self._reserve_next_github_request(git_dir, layout.project if layout else None)) is None:
             return False
         cached = contents.repositories[git_dir]
         linked = {link.number for link in contents.links.values() if link.git_dir == git_dir}
@@ -170,7 +170,9 @@ class PullRequestTracker:
                     error=error.message
                 )
         else:
-            owners = layout.push_owners if layout else {pull.head_owner.lower() for pull in cached.pulls}
+            owners = (
+                layout.owners_of_push_repositories if layout else {pull.head_owner.lower() for pull in cached.pulls}
+            )
             self._cache_github_reply(git_dir, cached.address, reply, owners, numbers)
         return True
 
@@ -204,7 +206,7 @@ class PullRequestTracker:
         with suppress(OSError), self.cache.edit_under_lock() as contents:
             cached = _set_cached_repository_address(contents.repositories.get(git_dir, CachedRepository()), address)
             known = {pull.number: pull for pull in cached.pulls}
-            fetched = [_carry_over_handled_feedback(pull, known.get(pull.number), now) for pull in fetched]
+            fetched = [_preserve_feedback_handled_state(pull, known.get(pull.number), now) for pull in fetched]
             kept = {number: pull for number, pull in known.items() if number not in asked}
             pulls = sorted((kept | {pull.number: pull for pull in fetched}).values(), reverse=True)
             linked = {link.number for link in contents.links.values() if link.git_dir == git_dir}
@@ -227,7 +229,7 @@ def _set_cached_repository_address(cached: CachedRepository, address: GitHubRepo
     return cached._replace(address=address) if is_same else CachedRepository(address)
 
 
-def _carry_over_handled_feedback(pull: PullRequest, previous: PullRequest | None, now: float) -> PullRequest:
+def _preserve_feedback_handled_state(pull: PullRequest, previous: PullRequest | None, now: float) -> PullRequest:
     """Return a freshly fetched pull request with the cached record of which feedback the user has handled.
 
     `feedback_at` is set to `now` if there is new feedback.

@@ -52,13 +52,13 @@ class ReviewDiffReader:
 
     def build_diff(self, snapshot: GitSnapshot, diff_range: DiffRange, seen: ReviewedVersion) -> ReviewDiff:
         """Compare a snapshot from `take_snapshot` with an earlier version. Raises UnreadableError if git fails."""
-        return views.build_diff(self._open_git(snapshot.work_tree), snapshot, diff_range, seen)
+        return views.build_diff(self._create_git_reader(snapshot.work_tree), snapshot, diff_range, seen)
 
     def read_blob_lines(self, work_tree: Checkout, blob: str) -> list[str]:
         """Return the lines of a git blob. Raises UnreadableError if git fails, and RefusedError for a bad id."""
         if not (blob.isascii() and blob.isalnum()):
             raise RefusedError("that is not the id of a file in git")
-        content = self._open_git(work_tree).read_output_bytes("cat-file", "blob", blob)
+        content = self._create_git_reader(work_tree).read_output_bytes("cat-file", "blob", blob)
         return diff.decode_text(content).removesuffix("\n").split("\n")
 
     def remove_expired_objects(self) -> None:
@@ -88,7 +88,7 @@ class ReviewDiffReader:
                 self._scratch = tempfile.TemporaryDirectory(prefix="sot-changes-", ignore_cleanup_errors=True)
             return self._scratch.name
 
-    def _open_git(self, work_tree: Checkout) -> GitReader:
+    def _create_git_reader(self, work_tree: Checkout) -> GitReader:
         reader = GitReader(work_tree.top, changes.TIMEOUT_S)
         stored = filter(os.path.isdir, [self._objects])
         changes.redirect_git_object_writes(reader, work_tree, self._choose_object_folder(), *stored)

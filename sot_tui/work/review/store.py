@@ -108,10 +108,10 @@ class ReviewStore:
         else:
             self._remove_review_file(f"{comment.id}.json")
 
-    def load_seen_version(self) -> ReviewedVersion:
+    def load_last_reviewed_version(self) -> ReviewedVersion:
         return _read_json_as_named_tuple(f"{self._review_folder}/{_SEEN}", ReviewedVersion()) or ReviewedVersion()
 
-    def save_seen_version(self, version: ReviewedVersion) -> None:
+    def save_last_reviewed_version(self, version: ReviewedVersion) -> None:
         """Record what the user has looked at, so that the next review can show only what is new."""
         self._write_review_file(_SEEN, version._asdict())
 

@@ -23,7 +23,7 @@ def story(log):
     window = LoadedConversationRange(log)
     window.set_all_tool_calls_unfolded(unfolded=True)
     while window.has_earlier:
-        window.load_earlier()
+        window.load_earlier_page()
     return [(block.entry.verb or block.entry.kind, block.entry.text) for block in window.blocks], window
 
 
@@ -93,7 +93,7 @@ def test_opencode_when_its_last_row_changes_then_that_is_read_again(tmp_path):
         ]
         assert window.blocks[2].result.text.startswith("one two")
         put(150, "assistant", '{"content": [{"type": "text", "text": "Whole"}], "time": {"completed": 1}}')
-        window.load_later()
+        window.load_later_page()
         assert [block.entry.text for block in window.blocks[-2:]] == ["more", "Whole"]
 
 

@@ -11,7 +11,7 @@ from textual.events import MouseScrollDown, MouseScrollUp
 from bench.shared.transcripts import write
 from sot_tui.agents.report import StatusReport
 from sot_tui.agents.sessions.session import Session
-from sot_tui.engine.client import AnswerNeed
+from sot_tui.engine.client import AnswerAgentRequest
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import RowSnapshot
 from sot_tui.screens.terminal import question
@@ -135,7 +135,7 @@ async def test_request_when_open_then_it_stands_under_the_conversation_and_a_num
         await screen.until(lambda: screen.nav.pane.shown_question.fully_visible)
         assert screen.screen_text().index("Should they get") < screen.screen_text().index("command: make clean")
         await screen.pilot.press("2")
-        await screen.until(lambda: screen.engine.asked_for(AnswerNeed) == [AnswerNeed(ASKED.id, (2,))])
+        await screen.until(lambda: screen.engine.asked_for(AnswerAgentRequest) == [AnswerAgentRequest(ASKED.id, (2,))])
 
 
 async def test_our_terminal_when_switched_then_it_shows_its_conversation_until_it_is_typed_into(log):

@@ -58,9 +58,9 @@ async def test_themes_when_one_moves_through_all_then_each_is_shown_readable_and
             await press(one, "j")
         assert seen == set(one.app.available_themes)
         await press(one, "escape")
-        assert (one.app.theme, file.read().get_string("theme")) == ("sot-dark", "")
+        assert (one.app.theme, file.read().get_saved_preference("theme")) == ("sot-dark", "")
         await press(one, "T", "j", "enter")
-    assert file.read().get_string("theme") == "sot-light"
+    assert file.read().get_saved_preference("theme") == "sot-light"
 
 
 async def test_name_note_and_pin_when_given_then_they_are_shown_found_and_kept_beside_another_windows(file):
@@ -75,7 +75,7 @@ async def test_name_note_and_pin_when_given_then_they_are_shown_found_and_kept_b
         assert list(one.lines.keys) == ["b-box"]
         await one.until(lambda: one.app.window_state.marks.for_agent("row:a").note)
     assert file.read().for_agent("row:b") == AgentMarks("[b]x", "#ux", pinned=True)
-    assert file.read().get_string("colour", "row:a") == "of a later version"
+    assert file.read().get_saved_preference("colour", "row:a") == "of a later version"
 
 
 async def test_marks_when_their_file_is_damaged_then_it_stays_and_that_is_said(file):

@@ -31,7 +31,7 @@ from sot_tui.screens.messages.unsent import DraftsScreen
 from sot_tui.screens.prompts.agent_picker import AgentPicker
 from sot_tui.screens.prompts.queue_dialog import QueueDialog
 from sot_tui.screens.terminal.remote_row import RemoteTerminalScreen
-from sot_tui.screens.terminal.wall import WallScreen
+from sot_tui.screens.terminal.wall import TerminalGridScreen
 from tests.screens.list.scenes import CROWD, cockpit
 from tests.screens.real import Opened, dashboard, joined, put
 
@@ -54,7 +54,7 @@ SCREENS: dict[KeyContext, type[BaseScreen[Any]]] = {
     KeyContext.REMOTE_TERMINAL: RemoteTerminalScreen,
     KeyContext.HELP: HelpScreen,
     KeyContext.ANSWER: TextAnswerDialog,
-    KeyContext.WALL: WallScreen,
+    KeyContext.WALL: TerminalGridScreen,
     KeyContext.DETAILS: AgentDetailsDialog,
     KeyContext.RENAME: NameAndNoteDialog,
     KeyContext.ACCOUNT: AccountPicker,

@@ -9,7 +9,7 @@ from sot_tui.engine.client import (
     MarkTurnSeen,
     PromptOutcome,
     SendPrompt,
-    SnoozeNeed,
+    SnoozeWaitingAgent,
     TerminalUnavailable,
 )
 from sot_tui.fleet import state as rules
@@ -124,7 +124,7 @@ class Scene(FakeClient):
                 return CommandOutcome(good=True, sentence=f"Answered {row}")
             case MarkTurnSeen(handle):
                 self.put(handle.removesuffix("-box"), "o")
-            case SnoozeNeed(handle):
+            case SnoozeWaitingAgent(handle):
                 self.show(self.fleet._replace(aside={handle: rules.make_snooze(self.fleet, self.fleet.agents[handle])}))
         return answer
 

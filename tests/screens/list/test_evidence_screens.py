@@ -7,7 +7,7 @@ from textual.theme import BUILTIN_THEMES
 
 from sot_tui.agents.report import StatusReport
 from sot_tui.agents.sessions.session import Session
-from sot_tui.engine.client import AnswerDialog, ReadWholeDialog, RowDialog
+from sot_tui.engine.client import AnswerDialog, ReadWholeDialog, TerminalDialogContent
 from sot_tui.fleet.values import RowSnapshot
 from sot_tui.screens.terminal import question
 from tests.screens.fleets import NOW, fleet, with_rows
@@ -17,8 +17,10 @@ from tests.screens.pilot import render_screen_lines
 
 __all__ = ["no_second_try"]
 
-TALL = RowDialog(("Bash command", *(f"echo word{number}." for number in range(45)), "❯ 1. Yes", "  2. No"), ("1", "2"))
-WIDE = RowDialog(
+TALL = TerminalDialogContent(
+    ("Bash command", *(f"echo word{number}." for number in range(45)), "❯ 1. Yes", "  2. No"), ("1", "2")
+)
+WIDE = TerminalDialogContent(
     ("Bash command", *[" ".join(f"word{number}." for number in range(45))], "❯ No", "  Yes"),
     ("1", "2"),
     "",

@@ -1,6 +1,6 @@
 """The key line fits every width, keeps the help, and leads with what the selected agent's state calls for."""
 
-from sot_tui.screens.widgets.status_lines import KeyLine
+from sot_tui.screens.widgets.status_lines import KeyHintLine
 from tests.screens.list.scenes import cockpit, press
 from tests.screens.list.test_safe_answers import PARTS, door
 
@@ -23,7 +23,7 @@ async def test_key_line_leads_with_the_keys_for_the_selected_state():
 
 async def test_key_line_fits_every_width_with_whole_hints_and_the_help(monkeypatch):
     async with cockpit(door(**PARTS | {"options": tuple("abcdefghi")}), (200, 40)) as one:
-        line = one.nav.query_one(KeyLine)
+        line = one.nav.query_one(KeyHintLine)
         await one.until(lambda: "tick" in one.says("#keys"))
         one.app.window_state.ticks.toggle(one.nav.pane.shown_question.question, "1")
         one.nav.update_key_hint_line()
@@ -31,7 +31,7 @@ async def test_key_line_fits_every_width_with_whole_hints_and_the_help(monkeypat
         assert "enter submit" in whole_hints
         for columns in range(50, 201):
             with monkeypatch.context() as patch:
-                patch.setattr(KeyLine, "content_size", line.content_size.with_width(columns - 2))
+                patch.setattr(KeyHintLine, "content_size", line.content_size.with_width(columns - 2))
                 line.on_resize()
             text = one.says("#keys")
             assert len(text) <= columns - 2

@@ -17,7 +17,7 @@ from sot_tui.engine.client import (
     ReadWholeDialog,
     ResumeCommandLine,
     ResumeRow,
-    RowDialog,
+    TerminalDialogContent,
 )
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import State
@@ -166,7 +166,7 @@ async def test_action_when_a_line_has_not_what_it_needs_then_says_why():
 async def test_dialog_when_none_is_read_then_its_reason_is_told_and_nothing_is_typed(monkeypatch):
     monkeypatch.setattr(live, "RETRY_COUNT", 0)
     client = FakeClient(with_rows())
-    client.answers[ReadWholeDialog] = RowDialog(fault="its screen shows no dialog")
+    client.answers[ReadWholeDialog] = TerminalDialogContent(fault="its screen shows no dialog")
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.pause()

@@ -8,7 +8,7 @@ from sot_tui.agents.doors.request_form import NO, STOP, WHY_NOT, YES
 from sot_tui.agents.report import StatusReport
 from sot_tui.agents.sessions.session import Session
 from sot_tui.engine.answers.requests import TOO_LATE
-from sot_tui.engine.client import AnswerDialog, AnswerNeed, CommandOutcome, KeyPress, SetAway
+from sot_tui.engine.client import AnswerAgentRequest, AnswerDialog, CommandOutcome, KeyPress, SetAway
 from sot_tui.fleet.values import Request
 from sot_tui.screens.terminal import question
 from tests.screens.fleets import NOW, FakeClient, fleet
@@ -42,24 +42,24 @@ def shown_at(size):
 async def answers_after(pilot, *keys):
     await pilot.press(*keys)
     await pilot.pause()
-    return pilot.app.window_state.client.asked_for(AnswerNeed)
+    return pilot.app.window_state.client.asked_for(AnswerAgentRequest)
 
 
 @pytest.mark.parametrize("size", [(120, 40), (80, 24), (50, 20)], ids="{0[0]}x{0[1]}".format)
 async def test_request_of_another_terminal_when_all_in_sight_then_a_number_answers_it(size, svg, txt):
     async with opened(size, asking(), *shown_at(size)) as pilot:
         check(pilot, svg, txt)
-        assert await answers_after(pilot, "2") == [AnswerNeed(ASKED.id, (2,))]
+        assert await answers_after(pilot, "2") == [AnswerAgentRequest(ASKED.id, (2,))]
 
 
 @SIZES
 async def test_own_words_when_refused_then_they_are_kept(size, svg, txt):
     async with opened(size, asking(), *shown_at(size), "4") as pilot:
-        client, answer = pilot.app.window_state.client, AnswerNeed(ASKED.id, (), "no")
-        client.answers[AnswerNeed] = CommandOutcome(good=False, sentence=TOO_LATE)
+        client, answer = pilot.app.window_state.client, AnswerAgentRequest(ASKED.id, (), "no")
+        client.answers[AnswerAgentRequest] = CommandOutcome(good=False, sentence=TOO_LATE)
         assert await answers_after(pilot, *"no", "enter") == [answer]
         check(pilot, svg, txt)
-        del client.answers[AnswerNeed]
+        del client.answers[AnswerAgentRequest]
         assert await answers_after(pilot, "escape", *shown_at(size), "4", "enter") == [answer, answer]
         assert not pilot.app.window_state.unsent_answers
 
@@ -71,7 +71,7 @@ async def test_request_when_long_then_a_number_pages_until_all_was_in_sight():
             seen += text(pilot)
             if given := await answers_after(pilot, "1"):
                 break
-        assert given == [AnswerNeed(ASKED.id, (1,))]
+        assert given == [AnswerAgentRequest(ASKED.id, (1,))]
         assert [line for line in lines if line not in seen] == []
 
 
@@ -120,7 +120,7 @@ def given(one):
     """Return what reached the door, the agent's dialog and its terminal."""
     scene = one.engine
     return (
-        scene.asked_for(AnswerNeed)
+        scene.asked_for(AnswerAgentRequest)
         + [asked.key for asked in scene.asked_for(AnswerDialog)]
         + scene.viewers["shop"].typed
     )
@@ -128,7 +128,7 @@ def given(one):
 
 @pytest.mark.parametrize("size", [(120, 40), (80, 24), (50, 20)], ids="{0[0]}x{0[1]}".format)
 async def test_request_in_a_row_when_a_number_is_pressed_then_it_does_what_is_shown_beside_it(size):
-    scene, at_door = Scene({}), AnswerNeed(ASKED.id, (2,))
+    scene, at_door = Scene({}), AnswerAgentRequest(ASKED.id, (2,))
     scene.viewers["shop"] = terminal("", (50, 16))
     scene.run_command = partial(FakeClient.run_command, scene)  # it goes on asking
     scene.put("shop", "? make clean")
@@ -176,4 +176,4 @@ async def test_request_in_a_row_when_its_agent_draws_nothing_of_it_then_an_enter
         await press(one, "2")
         assert "make clean" in one.says("#whole-text")
         await press(one, "2")
-        assert given(one) == [AnswerNeed(ASKED.id, (2,))]
+        assert given(one) == [AnswerAgentRequest(ASKED.id, (2,))]

@@ -5,7 +5,7 @@ from textual.events import MouseDown, MouseUp
 
 from sot_tui.agents.doors.request_form import OWN_WORDS
 from sot_tui.base.errors import SotError
-from sot_tui.engine.client import AnswerDialog, AnswerNeed, CommandOutcome, RowDialog
+from sot_tui.engine.client import AnswerAgentRequest, AnswerDialog, CommandOutcome, TerminalDialogContent
 from sot_tui.fleet import state as rules
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.requests import questions, rows
@@ -72,7 +72,7 @@ def door(**changes):
 
 def sent(one):
     scene = one.engine
-    return [it.numbers or it.text for it in scene.asked_for(AnswerNeed)] + [
+    return [it.numbers or it.text for it in scene.asked_for(AnswerAgentRequest)] + [
         it.key for it in scene.asked_for(AnswerDialog)
     ]
 
@@ -174,7 +174,7 @@ async def test_a_click_does_not_confirm_a_dialog_that_has_just_opened(monkeypatc
 
 def test_a_wrapped_option_is_judged_whole_and_numbers_in_the_text_are_no_options():
     lines = ("1. No", "Proceed?", "❯ 1. Yes", "  2. Yes, and", "     don't ask again", "  3. No", "", "Esc to cancel")
-    asked = questions.question_from_dialog(RowDialog(lines, ("1", "2", "3")))
+    asked = questions.question_from_dialog(TerminalDialogContent(lines, ("1", "2", "3")))
     assert [(it.key, it.effect) for it in asked.answers] == [
         ("1", "allow"),
         ("2", "lasting"),
@@ -408,7 +408,9 @@ async def test_words_that_were_not_sent_are_kept_as_a_draft(failure):
         await press(one, *"later")
         if failure == "settled":
             one.engine.show(asking()._replace(requests={}))
-        one.engine.answers[AnswerNeed] = disconnect if failure == "disconnected" else CommandOutcome(False, "not taken")
+        one.engine.answers[AnswerAgentRequest] = (
+            disconnect if failure == "disconnected" else CommandOutcome(False, "not taken")
+        )
         await press(one, "escape" if failure == "closed" else "enter")
         assert [draft.text for draft in one.engine.kept.values()] == ["later"]
         assert failure == "closed" or "in the drafts" in one.says("#own-fault")
@@ -417,7 +419,7 @@ async def test_words_that_were_not_sent_are_kept_as_a_draft(failure):
 async def test_the_outcome_uses_the_name_in_the_list():
     async with cockpit(door()) as one:
         line = one.nav.selected_entry
-        one.engine.answers[AnswerNeed] = CommandOutcome(
+        one.engine.answers[AnswerAgentRequest] = CommandOutcome(
             True, f"sent “Yes” to {rules.format_agent_name(line.agent)} (Bash)"
         )
         await press(one, "1")

@@ -63,7 +63,7 @@ async def test_lines_when_the_screen_is_wide_then_nothing_is_cut():
 @pytest.mark.parametrize(("name", "row"), [("Sale", "docs · Sale"), ("The big spring sale of 2027", "The big spring")])
 async def test_own_name_when_it_does_not_fit_beside_the_project_then_it_has_its_own_row(name, row):
     async with cockpit(show_sessions(Scene({}), DAY[3]), (150, 40)) as opened:
-        opened.app.window_state.update_marks(rules.session_key(DAY[3]), name=name)
+        opened.app.window_state.update_agent_marks(rules.session_key(DAY[3]), name=name)
         await opened.until(lambda: name in text_of(opened))
         assert any(text[3:].startswith(row) and name in text for text in rows_of(opened))
 

@@ -89,7 +89,7 @@ async def test_answer_when_a_step_is_missing_then_only_that_is_named(step, advic
 
 def test_missing_step_when_setup_and_the_restart_are_done_then_each_is_no_longer_named():
     def step(session):
-        return missing_steps.add_missing_step(get_current_comm_home(), os.environ, session).missing_step
+        return missing_steps.annotate_with_missing_setup_step(get_current_comm_home(), os.environ, session).missing_step
 
     (Path.home() / ".claude").mkdir()
     unknown_account = ASKING._replace(account=str(Path.home() / "other"))

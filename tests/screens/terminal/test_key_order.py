@@ -62,7 +62,7 @@ async def test_keys_when_their_terminal_is_left_before_it_has_taken_them_then_it
         await burst(one, "g")
         await burst(one, f"o!{key}")
         takes.set()
-        await one.until(lambda: not one.nav.pane.view.is_sending)
+        await one.until(lambda: not one.nav.pane.view.is_sending_input)
         assert (typed(one, "a"), typed(one, "b")) == ("", "go! closed")
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.jsonline import StrictJsonError, decode, decode_like_jq, decode_object, encode
+from sot_tui.base.jsonline import StrictJsonError, decode, decode_leniently_like_jq, decode_object, encode
 from sot_tui.base.text import UNSAFE_CODE_POINTS
 
 
@@ -105,7 +105,7 @@ def test_decode_object_when_an_object_then_the_object() -> None:
         (b"9" * 309, float("inf")),
         (b"9" * 5000, float("inf")),
         (b'{"a":Infinity}', {"a": float("inf")}),
-        (nested(400), decode_like_jq(nested(400))),
+        (nested(400), decode_leniently_like_jq(nested(400))),
         (b"", None),
         (b"null", None),
         (b"{} {}", None),
@@ -116,8 +116,8 @@ def test_decode_object_when_an_object_then_the_object() -> None:
     ids=lambda value: repr(value)[:40],
 )
 def test_decode_like_jq_when_not_strict_then_what_jq_makes_of_it(data: bytes, value: object) -> None:
-    assert decode_like_jq(data) == value
-    assert (decode_like_jq(data) is None) == (value is None)
+    assert decode_leniently_like_jq(data) == value
+    assert (decode_leniently_like_jq(data) is None) == (value is None)
 
 
 # -- what we write ----------------------------------------------------------------------------------------------------

@@ -68,7 +68,7 @@ def test_running_process_is_described_exactly(start, monkeypatch):
     assert processes.read_status(pid).parent == os.getpid()
     assert list(processes.iter_ancestors(process.child))[:3] == [pid, os.getpid(), os.getppid()]
     assert processes.read_arguments(pid)[-5:] == ODD_ARGUMENTS
-    assert processes.read_env_vars(pid, ["ODD", "MISSING"]) == {"ODD": "a=b c\nd"}
+    assert processes.read_selected_env_vars(pid, ["ODD", "MISSING"]) == {"ODD": "a=b c\nd"}
     assert processes.read_cwd(pid) == str(process.folder)
     assert processes.read_controlling_terminal(pid) == processes.read_stdin_terminal(pid) == process.terminal
     assert processes.list_children(pid) == [process.child]
@@ -139,7 +139,11 @@ def test_missing_psutil_makes_every_answer_unknown(monkeypatch):
 def test_environment_that_macos_withholds_is_unknown_and_not_empty(monkeypatch):
     monkeypatch.setattr(processes, "has_procfs", lambda: False)
     monkeypatch.setattr(psutil.Process, "environ", lambda _: {})
-    assert processes.read_env_vars(os.getpid(), ["HOME"]) is processes.find_row_id_of_process(os.getpid()) is UNKNOWN
+    assert (
+        processes.read_selected_env_vars(os.getpid(), ["HOME"])
+        is processes.find_row_id_of_process(os.getpid())
+        is UNKNOWN
+    )
 
 
 def test_hidden_working_folder_of_our_own_process_makes_a_folders_users_unknown(start, monkeypatch):

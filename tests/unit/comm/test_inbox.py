@@ -138,13 +138,13 @@ def test_file_line_when_a_dead_writer_left_a_partial_then_cut_to_the_last_newlin
     outcome = inbox.append_lines(home, "a", LINE)
     assert outcome == MessagesAppended(len(before) - len(kept))
     assert (comm_home / "inbox" / "a.jsonl").read_bytes() == kept + LINE
-    assert inbox.format_partial_line_note("a", outcome) == (
+    assert inbox.format_removed_partial_line_note("a", outcome) == (
         f"note: cut {len(before) - len(kept)} bytes of an unterminated line a dead writer left in @a's inbox"
     )
 
 
 def test_cut_note_when_nothing_was_cut_then_nothing_is_said() -> None:
-    assert inbox.format_partial_line_note("a", MessagesAppended(0)) == ""
+    assert inbox.format_removed_partial_line_note("a", MessagesAppended(0)) == ""
 
 
 @pytest.mark.parametrize(("operation", "said"), [(fcntl.LOCK_EX, "1"), (fcntl.LOCK_SH, "0.05")])

@@ -92,8 +92,8 @@ def test_derived_handle_when_made_of_any_names_then_it_is_valid_and_names_files(
 
 @given(st.text(), st.integers(1, 30))
 def test_reduced_name_when_reduced_again_then_it_stays(name: str, limit: int) -> None:
-    once = names.sanitize_name(name, limit)
-    assert names.sanitize_name(once, limit) == once
+    once = names.sanitize_name_for_handle(name, limit)
+    assert names.sanitize_name_for_handle(once, limit) == once
     assert 0 < len(once) <= limit
     assert "--" not in once
 

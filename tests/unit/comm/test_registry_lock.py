@@ -78,7 +78,7 @@ class World:
 
 @pytest.fixture
 def world(tmp_path: Path) -> Iterator[World]:
-    registry_lock.pop_evicted_lock_holders()
+    registry_lock.pop_reclaimed_dead_holders()
     yield World(tmp_path)
     registry_lock._reset_mutex_after_fork()  # a test that ends inside leaves nobody waiting
 
@@ -404,8 +404,8 @@ def test_take_when_the_holder_is_dead_then_it_is_reclaimed_on_the_first_try_even
     assert stat.S_IMODE(os.stat(world.marker(dead)).st_mode) == 0o600
     release_registry_lock(home, held)
     assert world.files() == [os.path.basename(world.marker(dead))]
-    assert registry_lock.pop_evicted_lock_holders(threading.get_ident()) == [dead]
-    assert registry_lock.pop_evicted_lock_holders() == []  # it is told once
+    assert registry_lock.pop_reclaimed_dead_holders(threading.get_ident()) == [dead]
+    assert registry_lock.pop_reclaimed_dead_holders() == []  # it is told once
 
 
 def test_reclaimed_when_another_thread_has_cleared_a_lock_then_it_is_that_threads_to_tell(world: World) -> None:
@@ -417,8 +417,8 @@ def test_reclaimed_when_another_thread_has_cleared_a_lock_then_it_is_that_thread
     )
     writer.start()
     writer.join()
-    assert registry_lock.pop_evicted_lock_holders(threading.get_ident()) == []
-    assert registry_lock.pop_evicted_lock_holders() == [dead]
+    assert registry_lock.pop_reclaimed_dead_holders(threading.get_ident()) == []
+    assert registry_lock.pop_reclaimed_dead_holders() == [dead]
 
 
 def test_take_when_it_reclaims_then_its_steps_come_in_the_contracts_order(world: World, points: list[str]) -> None:

@@ -14,7 +14,7 @@ from sot_tui.comm import frames, inbox
 from sot_tui.comm.home import CommHome
 from sot_tui.engine import commands, fleet_events, socket_client
 from sot_tui.engine.client import (
-    AdvanceCursor,
+    AdvanceInboxCursor,
     CollectEditorFile,
     CommandChannel,
     CommandOrigin,
@@ -40,7 +40,7 @@ from sot_tui.engine.client import (
     SendBroadcast,
     SendMessage,
     SetAway,
-    SnoozeNeed,
+    SnoozeWaitingAgent,
     TerminalUnavailable,
 )
 from sot_tui.engine.executors import GrowingThreadPool
@@ -164,7 +164,7 @@ async def test_commands_when_they_are_done_then_have_the_outcomes_of_their_own_t
         locks = await do(InspectAllLocks())
         assert (locks.registry.phase, locks.markers.chain) == (LockPhase.FREE, ())
         assert (await do(RecoverLock("nothing"))).what is LockRecoveryStatus.ANOTHER
-        assert not (await do(SnoozeNeed("anna"))).good
+        assert not (await do(SnoozeWaitingAgent("anna"))).good
         assert not (await do(ResumeRow("none"))).good
         assert (await do(ListFolders(f"{comm_home}/in"))).names == (f"{comm_home}/inbox",)
         events = await do(ReadEvents())
@@ -189,7 +189,7 @@ async def test_mail_of_the_person_when_it_is_polled_and_listed_then_the_cursor_m
         await until(lambda: at.client.fleet.get_mail("operator-box").unread == 1, "the count")
         polled = await at.client.run_command(ReadInbox("operator-box", poll=True))
         assert [letter.text for letter in polled.letters] == ["hello"]
-        assert (await at.client.run_command(AdvanceCursor(polled.batch))).good
+        assert (await at.client.run_command(AdvanceInboxCursor(polled.batch))).good
         assert (comm_home / "read" / "operator-box.cursor").exists()
         await until(lambda: at.client.fleet.get_mail("operator-box").unread == 0, "it is read")
 

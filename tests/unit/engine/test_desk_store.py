@@ -39,11 +39,11 @@ def entries(folder: Path) -> list[Path]:
 
 def test_mark_when_made_then_holds_here_and_at_the_next_start(tmp_path: Path) -> None:
     here = store(tmp_path)
-    assert not here.is_opened("me", 3, "7-5")
-    assert here.mark_opened(LETTER) == ""
-    assert here.mark_opened(LETTER) == ""
+    assert not here.is_message_opened("me", 3, "7-5")
+    assert here.mark_message_opened(LETTER) == ""
+    assert here.mark_message_opened(LETTER) == ""
     for seen in (here, store(tmp_path)):
-        assert seen.is_opened("me", 3, "7-5")
+        assert seen.is_message_opened("me", 3, "7-5")
     assert len(next((tmp_path / "state/sot/tui").glob("*/opened")).read_text().splitlines()) == 1
 
 
@@ -52,15 +52,15 @@ def test_mark_when_another_line_stands_in_its_place_then_it_does_not_hold(
     tmp_path: Path, stranger: tuple[str, int, str]
 ) -> None:
     """A cut-back or a new inbox has other lines under the same numbers."""
-    store(tmp_path).mark_opened(LETTER)
-    assert not store(tmp_path).is_opened(*stranger)
+    store(tmp_path).mark_message_opened(LETTER)
+    assert not store(tmp_path).is_message_opened(*stranger)
 
 
 def test_mark_when_it_is_of_another_comm_home_then_it_does_not_hold(tmp_path: Path) -> None:
-    store(tmp_path).mark_opened(LETTER)
-    assert not store(tmp_path, CommHome(str(tmp_path / "other"))).is_opened("me", 3, "7-5")
+    store(tmp_path).mark_message_opened(LETTER)
+    assert not store(tmp_path, CommHome(str(tmp_path / "other"))).is_message_opened("me", 3, "7-5")
     os.symlink(tmp_path / "comm", tmp_path / "link")
-    assert store(tmp_path, CommHome(str(tmp_path / "link"))).is_opened("me", 3, "7-5")
+    assert store(tmp_path, CommHome(str(tmp_path / "link"))).is_message_opened("me", 3, "7-5")
 
 
 def test_marks_when_there_are_too_many_then_the_newest_are_kept(
@@ -69,11 +69,11 @@ def test_marks_when_there_are_too_many_then_the_newest_are_kept(
     monkeypatch.setattr(window_state_store, "MARKS_LIMIT", 10)
     here = store(tmp_path)
     for line in range(1, 30):
-        assert here.mark_opened(replace(LETTER, line=line)) == ""
+        assert here.mark_message_opened(replace(LETTER, line=line)) == ""
     path = next((tmp_path / "state").rglob("opened"))
     assert len(path.read_text().splitlines()) < 21
     again = store(tmp_path)
-    assert [line for line in range(1, 30) if again.is_opened("me", line, "7-5")] == list(range(20, 30))
+    assert [line for line in range(1, 30) if again.is_message_opened("me", line, "7-5")] == list(range(20, 30))
     assert len(path.read_text().splitlines()) == 10
 
 
@@ -83,20 +83,20 @@ def test_marks_when_there_are_too_many_then_the_newest_are_kept(
 def test_marks_when_the_file_holds_garbage_then_the_good_lines_hold_and_new_ones_are_whole(
     tmp_path: Path, garbage: bytes
 ) -> None:
-    store(tmp_path).mark_opened(LETTER)
+    store(tmp_path).mark_message_opened(LETTER)
     path = next((tmp_path / "state").rglob("opened"))
     path.write_bytes(path.read_bytes() + garbage)
     here = store(tmp_path)
-    assert here.is_opened("me", 3, "7-5")
-    here.mark_opened(replace(LETTER, line=9))
-    assert store(tmp_path).is_opened("me", 9, "7-5")
+    assert here.is_message_opened("me", 3, "7-5")
+    here.mark_message_opened(replace(LETTER, line=9))
+    assert store(tmp_path).is_message_opened("me", 9, "7-5")
 
 
 def test_mark_when_it_cannot_be_kept_then_says_so_and_holds_for_now(tmp_path: Path) -> None:
     (tmp_path / "state").write_text("no folder")
     here = store(tmp_path)
-    assert here.mark_opened(LETTER) == "that this message was opened could not be kept: Not a directory"
-    assert here.is_opened("me", 3, "7-5")
+    assert here.mark_message_opened(LETTER) == "that this message was opened could not be kept: Not a directory"
+    assert here.is_message_opened("me", 3, "7-5")
 
 
 # -- drafts

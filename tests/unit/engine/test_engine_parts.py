@@ -164,7 +164,7 @@ async def test_duty_when_it_raises_or_ends_then_is_told_and_started_again() -> N
     ],
 )
 def test_change_when_it_can_change_the_fleet_then_is_a_hint(path: str, says: bool, comm_home: Path) -> None:
-    assert home_watch.affects_fleet(CommHome(str(comm_home)), f"{comm_home}/{path}") is says
+    assert home_watch.can_path_affect_dashboard(CommHome(str(comm_home)), f"{comm_home}/{path}") is says
 
 
 @pytest.mark.parametrize(("first", "waits"), [(".registry.lock", False), ("inbox/a.jsonl", True)])

@@ -20,12 +20,12 @@ from sot_tui.engine.fleet_events import (
     FleetFieldsUpdated,
     LockInspected,
     LogEvent,
-    MailCounted,
     RegistryLoaded,
     RegistryLoadFailed,
     ServiceFailed,
     ServiceRecovered,
-    reduce_fleet,
+    UnreadCountsUpdated,
+    apply_event_to_fleet,
 )
 from sot_tui.fleet.values import Agent, EngineRole, Fleet, LockPhase, LockState, Mail, MailCountStatus
 from tests.seams import MountedDisk
@@ -44,7 +44,7 @@ def lines(*events: FleetEvent) -> list[EventDescription]:
     """Return what is told while these events come in."""
     fleet, said = Fleet(home="/comm"), []
     for event in events:
-        after = reduce_fleet(fleet, event)
+        after = apply_event_to_fleet(fleet, event)
         line = event_log.describe_event(fleet, event, after)
         said += [line] if line else []
         fleet = after
@@ -129,7 +129,7 @@ CASES = [
         id="a-viewer-that-takes-over",
     ),
     pytest.param(
-        [MailCounted({"a": Mail(MailCountStatus.COUNTED, 3)}), FleetFieldsUpdated({"events": 4, "aside": {}})],
+        [UnreadCountsUpdated({"a": Mail(MailCountStatus.COUNTED, 3)}), FleetFieldsUpdated({"events": 4, "aside": {}})],
         [],
         id="what-the-nav-shows-anyway",
     ),

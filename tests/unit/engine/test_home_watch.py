@@ -70,7 +70,7 @@ async def test_mailboxes_when_writes_may_go_unreported_then_all_are_due_at_every
 
 
 async def test_watch_when_a_new_folder_has_the_old_ones_number_then_it_ends_all_the_same(home, monkeypatch):
-    monkeypatch.setattr(home_watch, "_get_folder_ids", lambda _: [])
+    monkeypatch.setattr(home_watch, "_read_folder_inodes", lambda _: [])
     async with watching(home) as (_, _, task):
         shutil.rmtree(home.inbox_folder)
         os.mkdir(home.inbox_folder)
@@ -87,10 +87,10 @@ def test_mailboxes_when_no_event_names_them_then_each_has_its_turn():
 
 def test_count_when_a_mailbox_is_not_due_then_it_is_made_only_if_there_is_none_yet(home, tmp_path):
     room = MailService(home, os.environ, WindowStateStore(home, str(tmp_path)))
-    assert room.count_changed_inboxes(["a", "../b"], ()).keys() == {"a"}
+    assert room.count_mail_in_changed_inboxes(["a", "../b"], ()).keys() == {"a"}
     inbox.append_lines(home, "a", frames.encode_frame("b", "a", "b", "hello", "2026-05-29T18:04:00Z"))
-    assert not room.count_changed_inboxes(["a"], ())
-    assert room.count_changed_inboxes(["a"], {"a"})["a"].unread == 1
+    assert not room.count_mail_in_changed_inboxes(["a"], ())
+    assert room.count_mail_in_changed_inboxes(["a"], {"a"})["a"].unread == 1
 
 
 def test_frozen_when_used_then_behaves_as_a_frozen_dataclass():

@@ -17,7 +17,7 @@ from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
 from sot_tui.comm.home import CommHome
 from sot_tui.engine import fleet_events
-from sot_tui.engine.client import CommandOutcome, EventTopic, MarkTurnSeen, ReadEvents, SnoozeNeed
+from sot_tui.engine.client import CommandOutcome, EventTopic, MarkTurnSeen, ReadEvents, SnoozeWaitingAgent
 from sot_tui.engine.daemon import stop_when_idle
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.hand_over import DaemonHandover
@@ -61,7 +61,7 @@ async def test_connection_when_it_is_the_first_then_hosts_and_the_second_is_its_
         second.subscribe_to_changes(lambda: told.append(None))()
         put(comm_home, bob=DONE)
         await until(lambda: "bob" in second.fleet.agents, "it is live")
-        assert (await second.run_command(SnoozeNeed("bob"))).good
+        assert (await second.run_command(SnoozeWaitingAgent("bob"))).good
         await until(lambda: "bob" in first.fleet.aside, "one engine")
         assert not told
 

@@ -22,7 +22,7 @@ from sot_tui.comm import frames, inbox, registry
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.engine import client, hosting
 from sot_tui.engine.client import (
-    AdvanceCursor,
+    AdvanceInboxCursor,
     BroadcastResult,
     CommandOutcome,
     CreateEditorFile,
@@ -40,7 +40,7 @@ from sot_tui.engine.client import (
     SaveDraft,
     SendBroadcast,
     SendMessage,
-    SnoozeNeed,
+    SnoozeWaitingAgent,
 )
 from sot_tui.engine.service import Engine
 from sot_tui.fleet.values import EngineRole, MailCountStatus, RegistryReadStatus, Snooze
@@ -157,7 +157,7 @@ async def test_mail_of_the_operator_when_two_dashboards_are_open_then_one_alone_
         assert not cursor.exists()
         polled = await first.run_command(ReadInbox("operator-box", poll=True))
         assert polled.batch
-        await first.run_command(AdvanceCursor(polled.batch))
+        await first.run_command(AdvanceInboxCursor(polled.batch))
         assert cursor.exists()
 
 
@@ -172,7 +172,12 @@ async def test_engine_when_read_only_then_changes_no_byte_anywhere(comm_home: Pa
         await looked(one)
         assert (one.fleet.stance, one.fleet.stance_why) == (EngineRole.READ_ONLY, WHY)
         assert one.fleet.get_mail("gone").unread == 1
-        for command in (MarkTurnSeen("anna"), RemoveStaleHandle("gone"), SnoozeNeed("anna"), SendMessage("anna", "x")):
+        for command in (
+            MarkTurnSeen("anna"),
+            RemoveStaleHandle("gone"),
+            SnoozeWaitingAgent("anna"),
+            SendMessage("anna", "x"),
+        ):
             assert not (await one.run_command(command)).good
         await one.run_command(ReadInbox("gone"))
         await one.run_command(ReadInbox("operator-box", poll=True))
@@ -216,14 +221,14 @@ async def test_engine_when_the_state_root_cannot_be_used_then_only_looks_and_say
         ),
         (MarkTurnSeen("anna"), CommandOutcome(good=False, sentence="why; nothing was written")),
         (RemoveStaleHandle("anna"), CommandOutcome(good=False, sentence="why; nothing was written")),
-        (SnoozeNeed("anna"), CommandOutcome(good=False, sentence="why; nothing was written")),
+        (SnoozeWaitingAgent("anna"), CommandOutcome(good=False, sentence="why; nothing was written")),
         (SaveDraft(SavedDraft("s", "anna", "x")), CommandOutcome(good=False, sentence="why; nothing was written")),
         (DeleteDraft("s"), CommandOutcome(good=False, sentence="why; nothing was written")),
         (RecoverLock("r"), LockRecoveryResult(LockRecoveryStatus.REFUSED, "why; the lock was left as it is")),
         (CreateEditorFile("x"), EditorFile(fault="why; no file was made")),
         (client.SendPrompt("anna", "x"), client.PromptOutcome(good=False, sentence="Not sent: why")),
         (client.RemovePrompt("p"), CommandOutcome(good=False, sentence="why; nothing was written")),
-        (AdvanceCursor(1), CommandOutcome(good=True)),
+        (AdvanceInboxCursor(1), CommandOutcome(good=True)),
         (ReadInbox("anna"), None),
         (ReadEvents(), None),
     ],
@@ -355,13 +360,13 @@ async def test_need_when_set_aside_then_stays_so_over_a_restart_until_something_
     home = put(comm_home, anna=DONE, bob=DONE)
     async with engine(home) as one:
         await looked(one)
-        outcome = await one.run_command(SnoozeNeed("anna"))
+        outcome = await one.run_command(SnoozeWaitingAgent("anna"))
         assert outcome == CommandOutcome(good=True, sentence="set @anna aside until something changes")
         assert dict(one.fleet.aside) == {"anna": Snooze("done", one.fleet.agents["anna"].status_at, 0, "")}
-        assert await one.run_command(SnoozeNeed("nobody")) == CommandOutcome(
+        assert await one.run_command(SnoozeWaitingAgent("nobody")) == CommandOutcome(
             good=False, sentence="@nobody does not need you"
         )
-        assert await one.run_command(SnoozeNeed("anna")) == CommandOutcome(
+        assert await one.run_command(SnoozeWaitingAgent("anna")) == CommandOutcome(
             good=False, sentence="@anna does not need you"
         )
     async with engine(home) as one:
@@ -370,9 +375,9 @@ async def test_need_when_set_aside_then_stays_so_over_a_restart_until_something_
         put(comm_home, anna={"state": "blocked", "dialog": "Bash?"})
         await until(lambda: one.fleet.agents["anna"].fact == "dialog", "the change")
         # A mark of what is no longer so goes with the next one that is set.
-        await one.run_command(SnoozeNeed("bob"))
+        await one.run_command(SnoozeWaitingAgent("bob"))
         assert list(one.fleet.aside) == ["bob"]
-        assert (await one.run_command(SnoozeNeed("bob", aside=False))).sentence == "@bob needs you again"
+        assert (await one.run_command(SnoozeWaitingAgent("bob", aside=False))).sentence == "@bob needs you again"
         assert dict(one.fleet.aside) == {}
     async with engine(home) as one:
         assert dict(one.fleet.aside) == {}
@@ -386,7 +391,7 @@ async def test_need_when_its_file_cannot_be_written_then_is_not_set_aside_and_sa
     async with engine(home) as one:
         await looked(one)
         assert [fault.duty for fault in one.fleet.faults] == ["aside"]
-        outcome = await one.run_command(SnoozeNeed("anna"))
+        outcome = await one.run_command(SnoozeWaitingAgent("anna"))
         assert not outcome.good
         assert outcome.sentence.startswith(f"@anna was not snoozed: {path} could not be read: ")
         assert dict(one.fleet.aside) == {}
@@ -499,7 +504,7 @@ def test_hosting_when_the_state_root_is_shared_by_machines_then_nobody_hosts_and
 ) -> None:
     """`daemon.lock` belongs in the state root and must not be on a network mount."""
     nfs = MountedDisk(b"27 1 0:40 / / rw,relatime - nfs4 server:/export rw\n")
-    found = hosting.HostLock(CommHome(str(comm_home), nfs), environ(), "", what=what).try_to_become_host()
+    found = hosting.EngineWriteLock(CommHome(str(comm_home), nfs), environ(), "", what=what).try_lock_and_decide_role()
     assert found.role is EngineRole.READ_ONLY
     only = "" if what == "daemon" else "this dashboard is read-only: "
     assert found.reason == (

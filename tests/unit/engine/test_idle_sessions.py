@@ -91,10 +91,10 @@ def test_scanner_when_a_sessions_folder_appears_then_it_expects_new_sessions(com
 async def test_exit_when_the_process_is_not_reaped_then_it_is_reported_once_and_must_be_polled(start_session):
     process, exits = start_session(), []
     watcher = ProcessExitWatcher(lambda: exits.append(1))
-    assert watcher.watch_only({process.pid})
+    assert watcher.set_watched_pids({process.pid})
     process.kill()
     await until(lambda: exits, "the exit")
-    assert not watcher.watch_only({process.pid})
+    assert not watcher.set_watched_pids({process.pid})
     for _ in range(10):
         await asyncio.sleep(0)
     assert exits == [1]
@@ -105,7 +105,7 @@ async def test_session_files_when_addresses_are_linked_without_a_links_folder_th
 ):
     """A link can come from a terminal's stored conversation, before any hook has created that folder."""
     monkeypatch.setattr(session_watch, "FOLLOW_UP_SECS", 900)
-    monkeypatch.setattr(handle_links, "read_handle_links", lambda *_: {"api": handle_links.HandleLink("other")})
+    monkeypatch.setattr(handle_links, "read_handle_links", lambda *_: {"api": handle_links.HandleSessionLink("other")})
     start_session()
     async with watching(comm_home, tick_s=900) as (watcher, core):
         await watcher.rescan_and_wait()

@@ -10,12 +10,12 @@ from sot_tui.engine.fleet_events import (
     FleetEvent,
     FleetFieldsUpdated,
     LockInspected,
-    MailCounted,
     RegistryLoaded,
     RegistryLoadFailed,
     ServiceFailed,
     ServiceRecovered,
-    reduce_fleet,
+    UnreadCountsUpdated,
+    apply_event_to_fleet,
 )
 from sot_tui.fleet.values import (
     Agent,
@@ -37,7 +37,7 @@ HELD = LockState(LockPhase.HELD, record="box:m:b:n:1:2", holder="box pid 1 start
 def folded(*events: FleetEvent, start: Fleet | None = None) -> Fleet:
     fleet = start or Fleet()
     for event in events:
-        fleet = reduce_fleet(fleet, event)
+        fleet = apply_event_to_fleet(fleet, event)
     return fleet
 
 
@@ -77,7 +77,7 @@ def test_registry_when_read_again_unchanged_then_nobody_is_told_and_its_age_is_n
 
 
 def test_mail_when_counted_then_stands_beside_the_handle_and_goes_with_it() -> None:
-    fleet = folded(read(ANNA, BEA), MailCounted({"anna": Mail(MailCountStatus.COUNTED, 2), "nobody": Mail()}))
+    fleet = folded(read(ANNA, BEA), UnreadCountsUpdated({"anna": Mail(MailCountStatus.COUNTED, 2), "nobody": Mail()}))
     assert dict(fleet.mail) == {"anna": Mail(MailCountStatus.COUNTED, 2)}
     assert dict(folded(read(BEA), start=fleet).mail) == {}
 
@@ -86,8 +86,8 @@ def test_mail_when_counted_then_stands_beside_the_handle_and_goes_with_it() -> N
 def test_mail_when_it_cannot_be_counted_then_the_last_good_number_stays(trust: MailCountStatus) -> None:
     fleet = folded(
         read(ANNA),
-        MailCounted({"anna": Mail(MailCountStatus.COUNTED, 2, "o")}),
-        MailCounted({"anna": Mail(trust, words="w")}),
+        UnreadCountsUpdated({"anna": Mail(MailCountStatus.COUNTED, 2, "o")}),
+        UnreadCountsUpdated({"anna": Mail(trust, words="w")}),
     )
     assert fleet.mail["anna"] == Mail(trust, 2, "o", "w")
 
@@ -159,12 +159,12 @@ def test_rows_when_one_is_another_than_before_then_a_person_sees_it() -> None:
 
 @pytest.mark.parametrize("name", sorted(set(Fleet._fields) - {"revision", "registry", "lock"}))
 def test_update_when_any_field_changes_then_the_revision_rises(name):
-    assert reduce_fleet(Fleet(), FleetFieldsUpdated({name: "another value"})).revision == 1
-    assert reduce_fleet(Fleet(), FleetFieldsUpdated({name: getattr(Fleet(), name)})).revision == 0
+    assert apply_event_to_fleet(Fleet(), FleetFieldsUpdated({name: "another value"})).revision == 1
+    assert apply_event_to_fleet(Fleet(), FleetFieldsUpdated({name: getattr(Fleet(), name)})).revision == 0
 
 
 def test_update_when_its_mapping_changes_later_then_the_fleet_does_not():
     rows = {}
-    fleet = reduce_fleet(Fleet(), FleetFieldsUpdated({"rows": rows}))
+    fleet = apply_event_to_fleet(Fleet(), FleetFieldsUpdated({"rows": rows}))
     rows["late"] = None
     assert not fleet.rows

@@ -11,12 +11,12 @@ from hypothesis import given, strategies as st
 from sot_tui import cli
 from sot_tui.agents import catalog, custom_agents, report, terminal_status
 from sot_tui.agents.report import BackgroundTask, StatusReport
-from sot_tui.agents.sessions.handle_links import HandleLink
+from sot_tui.agents.sessions.handle_links import HandleSessionLink
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.disk import Disk
 from sot_tui.fleet import registry_entry
-from sot_tui.fleet.evidence import StateEvidence, derive_agent_state, derive_main_turn_state
+from sot_tui.fleet.evidence import StateInputs, derive_agent_state, derive_main_turn_state
 from sot_tui.fleet.values import Fleet, RowSnapshot, State
 from sot_tui.notify import unhooked_needs
 
@@ -48,49 +48,49 @@ def idle_since(time):
 
 
 CASES = [
-    (StateEvidence(facts(floor="user"), report=said("blocked"), ended="exit 3"), "ended: exit 3 (process)"),
-    (StateEvidence(report=said("blocked", "approve Bash: ls"), screen=DIALOG), "blocked: approve Bash: ls (report)"),
-    (StateEvidence(report=said("blocked"), screen=DIALOG), "blocked: Bash command (report)"),
-    (StateEvidence(report=said("done"), screen=DIALOG), "blocked: Bash command (screen)"),
-    (StateEvidence(report=said("error", "", BackgroundTask("a", "blocked", "may I?", 1))), "blocked: may I? (report)"),
-    (StateEvidence(report=said("blocked", "which?", HELPER)), "blocked: which? (report)"),
-    (StateEvidence(facts(done=True), report=said("error", "400", HELPER)), "error: 400 (report)"),
-    (StateEvidence(facts(dialog="old"), report=said("working", "Testing")), "working: Testing (report)"),
-    (StateEvidence(facts(floor="user", note="index"), report=said("working")), "working: index (report)"),
-    (StateEvidence(facts(done=True), report=said("done", "", HELPER)), "working: Read on (report)"),
-    (StateEvidence(facts(done=True), report=said("done", "", BUILD)), "working: make (report)"),
+    (StateInputs(facts(floor="user"), report=said("blocked"), ended="exit 3"), "ended: exit 3 (process)"),
+    (StateInputs(report=said("blocked", "approve Bash: ls"), screen=DIALOG), "blocked: approve Bash: ls (report)"),
+    (StateInputs(report=said("blocked"), screen=DIALOG), "blocked: Bash command (report)"),
+    (StateInputs(report=said("done"), screen=DIALOG), "blocked: Bash command (screen)"),
+    (StateInputs(report=said("error", "", BackgroundTask("a", "blocked", "may I?", 1))), "blocked: may I? (report)"),
+    (StateInputs(report=said("blocked", "which?", HELPER)), "blocked: which? (report)"),
+    (StateInputs(facts(done=True), report=said("error", "400", HELPER)), "error: 400 (report)"),
+    (StateInputs(facts(dialog="old"), report=said("working", "Testing")), "working: Testing (report)"),
+    (StateInputs(facts(floor="user", note="index"), report=said("working")), "working: index (report)"),
+    (StateInputs(facts(done=True), report=said("done", "", HELPER)), "working: Read on (report)"),
+    (StateInputs(facts(done=True), report=said("done", "", BUILD)), "working: make (report)"),
     (
-        StateEvidence(facts(done=True, note="up"), report=said("done", "", SERVER)),
+        StateInputs(facts(done=True, note="up"), report=said("done", "", SERVER)),
         "done: up · still running: serve (report)",
     ),
-    (StateEvidence(facts(floor="user", dialog="old"), report=said("idle")), "idle:  (report)"),
-    (StateEvidence(facts(state="idle"), report=said("done")), "idle:  (report)"),
-    (StateEvidence(idle_since(NOW - 60), session_report=RESTING, session=ANSWERED), "done: missed (session file)"),
-    (StateEvidence(idle_since(NOW - 20), session_report=RESTING, session=ANSWERED), "idle: missed (session file)"),
-    (StateEvidence(idle_since(NOW - 60), report=said("done"), session=SEEN), "done: missed (report)"),
-    (StateEvidence(idle_since(NOW - 60), report=said("idle"), session=SEEN), "idle: missed (report)"),
-    (StateEvidence(facts(done=True), report=said("idle")), "done:  (report)"),
-    (StateEvidence(report=said("done")), "done:  (report)"),
-    (StateEvidence(facts(question="q?", waiting="CI"), report=said("done")), "blocked: q? (report)"),
+    (StateInputs(facts(floor="user", dialog="old"), report=said("idle")), "idle:  (report)"),
+    (StateInputs(facts(state="idle"), report=said("done")), "idle:  (report)"),
+    (StateInputs(idle_since(NOW - 60), session_report=RESTING, session=ANSWERED), "done: missed (session file)"),
+    (StateInputs(idle_since(NOW - 20), session_report=RESTING, session=ANSWERED), "idle: missed (session file)"),
+    (StateInputs(idle_since(NOW - 60), report=said("done"), session=SEEN), "done: missed (report)"),
+    (StateInputs(idle_since(NOW - 60), report=said("idle"), session=SEEN), "idle: missed (report)"),
+    (StateInputs(facts(done=True), report=said("idle")), "done:  (report)"),
+    (StateInputs(report=said("done")), "done:  (report)"),
+    (StateInputs(facts(question="q?", waiting="CI"), report=said("done")), "blocked: q? (report)"),
     (
-        StateEvidence(facts(question="q?", waiting="CI"), HandleLink(asked="q?"), report=said("idle")),
+        StateInputs(facts(question="q?", waiting="CI"), HandleSessionLink(asked="q?"), report=said("idle")),
         "waiting: CI (report)",
     ),
-    (StateEvidence(session_report=UNSURE, report=said("idle")), "idle:  (report)"),
+    (StateInputs(session_report=UNSURE, report=said("idle")), "idle:  (report)"),
     (
-        StateEvidence(facts(floor="user"), session_report=UNSURE),
+        StateInputs(facts(floor="user"), session_report=UNSURE),
         "working: running, or asking to run: ls (session file)",
     ),
-    (StateEvidence(facts(dialog="Allow?"), session_report=UNSURE), "blocked: Allow? (registry)"),
-    (StateEvidence(facts(floor="user"), HandleLink(gone=True)), "ended: its session has ended (process)"),
-    (StateEvidence(facts(question="q?"), HandleLink(gone=True)), "blocked: q? (registry)"),
+    (StateInputs(facts(dialog="Allow?"), session_report=UNSURE), "blocked: Allow? (registry)"),
+    (StateInputs(facts(floor="user"), HandleSessionLink(gone=True)), "ended: its session has ended (process)"),
+    (StateInputs(facts(question="q?"), HandleSessionLink(gone=True)), "blocked: q? (registry)"),
     (
-        StateEvidence(facts(floor="user"), HandleLink(gone=True), running="", in_row=True),
+        StateInputs(facts(floor="user"), HandleSessionLink(gone=True), running="", in_row=True),
         "shell: at its prompt (process)",
     ),
-    (StateEvidence(facts(waiting="CI"), running=""), "waiting: CI (registry)"),
-    (StateEvidence(running="vim"), "shell: running vim (process)"),
-    (StateEvidence(), "no signal: no status reported yet (none)"),
+    (StateInputs(facts(waiting="CI"), running=""), "waiting: CI (registry)"),
+    (StateInputs(running="vim"), "shell: running vim (process)"),
+    (StateInputs(), "no signal: no status reported yet (none)"),
 ]
 
 
@@ -132,7 +132,7 @@ def test_command_when_it_alone_still_runs_then_it_is_work_for_ten_minutes_and_ho
     found = terminal_status.derive_report_from_terminal_status(
         told("state=working:id=by15vslu7", "state=working:app=claude-code:msg=MSBzaGVsbCBzdGlsbCBydW5uaW5n")
     )
-    assert [derive_agent_state(StateEvidence(report=found), NOW + age).state for age in (599, 600)] == [
+    assert [derive_agent_state(StateInputs(report=found), NOW + age).state for age in (599, 600)] == [
         State.WORKING,
         State.DONE,
     ]

@@ -6,7 +6,7 @@ import pytest
 
 from sot_tui.agents.report import BLOCKED, StatusReport
 from sot_tui.agents.sessions import claude_files, claude_subagents
-from sot_tui.agents.sessions.handle_links import HandleLink
+from sot_tui.agents.sessions.handle_links import HandleSessionLink
 from sot_tui.agents.sessions.session import CachedFileReader, Session, parse_timestamp
 from sot_tui.base.disk import Disk
 from sot_tui.fleet import needs, session_matching, state as rules
@@ -21,7 +21,7 @@ def session(pid, since):
 def test_handle_stays_with_its_process_when_its_conversation_is_open_twice(times):
     fleet = Fleet(host="box", agents={"shop": Agent("shop", host="box")})
     sessions = [session(10, times[0]), session(20, times[1])]
-    lines = session_matching.match_sessions_to_agents(fleet, sessions, {"shop": HandleLink("same", pid=10)}, 3.0)
+    lines = session_matching.match_sessions_to_agents(fleet, sessions, {"shop": HandleSessionLink("same", pid=10)}, 3.0)
     assert {key: one.pid for key, one in lines.items()} == {"shop": 10, "session:claude:same": 20}
 
 
@@ -47,7 +47,7 @@ def test_subagents_request_is_settled_only_by_the_result_of_its_own_call(tmp_pat
     def is_settled_after(second, **part):
         with log.open("a") as file:
             print(json.dumps({"timestamp": f"2026-01-01T00:00:{second}Z", "message": {"content": [part]}}), file=file)
-        return claude_subagents.is_request_resolved(
+        return claude_subagents.has_requested_tool_call_finished(
             CachedFileReader(Disk()), event, parse_timestamp("2026-01-01T00:00:20Z")
         )
 
@@ -62,5 +62,5 @@ def test_subagents_request_is_settled_only_by_the_result_of_its_own_call(tmp_pat
 def test_request_that_no_hook_has_sent_takes_its_command_from_the_screen():
     report = StatusReport(BLOCKED, "permission prompt")
     dialog = " Bash command · from the bob agent\n Run it\n╌╌╌\n │ make\n │ lint\n╌╌╌\n ❯ 1. Yes\n   2. No"
-    assert claude_files.add_dialog_command_to_report(report, dialog).says == "approve from the bob agent: make lint"
-    assert claude_files.add_dialog_command_to_report(report, f"{dialog}\n Edit file\n╌╌╌\n+a\n╌╌╌\n") == report
+    assert claude_files.add_command_to_approve_to_report(report, dialog).says == "approve from the bob agent: make lint"
+    assert claude_files.add_command_to_approve_to_report(report, f"{dialog}\n Edit file\n╌╌╌\n+a\n╌╌╌\n") == report

@@ -29,7 +29,7 @@ def home(comm_home: Path) -> CommHome:
 
 def put(text: str) -> None:
     paths.make_tui_state_folder(Disk(), os.environ)
-    with open(paths.wake_status_file_path(os.environ), "w", encoding="utf-8") as file:
+    with open(paths.mail_wake_status_path(os.environ), "w", encoding="utf-8") as file:
         file.write(text)
 
 
@@ -72,6 +72,6 @@ def test_write_when_the_disk_fails_then_it_is_said_and_what_stood_stands(home: C
         wake_reasons.write_wake_failures(home._replace(disk=Full()), os.environ, {})
     assert (
         raised.value.message
-        == f"{paths.wake_status_file_path(os.environ)} could not be written: No space left on device"
+        == f"{paths.mail_wake_status_path(os.environ)} could not be written: No space left on device"
     )
     assert wake_reasons.read_wake_failures(home, os.environ) == {"h": WHY}

@@ -240,7 +240,9 @@ def test_hooks_when_the_session_is_no_agent_then_they_stamp_nothing_and_leave_no
 
 
 def greet(session: Session, source: str) -> str:
-    return greeting.join_and_greet(session.home, session.who_am_i(), session.environ, str(session.cwd), source)
+    return greeting.join_and_build_instructions(
+        session.home, session.who_am_i(), session.environ, str(session.cwd), source
+    )
 
 
 @pytest.mark.parametrize("source", ["startup", "resume", "clear", "compact", ""])
@@ -293,7 +295,7 @@ def joined_anew(session: Session) -> dict[str, Any]:
 
 def test_stamps_when_renewed_then_state_and_summary_follow_the_facts() -> None:
     entry = {"floor": "user", "note": "n", "state": "odd", "summary": "odd"}
-    after = facts.refresh_timestamps(entry, Timestamp("2026-01-02T03:04:05Z"))
+    after = facts.refresh_entry_timestamps(entry, Timestamp("2026-01-02T03:04:05Z"))
     assert (after["state"], after["summary"]) == ("working", "n")
     assert after["last_seen"] == after["status_at"] == "2026-01-02T03:04:05Z"
     assert entry["state"] == "odd"

@@ -141,10 +141,10 @@ def test_turn_when_only_a_part_can_be_remembered_then_nothing_of_it_stays_and_th
 def test_turn_when_an_earlier_one_was_held_and_never_ended_then_its_notices_are_none_of_this_one(
     session: JoinedSession,
 ) -> None:
-    stop_feedback.record_notice(session.home, KEY, "of an earlier turn")
+    stop_feedback.record_stop_hook_notice(session.home, KEY, "of an earlier turn")
     session.mail("peer")
     assert session.held() == MAIL
-    assert stop_feedback.read_notices(session.home, KEY) == [MAIL]
+    assert stop_feedback.read_stop_hook_notices(session.home, KEY) == [MAIL]
 
 
 def test_running_when_a_turn_was_begun_then_it_is_its_own_session_s_alone_until_it_ends(session: JoinedSession) -> None:
@@ -281,7 +281,7 @@ def test_turn_when_another_row_took_the_handle_meanwhile_then_nothing_is_stamped
     here = session.who_am_i()
     session.book({"h": session.entry(workspace_id="ws-9", floor="user")})
     before = session.agents()
-    outcome = turn_end.decide_turn_end(session.home, here, turn_end.TurnEndEvent(KEY, False, "", ""))
+    outcome = turn_end.decide_whether_turn_may_end(session.home, here, turn_end.TurnEndEvent(KEY, False, "", ""))
     assert outcome == turn_end.TurnEndAllowed()
     assert session.agents() == before
 
@@ -292,7 +292,7 @@ def test_turn_when_the_registry_cannot_be_written_then_it_ends_and_says_so(
     monkeypatch.setenv("SOT_LOCK_WAIT_SECS", "0")
     here = session.who_am_i()
     Path(session.home.registry_path).write_text("broken")
-    outcome = turn_end.decide_turn_end(session.home, here, turn_end.TurnEndEvent(KEY, False, "", ""))
+    outcome = turn_end.decide_whether_turn_may_end(session.home, here, turn_end.TurnEndEvent(KEY, False, "", ""))
     assert outcome == turn_end.TurnEndAllowed((registry.NOT_WRITTEN,))
 
 

@@ -6,7 +6,7 @@ from sot_tui.base.config import load_config
 from sot_tui.keys.contexts import KeyContext
 from sot_tui.keys.keymap import get_default_keys
 from sot_tui.keys.names import parse_key
-from sot_tui.keys.settings import get_section_name, load_keymap
+from sot_tui.keys.settings import get_section_name_for_key_context, load_keymap
 from sot_tui.keys.table import TABLE
 
 
@@ -87,7 +87,7 @@ def test_letter_when_bound_for_all_screens_then_text_fields_keep_their_own_key(l
 def test_every_action_when_rebound_then_the_new_key_stands_for_its_default(load):
     for action in TABLE:
         keys = [f"alt+{digit}" for digit in range(len(action.keys) if action.takes_key else 1)]
-        keymap, warnings = load(f"[keys.{get_section_name(action.where)}]\n{action.name} = {keys}\n")
+        keymap, warnings = load(f"[keys.{get_section_name_for_key_context(action.where)}]\n{action.name} = {keys}\n")
         defaults = get_default_keys(action)
         assert (warnings, keymap.translate_to_default_key(keys[0], action.where)) == ([], defaults[0]), action
         assert keymap.translate_to_default_key(defaults[0], action.where) is None, action

@@ -84,7 +84,7 @@ def impatient(monkeypatch):
 
 async def test_prompt_is_submitted_once_and_its_control_characters_press_no_keys(terminal):
     await terminal.start_agent()
-    assert await keyboard.check_ready_for_prompt(terminal.rows, terminal.id, "claude") == ""
+    assert await keyboard.explain_why_prompt_must_wait(terminal.rows, terminal.id, "claude") == ""
     assert await terminal.prompt("one\x1b[201~\r\ntwo\x15\x03 \x9b201~é\\\n") == DeliveryResult(
         DeliveryStatus.DELIVERED
     )
@@ -151,7 +151,7 @@ async def test_first_prompt_waits_for_a_dialog_that_replaces_the_box_of_a_starti
 
 async def test_enter_is_not_pressed_once_the_user_has_typed_behind_the_paste(terminal, monkeypatch):
     await terminal.start_agent()
-    type_on = terminal.rows.type_if_unchanged
+    type_on = terminal.rows.type_if_screen_unchanged
 
     async def then_a_key(*arguments):
         refused = await type_on(*arguments)
@@ -159,7 +159,7 @@ async def test_enter_is_not_pressed_once_the_user_has_typed_behind_the_paste(ter
             await terminal.press(b" ")
         return refused
 
-    monkeypatch.setattr(terminal.rows, "type_if_unchanged", then_a_key)
+    monkeypatch.setattr(terminal.rows, "type_if_screen_unchanged", then_a_key)
     assert (await terminal.prompt("hello")).status is DeliveryStatus.UNKNOWN
     assert "\r" not in "".join(terminal.logged("got"))
 
@@ -194,7 +194,7 @@ async def test_agent_of_the_users_own_is_typed_into_if_it_runs_a_known_program(t
 
 async def test_unknown_agent_fails_with_a_reason(terminal):
     await terminal.start_puppet(BOX)
-    assert await keyboard.check_ready_for_prompt(terminal.rows, terminal.id, "mine") == ""
+    assert await keyboard.explain_why_prompt_must_wait(terminal.rows, terminal.id, "mine") == ""
     assert await terminal.prompt("hello", "mine") == DeliveryResult(DeliveryStatus.FAILED, keyboard.UNKNOWN_BOX)
     assert not terminal.logged("got")
 

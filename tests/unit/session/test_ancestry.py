@@ -116,7 +116,7 @@ def test_walk_when_arguments_are_no_utf8_or_none_then_they_are_kept_as_they_are(
 def test_parent_when_asked_for_then_its_program_is_named() -> None:
     code = (
         "import os; from sot_tui.session import ancestry; from sot_tui.comm.home import CommHome; "
-        "print(ancestry.parent_name(CommHome('/none'), os.getpid()))"
+        "print(ancestry.read_parent_program_name(CommHome('/none'), os.getpid()))"
     )
     outer = ["bash", "-c", 'exec -a /x/sotd bash -c \'"$0" -c "$1"; exit\' "$0" "$1"', sys.executable, code]
     ran = subprocess.run(outer, capture_output=True, text=True, check=True)

@@ -220,8 +220,8 @@ def test_verbs_when_the_listing_proves_a_row_then_it_joins_reads_and_leaves_as_i
 
 def test_parent_when_the_listing_names_a_daemon_then_it_may_send_a_rows_event(comm_home: Path) -> None:
     """WRK-12: only a direct child of sotd may use SOT_COMM_ROW_HANDLE."""
-    assert ancestry.parent_name(on_mac(comm_home.parent, 916).home, 916) == "sotd"
-    assert ancestry.parent_name(on_mac(comm_home.parent, 732).home, 732) == "zsh"
+    assert ancestry.read_parent_program_name(on_mac(comm_home.parent, 916).home, 916) == "sotd"
+    assert ancestry.read_parent_program_name(on_mac(comm_home.parent, 732).home, 732) == "zsh"
 
 
 def test_lineage_when_a_process_is_not_listed_then_it_is_not_whole(comm_home: Path) -> None:

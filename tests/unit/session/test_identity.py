@@ -13,7 +13,7 @@ from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError, UnreadableError, UsageError
 from sot_tui.comm import names
 from sot_tui.session import identity
-from sot_tui.session.identity import PinnedIdentity, TerminalMembership
+from sot_tui.session.identity import HandleOwnership, PinnedIdentity
 from tests.sessions import Session
 
 if TYPE_CHECKING:
@@ -243,13 +243,13 @@ def test_self_file_when_a_step_of_its_writing_fails_then_the_old_one_stands_alon
 def test_binding_when_asked_then_one_of_four_answers(session: Session) -> None:
     session.book({"h": session.entry(workspace_id="ws-1"), "free": None, "odd": session.entry(workspace_id=7), "x": 3})
     book = session.claims("x\nrepo=alpha\nroot={root}\n").who_am_i().registry_snapshot
-    assert identity.find_terminal_membership(book, "h", "ws-1") == (TerminalMembership.OWNER, "ws-1")
-    assert identity.find_terminal_membership(book, "h", "ws-2") == (TerminalMembership.OTHER, "ws-1")
-    assert identity.find_terminal_membership(book, "h", "") == (TerminalMembership.OTHER, "ws-1")
+    assert identity.classify_handle_ownership(book, "h", "ws-1") == (HandleOwnership.OWNER, "ws-1")
+    assert identity.classify_handle_ownership(book, "h", "ws-2") == (HandleOwnership.OTHER, "ws-1")
+    assert identity.classify_handle_ownership(book, "h", "") == (HandleOwnership.OTHER, "ws-1")
     for handle in ("free", "odd", "x", "nobody"):
-        assert identity.find_terminal_membership(book, handle, "") == (TerminalMembership.UNBOUND, "")
+        assert identity.classify_handle_ownership(book, handle, "") == (HandleOwnership.UNBOUND, "")
     unread = session.registry("broken").who_am_i().registry_snapshot
-    assert identity.find_terminal_membership(unread, "h", "ws-1") == (TerminalMembership.UNREADABLE, "")
+    assert identity.classify_handle_ownership(unread, "h", "ws-1") == (HandleOwnership.UNREADABLE, "")
 
 
 def test_handle_when_its_own_row_holds_it_then_it_holds(session: Session) -> None:

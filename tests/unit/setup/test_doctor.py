@@ -214,7 +214,7 @@ def test_proof_when_reads_are_not_known_to_be_fresh_then_names_the_mount_if_ther
 def test_command_when_the_scripts_find_it_or_not_then_this(
     name: str, found: str, expected: tuple[FindingLevel, str]
 ) -> None:
-    assert of(machine_checks.assess_command_path(name, found, "/b/sot-tui", "ln -s")) == expected
+    assert of(machine_checks.assess_command_on_path(name, found, "/b/sot-tui", "ln -s")) == expected
 
 
 # -- the registry -----------------------------------------------------------------------------------------------------
@@ -368,12 +368,13 @@ OWN = "local m1"
 def test_filing_when_recorded_so_then_this(
     own: str, record: LockManagerRecord | str | None, hub: bool, expected: tuple[FindingLevel, str]
 ) -> None:
-    assert of(home_checks.assess_direct_delivery(HOME, own, record, hub=hub, linux=True)) == expected
+    assert of(home_checks.assess_delivery_without_daemon(HOME, own, record, hub=hub, linux=True)) == expected
 
 
 def test_filing_when_the_system_is_not_linux_then_a_daemon_files() -> None:
     assert (
-        home_checks.assess_direct_delivery(HOME, OWN, LockManagerRecord(OWN, "m1"), hub=True, linux=False).level is WARN
+        home_checks.assess_delivery_without_daemon(HOME, OWN, LockManagerRecord(OWN, "m1"), hub=True, linux=False).level
+        is WARN
     )
 
 
@@ -494,7 +495,7 @@ def test_names_when_they_make_no_sense_then_the_way_to_them() -> None:
     )
     assert of(machine_checks.assess_operator_handle("anna", "", "/t")) == (OK, "")
     assert of(machine_checks.assess_operator_handle("", "an na", "/t")) == (FAULT, "${EDITOR:-vi} /t")
-    assert of(machine_checks.report_invalid_variable("X is ...", "X")) == (FAULT, "unset X")
+    assert of(machine_checks.report_invalid_env_variable("X is ...", "X")) == (FAULT, "unset X")
 
 
 def test_settings_when_there_are_warnings_then_one_finding_each() -> None:

@@ -87,8 +87,8 @@ def test_launch_agent_when_written_then_is_a_plist_and_no_row_ends_with_it() -> 
         "XDG_CONFIG_HOME": os.environ["XDG_CONFIG_HOME"],
         "XDG_STATE_HOME": os.environ["XDG_STATE_HOME"],
     }
-    assert services.find_missing_settings(Disk(), one, one.text) == ()
-    assert services.find_missing_settings(Disk(), one, one.text.replace("AbandonProcessGroup", "Else")) == (
+    assert services.find_missing_keep_alive_settings(Disk(), one, one.text) == ()
+    assert services.find_missing_keep_alive_settings(Disk(), one, one.text.replace("AbandonProcessGroup", "Else")) == (
         "AbandonProcessGroup",
     )
 
@@ -102,45 +102,47 @@ def test_service_when_pushes_are_configured_then_where_the_secrets_lie_and_never
     for platform in ("linux", "darwin"):
         bare = services.build_service_file(environ(**more), SOTD, platform)
         assert "SECRET" not in bare.text
-        assert services.read_push_state(home.disk, bare, bare.text) is services.ServicePushState.NONE
+        assert services.read_notification_state(home.disk, bare, bare.text) is services.ServiceNotificationState.NONE
         one = services.build_service_file(environ(**more, STEWARD_NTFY_URL_FILE="50% topic"), SOTD, platform)
         assert "SECRET" not in one.text
         assert str(tmp_path / "50% topic").replace("%", "%%" if platform == "linux" else "%") in one.text
-        assert services.read_push_state(home.disk, one, one.text) is services.ServicePushState.HAS
+        assert services.read_notification_state(home.disk, one, one.text) is services.ServiceNotificationState.HAS
         off = services.build_service_file(
             environ(STEWARD_NTFY_URL_FILE="50% topic", STEWARD_NTFY_DISABLED="true"), SOTD, platform
         )
-        assert services.read_push_state(home.disk, off, off.text) is services.ServicePushState.OFF
+        assert services.read_notification_state(home.disk, off, off.text) is services.ServiceNotificationState.OFF
         gone = services.build_service_file(environ(STEWARD_NTFY_URL_FILE="gone"), SOTD, platform)
-        assert services.read_push_state(home.disk, gone, gone.text) is services.ServicePushState.UNREADABLE
+        assert (
+            services.read_notification_state(home.disk, gone, gone.text) is services.ServiceNotificationState.UNREADABLE
+        )
 
 
 @pytest.mark.parametrize(
     ("said", "found"),
     [
-        ("EnvironmentFile=/x/y", services.ServicePushState.PERHAPS),
-        ("EnvironmentFile=/x/y\nEnvironmentFile=", services.ServicePushState.NONE),
-        ("Environment=A=b STEWARD_NTFY_URL=https://x 'C=d e'", services.ServicePushState.HAS),
-        ("Environment=STEWARD_NTFY_URL=https://x\nEnvironment=", services.ServicePushState.NONE),
-        ("Environment=STEWARD_NTFY_URL_FILE=%h/topic", services.ServicePushState.HAS),
-        ('Environment="STEWARD_NTFY_URL=https://x', services.ServicePushState.NONE),
-        ("", services.ServicePushState.NONE),
+        ("EnvironmentFile=/x/y", services.ServiceNotificationState.PERHAPS),
+        ("EnvironmentFile=/x/y\nEnvironmentFile=", services.ServiceNotificationState.NONE),
+        ("Environment=A=b STEWARD_NTFY_URL=https://x 'C=d e'", services.ServiceNotificationState.HAS),
+        ("Environment=STEWARD_NTFY_URL=https://x\nEnvironment=", services.ServiceNotificationState.NONE),
+        ("Environment=STEWARD_NTFY_URL_FILE=%h/topic", services.ServiceNotificationState.HAS),
+        ('Environment="STEWARD_NTFY_URL=https://x', services.ServiceNotificationState.NONE),
+        ("", services.ServiceNotificationState.NONE),
     ],
 )
 def test_sender_when_a_drop_in_names_one_then_it_counts(
-    home: CommHome, said: str, found: services.ServicePushState
+    home: CommHome, said: str, found: services.ServiceNotificationState
 ) -> None:
     one = services.build_service_file(environ(), SOTD, "linux")
     folder = Path(f"{one.path}.d")
     folder.mkdir(parents=True)
     (folder / "more.conf").write_text(f"[Service]\n{said}\n")
-    assert services.read_push_state(home.disk, one, one.text) is found
+    assert services.read_notification_state(home.disk, one, one.text) is found
 
 
 @pytest.mark.parametrize("text", ["", "<plist>", "<plist><array/></plist>"])
 def test_sender_when_a_launch_agent_is_none_then_it_names_none(home: CommHome, text: str) -> None:
     one = services.build_service_file(environ(), SOTD, "darwin")
-    assert services.read_push_state(home.disk, one, text) is services.ServicePushState.NONE
+    assert services.read_notification_state(home.disk, one, text) is services.ServiceNotificationState.NONE
 
 
 def test_secrets_when_they_are_there_by_value_alone_then_said_with_what_to_do() -> None:
@@ -265,7 +267,7 @@ def test_unit_when_it_is_looked_at_then_what_it_lacks_is_named_with_its_drop_ins
     if drop:
         Path(f"{one.path}.d").mkdir(parents=True)
         Path(f"{one.path}.d", "x.conf").write_text(drop)
-    assert services.find_missing_settings(Disk(), one, text) == lacking
+    assert services.find_missing_keep_alive_settings(Disk(), one, text) == lacking
 
 
 def test_linger_when_asked_then_by_the_name_of_the_account(tmp_path: Path) -> None:

@@ -8,7 +8,7 @@ import pytest
 
 from sot_tui.engine import screen_verb
 from sot_tui.wake import choices, dialog
-from sot_tui.wake.choices import SelectionMethod
+from sot_tui.wake.choices import OptionSelectionMethod
 from sot_tui.wake.terminal import TerminalEmulator
 from tests.unit.wake.test_terminal_recordings import INDEX
 
@@ -82,7 +82,7 @@ def test_menu_when_it_has_no_frame_then_all_above_it_is_shown_and_a_full_screen_
     assert (offer.lines[-6:], offer.option_number_keys, offer.method, offer.is_truncated) == (
         PLAIN,
         ("1", "2"),
-        SelectionMethod.NUMBER,
+        OptionSelectionMethod.NUMBER,
         False,
     )
     assert offered("before", RULE, "", *PLAIN).lines == PLAIN

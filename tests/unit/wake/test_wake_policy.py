@@ -9,7 +9,7 @@ import pytest
 from sot_tui.wake import policy, prompt, replay
 from sot_tui.wake.attempt import PressEnterStep, StopStep, TypeWakeLineStep, WaitStep, WakeAttempt, WakeAttemptGoal
 from sot_tui.wake.policy import (
-    LastWake,
+    LastWakeRecord,
     ScheduledWakeAction,
     ScreenStillnessTracker,
     TerminalObservation,
@@ -72,7 +72,9 @@ def holding(text: str = WAKE_LINE) -> ScreenSnapshot:
 )
 def test_prompt_when_free_then_nothing_is_against_it(shown: ScreenSnapshot) -> None:
     """WAK-02: a prompt that shows only dim text, such as a suggestion, is free."""
-    assert prompt.read_claude_prompt(shown).verdict is InputBoxVerdict.FREE, prompt.read_claude_prompt(shown).reason
+    assert prompt.read_claude_input_box_state(shown).verdict is InputBoxVerdict.FREE, (
+        prompt.read_claude_input_box_state(shown).reason
+    )
 
 
 REFUSED = {
@@ -113,12 +115,12 @@ REFUSED = {
 def test_prompt_when_it_is_not_clearly_free_then_it_is_refused_and_the_reason_said(case: str) -> None:
     """WAK-02: a draft blocks the wake regardless of the cursor's position."""
     shown, reason = REFUSED[case]
-    found = prompt.read_claude_prompt(shown)
+    found = prompt.read_claude_input_box_state(shown)
     assert (found.verdict, found.reason) == (InputBoxVerdict.REFUSED, reason)
 
 
 def test_prompt_when_the_box_holds_just_the_line_then_it_says_so() -> None:
-    assert prompt.read_claude_prompt(holding()).verdict is InputBoxVerdict.HOLDS
+    assert prompt.read_claude_input_box_state(holding()).verdict is InputBoxVerdict.HOLDS
 
 
 # -- conditions and vetoes --------------------------------------------------------------------------------------------
@@ -265,21 +267,21 @@ def test_stretch_when_the_watched_part_changes_then_it_begins_anew_and_the_foote
     [
         (0, 0, None, 0.0, ScheduledWakeAction.NOTHING),
         (1, 5, None, 0.0, ScheduledWakeAction.WAKE),
-        (1, 5, LastWake(5, 0.0), 599.9, ScheduledWakeAction.NOTHING),
-        (1, 5, LastWake(5, 0.0), 600.0, ScheduledWakeAction.WAKE),
-        (2, 6, LastWake(5, 0.0), 1.0, ScheduledWakeAction.WAKE),
-        (0, 0, LastWake(5, 0.0), 1.0, ScheduledWakeAction.FORGET),
-        (1, 5, LastWake(5, 0.0, enter_pending=True), 1.0, ScheduledWakeAction.COMPLETE),
-        (0, 0, LastWake(5, 0.0, enter_pending=True), 1.0, ScheduledWakeAction.COMPLETE),
-        (2, 6, LastWake(5, 0.0, enter_pending=True), 1.0, ScheduledWakeAction.COMPLETE),
-        (1, 5, LastWake(5, 0.0, enter_pending=True, not_before=10.0), 9.9, ScheduledWakeAction.NOTHING),
-        (1, 5, LastWake(5, 0.0, enter_pending=True, not_before=10.0), 10.0, ScheduledWakeAction.COMPLETE),
-        (1, 5, LastWake(5, 0.0, enter_pending=True), 600.0, ScheduledWakeAction.WAKE),
-        (0, 0, LastWake(5, 0.0, enter_pending=True), 600.0, ScheduledWakeAction.FORGET),
+        (1, 5, LastWakeRecord(5, 0.0), 599.9, ScheduledWakeAction.NOTHING),
+        (1, 5, LastWakeRecord(5, 0.0), 600.0, ScheduledWakeAction.WAKE),
+        (2, 6, LastWakeRecord(5, 0.0), 1.0, ScheduledWakeAction.WAKE),
+        (0, 0, LastWakeRecord(5, 0.0), 1.0, ScheduledWakeAction.FORGET),
+        (1, 5, LastWakeRecord(5, 0.0, enter_pending=True), 1.0, ScheduledWakeAction.COMPLETE),
+        (0, 0, LastWakeRecord(5, 0.0, enter_pending=True), 1.0, ScheduledWakeAction.COMPLETE),
+        (2, 6, LastWakeRecord(5, 0.0, enter_pending=True), 1.0, ScheduledWakeAction.COMPLETE),
+        (1, 5, LastWakeRecord(5, 0.0, enter_pending=True, not_before=10.0), 9.9, ScheduledWakeAction.NOTHING),
+        (1, 5, LastWakeRecord(5, 0.0, enter_pending=True, not_before=10.0), 10.0, ScheduledWakeAction.COMPLETE),
+        (1, 5, LastWakeRecord(5, 0.0, enter_pending=True), 600.0, ScheduledWakeAction.WAKE),
+        (0, 0, LastWakeRecord(5, 0.0, enter_pending=True), 600.0, ScheduledWakeAction.FORGET),
     ],
 )
 def test_due_when_mail_and_memory_are_so_then_that_is_due(
-    unread: int, newest: int, rung: LastWake | None, now: float, due: ScheduledWakeAction
+    unread: int, newest: int, rung: LastWakeRecord | None, now: float, due: ScheduledWakeAction
 ) -> None:
     """WAK-08, WAK-09: each batch gets one notice and a reminder after ten minutes; a pending Enter comes first."""
     assert policy.next_wake_action(unread, newest, rung, now) is due
@@ -325,7 +327,7 @@ def test_typist_when_the_line_is_not_seen_alone_then_no_enter_and_it_is_owed(see
 
 def test_typist_when_the_screen_had_changed_at_the_key_then_nothing_was_typed_and_the_hold_begins_anew() -> None:
     typist = _typed()
-    typist.undo_step()
+    typist.roll_back_unperformed_step()
     assert not typist.enter_pending
     moved = free(above="─" * 70 + " label " + "─" * 3)
     assert typist.next_step(TerminalObservation(moved), 1.6) == WaitStep(policy.SCREEN_CHANGING)
@@ -335,7 +337,7 @@ def test_typist_when_the_screen_had_changed_at_the_key_then_nothing_was_typed_an
 def test_typist_when_enter_was_missed_then_it_is_owed_until_it_is_sent() -> None:
     typist = _typed()
     assert isinstance(typist.next_step(TerminalObservation(holding()), 1.7), PressEnterStep)
-    typist.undo_step()
+    typist.roll_back_unperformed_step()
     assert typist.enter_pending
     assert isinstance(typist.next_step(TerminalObservation(holding()), 1.8), PressEnterStep)
 
@@ -381,7 +383,7 @@ def test_work_when_the_title_begins_with_a_sign_of_the_turning_dots_then_a_turn_
 ) -> None:
     shown = free(osc=f"\x1b]0;{sign} words\x07")
     found = policy.find_sign_of_running_turn(
-        TerminalObservation(shown), TerminalWakeContext(), prompt.read_claude_prompt(shown), 0.0
+        TerminalObservation(shown), TerminalWakeContext(), prompt.read_claude_input_box_state(shown), 0.0
     )
     assert found == ("title" if works else "")
 
@@ -423,7 +425,7 @@ def test_prompt_when_the_line_just_fits_its_rows_then_it_is_free_and_in_a_narrow
 ) -> None:
     rule = "─" * columns
     shown = screen("❯\u00a0", above=rule, under=rule, below=("  mode",), columns=columns)
-    found = prompt.read_claude_prompt(shown)
+    found = prompt.read_claude_input_box_state(shown)
     assert (found.verdict, found.reason) == (verdict, "" if verdict is InputBoxVerdict.FREE else prompt.TOO_NARROW)
 
 
@@ -435,11 +437,11 @@ def test_prompt_when_the_next_word_had_room_in_the_row_above_then_somebody_began
     rule = "─" * columns
     box = ("❯\u00a0[sot-comm] you have", "  mail: run comm-poll.sh")
     shown = screen(*box, above=rule, under=rule, columns=columns, at=(1, len(box[1])))
-    assert prompt.read_claude_prompt(shown).verdict is verdict
+    assert prompt.read_claude_input_box_state(shown).verdict is verdict
 
 
 def test_prompt_when_the_cursor_is_in_the_last_column_of_the_box_then_it_is_read_all_the_same() -> None:
-    assert prompt.read_claude_prompt(free(at=(0, COLUMNS - 1))).reason == prompt.CURSOR_ELSEWHERE
+    assert prompt.read_claude_input_box_state(free(at=(0, COLUMNS - 1))).reason == prompt.CURSOR_ELSEWHERE
 
 
 @pytest.mark.parametrize("row", [0, LINES - 1])
@@ -449,7 +451,7 @@ def test_prompt_when_the_cursor_is_at_the_screen_s_edge_then_no_box_is_there(row
     if row == 0:
         lines[-1] = RULE
     terminal.feed(("\r\n".join(lines) + f"\x1b[{row + 1};1H").encode(), 0.0)
-    found = prompt.read_claude_prompt(terminal.snapshot(0.0))
+    found = prompt.read_claude_input_box_state(terminal.snapshot(0.0))
     assert found.verdict is InputBoxVerdict.REFUSED
     assert (found.reason == prompt.NO_BOX) is (row == 0)
 

@@ -12,7 +12,7 @@ import pytest
 
 from sot_tui.comm.home import CommHome
 from sot_tui.wire import endpoints
-from sot_tui.wire.endpoints import EndpointLookup, SshEndpoint, UnixEndpoint
+from sot_tui.wire.endpoints import EndpointLookupResult, SshEndpoint, UnixEndpoint
 from sot_tui.wire.topology import NoRoute
 
 if TYPE_CHECKING:
@@ -80,15 +80,17 @@ def test_endpoint_when_taken_apart_then_only_what_can_be_dialled(endpoint: str, 
 
 
 def test_own_daemon_when_nothing_listens_then_none(home: CommHome) -> None:
-    assert endpoints.find_local_daemon(home, os.environ) == EndpointLookup("")
+    assert endpoints.find_local_daemon(home, os.environ) == EndpointLookupResult("")
 
 
 def test_own_daemon_when_it_listens_where_it_should_then_found(home: CommHome) -> None:
     with listening() as endpoint:
-        assert endpoints.find_local_daemon(home, os.environ) == EndpointLookup(endpoint)
-        assert endpoints.find_local_daemon(home, {**os.environ, "SOT_BACKEND_LABEL": "Other"}) == EndpointLookup("")
+        assert endpoints.find_local_daemon(home, os.environ) == EndpointLookupResult(endpoint)
+        assert endpoints.find_local_daemon(home, {**os.environ, "SOT_BACKEND_LABEL": "Other"}) == EndpointLookupResult(
+            ""
+        )
     with listening("my_lab") as endpoint:
-        assert endpoints.find_local_daemon(home, {**os.environ, "SOT_BACKEND_LABEL": "My.Lab"}) == EndpointLookup(
+        assert endpoints.find_local_daemon(home, {**os.environ, "SOT_BACKEND_LABEL": "My.Lab"}) == EndpointLookupResult(
             endpoint
         )
 
@@ -97,7 +99,7 @@ def test_own_daemon_when_a_file_lies_there_then_none(home: CommHome) -> None:
     folder = Path(os.environ["XDG_RUNTIME_DIR"], "sot", "sessions")
     folder.mkdir(mode=0o700, parents=True)
     (folder / "sot.sock").touch()
-    assert endpoints.find_local_daemon(home, os.environ) == EndpointLookup("")
+    assert endpoints.find_local_daemon(home, os.environ) == EndpointLookupResult("")
 
 
 @pytest.mark.parametrize(
@@ -114,19 +116,21 @@ def test_own_daemon_when_variables_say_where_then_the_first_of_them(
     home: CommHome, said: dict[str, str], endpoint: str
 ) -> None:
     with listening() as own:
-        assert endpoints.find_local_daemon(home, {**os.environ, **said}) == EndpointLookup(endpoint)
-        assert endpoints.find_local_daemon(home, {**os.environ, **said}, "ssh:hub") == EndpointLookup("ssh:hub")
-        assert endpoints.find_local_daemon(home, os.environ) == EndpointLookup(own)
+        assert endpoints.find_local_daemon(home, {**os.environ, **said}) == EndpointLookupResult(endpoint)
+        assert endpoints.find_local_daemon(home, {**os.environ, **said}, "ssh:hub") == EndpointLookupResult("ssh:hub")
+        assert endpoints.find_local_daemon(home, os.environ) == EndpointLookupResult(own)
 
 
 def test_own_daemon_when_the_given_one_cannot_be_dialled_then_none_in_its_place(home: CommHome) -> None:
     with listening():
         said = {**os.environ, "SOT_SPAWN_ENDPOINT": "tcp:x:1", "SOT_SOCKET": "/a"}
-        assert endpoints.find_local_daemon(home, said) == EndpointLookup("", (DISCARDED + "tcp:x:1",))
-        assert endpoints.find_local_daemon(home, os.environ, "pipe:x") == EndpointLookup("", (DISCARDED + "pipe:x",))
+        assert endpoints.find_local_daemon(home, said) == EndpointLookupResult("", (DISCARDED + "tcp:x:1",))
+        assert endpoints.find_local_daemon(home, os.environ, "pipe:x") == EndpointLookupResult(
+            "", (DISCARDED + "pipe:x",)
+        )
         assert endpoints.find_local_daemon_or_hub(
             home, {**said, "SOT_RELAY_ENDPOINT": "unix:/r"}, "box"
-        ) == EndpointLookup("", (DISCARDED + "tcp:x:1",))
+        ) == EndpointLookupResult("", (DISCARDED + "tcp:x:1",))
 
 
 @pytest.mark.parametrize("fault", ["open", "link", "missing", "relative"])
@@ -156,22 +160,22 @@ def test_session_socket_when_the_runtime_folder_is_not_private_then_another(home
 @pytest.mark.parametrize(
     ("said", "found"),
     [
-        ({"SOT_RELAY_ENDPOINT": "unix:/r", "SOT_SPAWN_ENDPOINT": "unix:/s"}, EndpointLookup("unix:/r")),
-        ({"SOT_SPAWN_ENDPOINT": "unix:/s"}, EndpointLookup("unix:/s")),
+        ({"SOT_RELAY_ENDPOINT": "unix:/r", "SOT_SPAWN_ENDPOINT": "unix:/s"}, EndpointLookupResult("unix:/r")),
+        ({"SOT_SPAWN_ENDPOINT": "unix:/s"}, EndpointLookupResult("unix:/s")),
         (
             {"SOT_RELAY_ENDPOINT": "tcp:r", "SOT_SPAWN_ENDPOINT": "unix:/s"},
-            EndpointLookup("unix:/s", (DISCARDED + "tcp:r",)),
+            EndpointLookupResult("unix:/s", (DISCARDED + "tcp:r",)),
         ),
         (
             {"SOT_RELAY_ENDPOINT": "tcp:r", "SOT_SPAWN_ENDPOINT": "tcp:s"},
-            EndpointLookup("ssh:atlas", (DISCARDED + "tcp:r", DISCARDED + "tcp:s")),
+            EndpointLookupResult("ssh:atlas", (DISCARDED + "tcp:r", DISCARDED + "tcp:s")),
         ),
-        ({}, EndpointLookup("ssh:atlas")),
-        ({"SOT_SOCKET": "/own"}, EndpointLookup("ssh:atlas")),
+        ({}, EndpointLookupResult("ssh:atlas")),
+        ({"SOT_SOCKET": "/own"}, EndpointLookupResult("ssh:atlas")),
     ],
 )
 def test_hub_when_asked_from_another_box_then_by_variable_else_topology(
-    home: CommHome, said: dict[str, str], found: EndpointLookup
+    home: CommHome, said: dict[str, str], found: EndpointLookupResult
 ) -> None:
     boxes()
     with listening():
@@ -180,23 +184,23 @@ def test_hub_when_asked_from_another_box_then_by_variable_else_topology(
 
 def test_hub_when_the_box_is_the_hub_then_its_own_daemon(home: CommHome) -> None:
     boxes()
-    assert endpoints.find_hub(home, os.environ, "atlas") == EndpointLookup("")
+    assert endpoints.find_hub(home, os.environ, "atlas") == EndpointLookupResult("")
     with listening() as endpoint:
-        assert endpoints.find_hub(home, os.environ, "atlas") == EndpointLookup(endpoint)
-    assert endpoints.find_hub(home, {**os.environ, "SOT_SOCKET": "/own"}, "atlas") == EndpointLookup("unix:/own")
+        assert endpoints.find_hub(home, os.environ, "atlas") == EndpointLookupResult(endpoint)
+    assert endpoints.find_hub(home, {**os.environ, "SOT_SOCKET": "/own"}, "atlas") == EndpointLookupResult("unix:/own")
 
 
 def test_hub_when_the_box_is_no_frontend_then_the_link_of_its_account(home: CommHome) -> None:
     boxes()
-    assert endpoints.find_hub(home, os.environ, "lab") == EndpointLookup(
+    assert endpoints.find_hub(home, os.environ, "lab") == EndpointLookupResult(
         f"unix:/run/user/{os.geteuid()}/sot-relay.sock"
     )
 
 
 def test_hub_when_there_is_no_topology_then_this_box_s_own_daemon(home: CommHome) -> None:
-    assert endpoints.find_hub(home, os.environ, "box") == EndpointLookup("")
+    assert endpoints.find_hub(home, os.environ, "box") == EndpointLookupResult("")
     with listening() as endpoint:
-        assert endpoints.find_hub(home, os.environ, "box") == EndpointLookup(endpoint)
+        assert endpoints.find_hub(home, os.environ, "box") == EndpointLookupResult(endpoint)
 
 
 @pytest.mark.parametrize(("text", "why"), [(BOXES, "`far` is not a listed host"), ("hub = 7\n", "it names no hub")])
@@ -214,9 +218,9 @@ def test_hub_when_the_topology_gives_no_way_then_none_and_never_the_own_daemon(
 
 def test_owner_of_the_folder_when_both_are_there_then_the_own_daemon_first(home: CommHome) -> None:
     boxes()
-    assert endpoints.find_local_daemon_or_hub(home, os.environ, "desk") == EndpointLookup("ssh:atlas")
+    assert endpoints.find_local_daemon_or_hub(home, os.environ, "desk") == EndpointLookupResult("ssh:atlas")
     with listening() as endpoint:
-        assert endpoints.find_local_daemon_or_hub(home, os.environ, "desk") == EndpointLookup(endpoint)
+        assert endpoints.find_local_daemon_or_hub(home, os.environ, "desk") == EndpointLookupResult(endpoint)
 
 
 def test_session_socket_when_no_socket_can_have_the_path_then_a_short_name_of_its_own(home: CommHome) -> None:

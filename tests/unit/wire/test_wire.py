@@ -394,8 +394,8 @@ def test_frames_when_a_line_is_as_long_as_a_frame_may_be_then_it_is_one_and_a_lo
 
 
 def test_shown_when_a_payload_is_as_long_as_a_quote_then_it_is_whole_and_a_longer_one_cut() -> None:
-    assert wire.format_payload("x" * 198) == '"' + "x" * 198 + '"'
-    assert wire.format_payload("x" * 199) == '"' + "x" * 199 + "…"
+    assert wire.format_payload_for_error("x" * 198) == '"' + "x" * 198 + '"'
+    assert wire.format_payload_for_error("x" * 199) == '"' + "x" * 199 + "…"
 
 
 def test_socket_when_it_sends_or_receives_then_each_waits_no_longer_than_it_is_given() -> None:

@@ -5,7 +5,11 @@ from __future__ import annotations
 from sot_tui.agents.doors.request_form import list_or_empty
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value, parse_timestamp
 from sot_tui.agents.transcripts import events
-from sot_tui.agents.transcripts.summaries.summary import ConversationSummary, SummaryFormat, parse_record_timestamp
+from sot_tui.agents.transcripts.summaries.summary import (
+    ConversationSummary,
+    TranscriptSummaryRules,
+    parse_record_timestamp,
+)
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -72,7 +76,7 @@ def _apply_assistant_record(summary: ConversationSummary, record: dict[str, Any]
     )
 
 
-FORMAT = SummaryFormat(
+FORMAT = TranscriptSummaryRules(
     _add_record_to_summary,
     rb'\{"type": ?"(?!user"|assistant"|system"|custom-title"|ai-title")'
     rb'|\{"parentUuid":[^,]*+, ?"isSidechain": ?(?:true|false, ?"attachment")',

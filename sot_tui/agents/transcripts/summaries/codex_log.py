@@ -7,7 +7,11 @@ from sot_tui.agents.sessions.session import get_nested_text, get_nested_value, p
 from sot_tui.agents.sessions.usage import RateLimitWindow, SessionUsage, to_percent
 from sot_tui.agents.transcripts import events
 from sot_tui.agents.transcripts.summaries import wording
-from sot_tui.agents.transcripts.summaries.summary import ConversationSummary, SummaryFormat, parse_record_timestamp
+from sot_tui.agents.transcripts.summaries.summary import (
+    ConversationSummary,
+    TranscriptSummaryRules,
+    parse_record_timestamp,
+)
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -82,7 +86,7 @@ def _update_usage(usage: SessionUsage, record: dict[str, Any]) -> SessionUsage:
     return usage
 
 
-FORMAT = SummaryFormat(
+FORMAT = TranscriptSummaryRules(
     _add_record_to_summary,
     rb'\{"timestamp":[^,]*+, ?(?:"ordinal":[^,]*+, ?)?"type": ?"(?:(?!response_item"|event_msg"|turn_context")'
     rb'|event_msg", ?"payload": ?\{"type": ?"item_)',

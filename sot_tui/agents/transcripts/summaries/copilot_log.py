@@ -6,8 +6,8 @@ from sot_tui.agents.sessions.session import get_nested_text, get_nested_value
 from sot_tui.agents.transcripts.summaries import wording
 from sot_tui.agents.transcripts.summaries.summary import (
     ConversationSummary,
-    OpenToolCall,
-    SummaryFormat,
+    PendingToolCall,
+    TranscriptSummaryRules,
     parse_record_timestamp,
 )
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -54,14 +54,14 @@ def _apply_tool_event(summary: ConversationSummary, kind: str, data: object, now
         subject = wording.to_one_line(
             get_nested_text(request, "fullCommandText") or get_nested_text(request, "intention") or "a tool"
         )
-        return summary.with_pending_tool_call(OpenToolCall(call_id, "", subject, now, needs_approval=True))
+        return summary.with_pending_tool_call(PendingToolCall(call_id, "", subject, now, needs_approval=True))
     if kind == "tool.execution_start" and get_nested_text(data, "toolName") == "ask_user":
         question = (
             get_nested_text(data, "arguments", "question")
             or get_nested_text(data, "arguments", "message")
             or "asks a question"
         )
-        return summary.with_pending_tool_call(OpenToolCall(call_id, "", "", now, wording.to_one_line(question)))
+        return summary.with_pending_tool_call(PendingToolCall(call_id, "", "", now, wording.to_one_line(question)))
     if kind == "tool.execution_start":
         return summary.with_tool_call(
             call_id, get_nested_text(data, "toolName"), get_nested_value(data, "arguments"), now
@@ -69,4 +69,4 @@ def _apply_tool_event(summary: ConversationSummary, kind: str, data: object, now
     return summary
 
 
-FORMAT = SummaryFormat(_add_record_to_summary, rb'\{"type": ?"(?:system\.|session\.usage)')
+FORMAT = TranscriptSummaryRules(_add_record_to_summary, rb'\{"type": ?"(?:system\.|session\.usage)')

@@ -6,7 +6,7 @@ import os
 import re
 
 from sot_tui.agents.sessions.session import READ_BYTES, parse_json_object
-from sot_tui.agents.transcripts.summaries.summary import EMPTY, ConversationSummary, SummaryFormat
+from sot_tui.agents.transcripts.summaries.summary import EMPTY, ConversationSummary, TranscriptSummaryRules
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -36,7 +36,7 @@ class TranscriptFollower:
         """Begin a new pass over the transcripts, forgetting those that the previous pass did not request."""
         self._previous, self._current = self._current, {}
 
-    def read_summary(self, path: str, log: SummaryFormat) -> ConversationSummary | None:
+    def read_summary(self, path: str, log: TranscriptSummaryRules) -> ConversationSummary | None:
         """Return the summary of a log, or None if there is no such file or it cannot be read."""
         position = self._current.get(path) or self._previous.get(path) or _ReadPosition()
         try:
@@ -54,7 +54,7 @@ class TranscriptFollower:
         return position.summary
 
     def _read_new_records(
-        self, descriptor: int, old: _ReadPosition, version: tuple[int, int, int], log: SummaryFormat
+        self, descriptor: int, old: _ReadPosition, version: tuple[int, int, int], log: TranscriptSummaryRules
     ) -> _ReadPosition:
         inode, size, _ = version
         offset, summary = old.offset, old.summary
@@ -90,7 +90,7 @@ class TranscriptFollower:
 
 
 def summarise_records(
-    data: bytes, log: SummaryFormat, summary: ConversationSummary = EMPTY, *, until_prompt: bool = False
+    data: bytes, log: TranscriptSummaryRules, summary: ConversationSummary = EMPTY, *, until_prompt: bool = False
 ) -> ConversationSummary:
     """Apply the JSON Lines records in `data` to a summary. Damaged lines are skipped."""
     is_noise = re.compile(log.noise).match

@@ -6,7 +6,11 @@ from sot_tui.agents.doors.request_form import list_or_empty
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value
 from sot_tui.agents.transcripts import events
 from sot_tui.agents.transcripts.summaries import wording
-from sot_tui.agents.transcripts.summaries.summary import ConversationSummary, SummaryFormat, parse_record_timestamp
+from sot_tui.agents.transcripts.summaries.summary import (
+    ConversationSummary,
+    TranscriptSummaryRules,
+    parse_record_timestamp,
+)
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -47,4 +51,4 @@ def _apply_assistant_message(summary: ConversationSummary, message: object, now:
     return summary if stop == "toolUse" else summary.finish_turn(now)
 
 
-FORMAT = SummaryFormat(_add_record_to_summary)
+FORMAT = TranscriptSummaryRules(_add_record_to_summary)

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 _MAX_CALLS = 32
 
 
-class OpenToolCall(NamedTuple):
+class PendingToolCall(NamedTuple):
     """A tool call that has no result yet."""
 
     id: str
@@ -39,7 +39,7 @@ class ConversationSummary(NamedTuple):
     turn: str = ""
     """The last turn is `WORKING`, `DONE`, `ERROR` or `INTERRUPTED`; empty before the first."""
     since: float = 0.0
-    calls: tuple[OpenToolCall, ...] = ()
+    calls: tuple[PendingToolCall, ...] = ()
     last_step: str = ""
     """The running turn's latest message or action."""
     answer: str = ""
@@ -110,10 +110,10 @@ class ConversationSummary(NamedTuple):
         activity = wording.describe_tool_call(tool, arguments)
         subject = wording.to_one_line(wording.extract_shell_command(arguments) or activity.removeprefix("Using "))
         return self.with_pending_tool_call(
-            OpenToolCall(call_id, activity, subject, now, wording.extract_question(arguments))
+            PendingToolCall(call_id, activity, subject, now, wording.extract_question(arguments))
         )
 
-    def with_pending_tool_call(self, call: OpenToolCall) -> ConversationSummary:
+    def with_pending_tool_call(self, call: PendingToolCall) -> ConversationSummary:
         """Add a tool call that has no result yet, replacing any call with the same id."""
         summary = self.ensure_turn_started(call.since).with_tool_result(call.id, call.since)
         return summary._replace(calls=(*summary.calls, call)[-_MAX_CALLS:], last_step="")
@@ -151,7 +151,7 @@ class ConversationSummary(NamedTuple):
 EMPTY = ConversationSummary()
 
 
-class SummaryFormat(NamedTuple):
+class TranscriptSummaryRules(NamedTuple):
     """The rules for summarising one agent's transcript."""
 
     step: Callable[[ConversationSummary, dict[str, Any]], ConversationSummary]
