@@ -105,8 +105,10 @@ class TerminalTab:
         """None while the dashboard does not have the terminal."""
 
     def show(self, content: TabContent) -> None:
-        """Send the title or status if it has changed. While the dashboard is suspended, save them for "
-        "`take_over_title_and_status`."""
+        """Send the title or status if it has changed.
+
+        While the dashboard is suspended, save them for `take_over_title_and_status`.
+        """
         self._wanted = content
         if self._sent is None:
             return

@@ -57,7 +57,7 @@ run = AgentRun(SystemClock(), child, emulation, kept.create_recorder(SystemClock
 deadline = time.monotonic() + 60
 while time.monotonic() < deadline:
     run.read_output()
-    run.tick()
+    run.run_due_work()
     rows = ["".join(cell.data for cell in row).rstrip() for row in run.screen().rows]
     if "drawn anew" in rows:
         break

@@ -63,7 +63,7 @@ async def test_pin_name_and_selection_when_a_session_gets_an_address_then_they_f
         await show(one, FIRST, joined={ADDRESS: SECOND._replace(pid=5000)})
         assert (pinned(one), one.lines.selected) == ([ADDRESS], ADDRESS)
         await press(one, "N", "end", "2", "enter", "p")
-        assert (pinned(one), one.nav.selection.line.label.title) == ([], "mine2")
+        assert (pinned(one), one.nav.selection.entry.label.title) == ([], "mine2")
 
 
 async def test_pin_when_two_sessions_swap_addresses_then_it_stays_with_its_conversation():

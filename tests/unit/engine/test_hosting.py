@@ -234,7 +234,7 @@ async def test_engine_when_the_state_root_cannot_be_used_then_only_looks_and_say
     ],
 )
 def test_command_when_nothing_may_be_written_then_is_refused_with_the_reason(command: object, answer: object) -> None:
-    assert (command.refused("why") if command.needs_write_access() else None) == answer
+    assert (command.build_refusal("why") if command.needs_write_access() else None) == answer
 
 
 # -- below an agent ---------------------------------------------------------------------------------------------------
