@@ -80,7 +80,8 @@ TABLE = AgentDefinition(
     prompts_by="server",
     hook_hides_dialog=True,
     sandbox_rules="rules/sot-tui.rules",
-    doors="can be answered and messaged in any terminal; with its background server off, answers need away mode",
+    doors="can be answered and messaged in any terminal; if you have turned off Codex's background server, "
+    "run sot-tui away on before you answer from here",
     closed_doors="can be answered in any terminal, and gets messages once it is idle",
     without_hooks="it learns of messages only once it is idle",
     trial=("--sandbox", "read-only", "--ask-for-approval", "on-request"),

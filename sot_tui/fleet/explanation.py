@@ -43,7 +43,7 @@ _SOURCE_PHRASES = {
     report.FILE: "its session file says",
     report.ASKED: "its request says",
     MAIL: "its question says",
-    report.SERVER: "its agent's server says",
+    report.SERVER: "the agent itself says",
 }
 _STATE_PHRASES = {
     State.BLOCKED: "that it is waiting for you",

@@ -52,6 +52,12 @@ def is_queue_tied_to_process(key: str) -> bool:
     return key.startswith(_PROCESS_KEY)
 
 
+def lacks_our_hooks(fleet: Fleet, agent: Agent) -> bool:
+    """Return whether a Claude Code in another terminal shows no sign of our hooks, and so probably lacks the plugin."""
+    session = rules.find_session(fleet, agent)
+    return session is not None and not session.door and is_queue_tied_to_process(get_prompt_queue_key(fleet, agent))
+
+
 def accepts_prompts(fleet: Fleet, agent: Agent) -> bool:
     """Return whether prompts can be sent to this entry of the agent list.
 

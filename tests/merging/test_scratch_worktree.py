@@ -8,7 +8,7 @@ import pytest
 
 from sot_tui.base import paths
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.work.merge import plan as plans, records, steps
+from sot_tui.work.merge import messages, plan as plans, records, steps
 from sot_tui.work.merge.context import MergeContext, MergeFailure, MergeStage
 from tests.machine import until
 from tests.merging.project import LONG_AGO
@@ -154,6 +154,20 @@ def test_markers_when_added_then_they_stop_it_but_headings_and_fixtures_do_not(p
     assert "adds conflict markers to x.lock;" in project.merge("a", "--dry-run", code=1)
     project.write(tree, {"x.lock": "resolved"})
     assert "Merged" in project.merge("a", "--commit")
+
+
+def test_suggested_commit_message_says_whether_files_are_added_or_removed(project):
+    tree = project.agent("a", {"old": "1"})
+
+    def suggestion():
+        return messages.suggest_commit_message(plans.plan_merge(get_current_comm_home(), str(tree), [], clean=False))
+
+    project.write(tree, {"new": "1"})
+    assert suggestion() == "Add new"
+    (tree / "old").unlink()
+    assert suggestion() == "Update old, new"
+    (tree / "new").unlink()
+    assert suggestion() == "Remove old"
 
 
 def test_submodule_when_its_commit_is_only_in_the_worktree_then_it_stops_until_pushed(project, tmp_path):

@@ -46,7 +46,7 @@ def classify_dialog_option_effect(kind: str, label: str) -> str:
     In some dialogs even a plain Yes has a lasting effect.
     """
     effect = classify_effect_by_label(label)
-    if kind == "question":
+    if kind == "question" or (kind, label) == ("trust", "Review hooks"):  # Codex only opens its list of hooks
         return CHOICE
     if kind == "plan" and effect not in {DENY, CHOICE}:
         return CHANGE_MODE

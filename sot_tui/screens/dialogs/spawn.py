@@ -296,14 +296,16 @@ class StartAgentDialog(Dialog[str]):
         self.get_cached_child("spawn-command-line", Horizontal).display = self._form.agent == "command"
         self.get_cached_child("spawn-arguments-line", Horizontal).display = self._form.is_chosen_program_an_agent
         project = self._folder_suggestions.project if self._suggestions.is_folder_list_up_to_date else ""
-        self.set_widget_text("spawn-title", self._form.format_title(project))
         if self._starting:  # otherwise the new agent itself would count as occupying the folder
             return
         where = self._form.choose_folder_or_worktree(
             is_in_git=self._folder_suggestions.in_git if project else None,
             is_in_use=bool(self._find_agent_working_in_folder()),
         )
-        self.get_cached_child("spawn-where", RadioGroup).set_selected(where)
+        self.set_widget_text("spawn-title", self._form.format_title(project))
+        # The proposal depends on the folder, so none is marked until the engine has described it.
+        is_provisional = self._suggestions.listed_path is None and not self._form.where and where == HERE
+        self.get_cached_child("spawn-where", RadioGroup).set_selected(where, is_provisional=is_provisional)
         self.get_cached_child("spawn-branch-line", Horizontal).display = where == WORKTREE
         self.get_cached_child("spawn-base-line", Horizontal).display = where == WORKTREE
         if where == WORKTREE:
@@ -350,9 +352,10 @@ class StartAgentDialog(Dialog[str]):
     def _show_progress_or_problem(self) -> None:
         result = self.get_cached_child("spawn-result", show.SafeText)
         listing = self._folder_suggestions.fault if self.get_cached_child("spawn-folder", TextField).has_focus else ""
+        starts_in_parent_repo = self._form.get_parent_repo(self._folder_suggestions.project)
         if outage := self.window_state.outage:
             listing = outage.format_headline_and_reason(self.window_state.local_machine_time())
-        elif name := self._find_agent_working_in_folder():
+        elif not starts_in_parent_repo and (name := self._find_agent_working_in_folder()):
             listing = f"This folder is in use by {name}"
         result.display = self._starting or bool(self._error or listing)
         if self._starting:

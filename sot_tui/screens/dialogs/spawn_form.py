@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from textual.content import Content
 
 from sot_tui.agents import arguments, catalog
+from sot_tui.base.git.worktree_paths import split_worktree_path
 from sot_tui.base.user_input import RemoteEnvironment, parse_path, split_command as command_words
 from sot_tui.engine.client import CreateRow
 from sot_tui.fleet import state as rules
@@ -133,9 +134,13 @@ class StartAgentForm:
         self.shown_location = self.where or (WORKTREE if wants_worktree else HERE)
         return self.shown_location
 
+    def get_parent_repo(self, project: str) -> str:
+        """Return the repository that gets the new worktree, if one is chosen and `project` is a worktree; else ""."""
+        return split_worktree_path(project)[1] if self.shown_location == WORKTREE else ""
+
     def format_title(self, project: str) -> Content:
         """Return the form's title, which names the project. If its root is not known, the typed folder is used."""
-        name = os.path.basename((project or self.folder.strip()).rstrip("/"))
+        name = os.path.basename((self.get_parent_repo(project) or project or self.folder.strip()).rstrip("/"))
         place = f"{name}@{self.machine}" if name and self.machine else name
         title = Content.styled("Start an agent" + " in " * bool(place), "b")
         return title + show.make_sanitized_content(place, "b $primary")

@@ -7,6 +7,7 @@ import os
 from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
+from sot_tui.base.git.worktree_paths import split_worktree_path
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.engine.client import CommandOutcome, EndRow, RemoveStaleHandle
 from sot_tui.fleet import state as rules
@@ -125,6 +126,9 @@ def _describe_ending_one_agent(agent: _AgentToEnd) -> list[tuple[str, str]]:
         ("Remove", f"Takes it off the list{shell if agent.terminal else ' until it joins again'}."),
         ("On disk", f"Nothing is deleted: {_describe_files_kept_on_disk(agent)}."),
     ]
+    git = status_text.find_git_status(agent.machine.fleet, agent.entry)
+    if git and "-wt-" in os.path.basename(split_worktree_path(git.top)[0]):  # not Claude Code's own worktrees
+        facts.append(("Clean up", "Once it is merged, sot-tui worktree-clean removes the worktree."))
     if records := _describe_kept_records(agent):
         facts.append(("Also kept", f"Its {records}."))
     return facts + _describe_queued_prompts([agent])
@@ -180,7 +184,7 @@ def _describe_kept_records(agent: _AgentToEnd) -> str:
     session, unread = rules.find_session(fleet, listed), fleet.get_mail(listed.handle).unread
     *others, last = [
         *["conversation"] * bool(session and session.transcript),
-        *["recording"] * bool(agent.terminal),
+        *["terminal output"] * bool(agent.terminal),
         *[f"messages ({unread} unread)" if unread else "messages"] * (not listed.label),
     ] or [""]
     return f"{', '.join(others)} and {last}" if others else last

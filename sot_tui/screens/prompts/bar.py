@@ -13,7 +13,7 @@ from textual import work
 from textual.containers import Vertical
 from textual.content import Content
 
-from sot_tui.fleet.prompts import NO_QUEUE, get_prompt_queue
+from sot_tui.fleet.prompts import NO_QUEUE, get_prompt_queue, lacks_our_hooks
 from sot_tui.fleet.values import State
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
@@ -113,6 +113,8 @@ class PromptBar(Vertical):
             return f"Message to {line.name}", "it cannot be prompted"
         if line.state is State.ENDED:
             return f"Prompt for {line.name}", "it has ended; run it again first"
+        if lacks_our_hooks(self._window_state.machine_state_for_entry(line).fleet, line.agent):
+            return f"Prompt for {line.name}", "started before setup? Restart it first"
         is_busy = line.state in {State.WORKING, State.BLOCKED}
         return f"Prompt for {line.name}", "will be queued" if is_busy else ""
 

@@ -54,6 +54,7 @@ class RadioGroup(show.SafeText, can_focus=True):
         self.options = tuple(options)
         self.selected_key = chosen
         """The key of the selected option."""
+        self._is_provisional = False
         self._changed, self._leave = changed, leave
 
     def on_mount(self) -> None:
@@ -61,9 +62,9 @@ class RadioGroup(show.SafeText, can_focus=True):
 
     on_resize = on_mount
 
-    def set_selected(self, key: str) -> None:
-        """Select an option without calling `changed`."""
-        self.selected_key = key
+    def set_selected(self, key: str, *, is_provisional: bool = False) -> None:
+        """Select an option without calling `changed`. A provisional choice, which may yet change, is not marked."""
+        self.selected_key, self._is_provisional = key, is_provisional
         self._draw_options()
 
     def add_options(self, options: Iterable[RadioOption]) -> None:
@@ -99,14 +100,15 @@ class RadioGroup(show.SafeText, can_focus=True):
         self._select_option(key)
 
     def _select_option(self, key: str) -> None:
-        if key != self.selected_key:
+        if key != self.selected_key or self._is_provisional:
             self.set_selected(key)
             self._changed(key)
 
     def _draw_options(self) -> None:
         lines: list[Content] = []
         for option in self.options:
-            mark, style = ("●", "b") if option.key == self.selected_key else ("○", "$second")
+            is_marked = option.key == self.selected_key and not self._is_provisional
+            mark, style = ("●", "b") if is_marked else ("○", "$second")
             item = show.fill_markup_template(
                 f"[@click=choose('{option.key}')][{style}]$words[/][/]", words=f"{mark} {option.label}"
             )

@@ -75,6 +75,8 @@ class MergePlan(NamedTuple):
     uncommitted_files: tuple[str, ...] = ()
     uncommitted_fingerprint: str = ""
     """Differs once any of `uncommitted_files` has been edited."""
+    uncommitted_verb: str = "Update"
+    """The first word of the commit message that is suggested for `uncommitted_files`."""
     working_agent: str = ""
     """The name of an agent that is in the middle of a turn in the worktree, or ""."""
     rows: tuple[FolderOccupant, ...] = ()
@@ -171,6 +173,7 @@ def plan_merge(
         plan = plan._replace(
             uncommitted_files=files.names,
             uncommitted_fingerprint=files.fingerprint,
+            uncommitted_verb=files.verb,
             working_agent=next((occupant.name for occupant in present if occupant.in_turn), ""),
             rows=tuple(occupant for occupant in present if occupant.row),
         )

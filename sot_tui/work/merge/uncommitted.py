@@ -16,6 +16,8 @@ if TYPE_CHECKING:
     from sot_tui.work.merge.context import CommandExit, MergeContext
     from sot_tui.work.worktrees import Worktree
 
+_VERB_BY_STATUS = dict.fromkeys(("??", "A ", "AM", " A"), "Add") | dict.fromkeys(("D ", " D", "MD"), "Remove")
+
 
 class UncommittedFiles(NamedTuple):
     """A worktree's changed and untracked files."""
@@ -25,6 +27,8 @@ class UncommittedFiles(NamedTuple):
     """Differs once any of them has been edited."""
     partly_staged: bool = False
     """Whether the index holds a version of some file that is neither in the last commit nor on disk."""
+    verb: str = "Update"
+    """How a commit message starts: "Add" if all the files are new, "Remove" if all are deleted."""
 
 
 class FailedCommit(NamedTuple):
@@ -45,7 +49,9 @@ def read_uncommitted_files(top: str) -> UncommittedFiles:
             status = os.lstat(f"{top}/{entry[3:]}")
             digest.update(f"{status.st_size} {status.st_mtime_ns} {status.st_mode}\0".encode())
     partly_staged = any(entry[0] not in " ?" and entry[1] != " " for entry in entries)
-    return UncommittedFiles(tuple(dict.fromkeys(entry[3:] for entry in entries)), digest.hexdigest(), partly_staged)
+    names = tuple(dict.fromkeys(entry[3:] for entry in entries))
+    verbs = {_VERB_BY_STATUS.get(entry[:2], "Update") for entry in entries}
+    return UncommittedFiles(names, digest.hexdigest(), partly_staged, verbs.pop() if len(verbs) == 1 else "Update")
 
 
 def commit_all_files(

@@ -48,7 +48,7 @@ async def test_offer_when_nothing_is_set_up_then_is_made_once_and_moves_nothing(
     async with cockpit(who, (50, 20)) as opened:
         desk, was = opened.app.window_state, opened.nav.query_one("#cockpit").region
         await set_up.offer_missing_setup(desk, get_current_comm_home())
-        await opened.until(lambda: "Press H for other terminals, P for phone pushes" in opened.says(piece))
+        await opened.until(lambda: "Press H for other terminals, P for phone alerts" in opened.says(piece))
         assert (opened.screen_text().count("Press H"), opened.nav.query_one("#cockpit").region) == (1, was)
         desk.setup_hints = {}
         await set_up.offer_missing_setup(desk, get_current_comm_home())

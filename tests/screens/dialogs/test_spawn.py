@@ -230,6 +230,28 @@ async def test_worktree_when_the_folder_is_corrected_then_it_stays_if_the_user_h
         assert (request.root, bool(request.worktree)) == (folder, makes_worktree)
 
 
+async def test_where_is_unmarked_until_the_folder_is_known_and_a_new_worktree_names_its_repository():
+    name, go = "worktrees/shop-wt-cart", asyncio.Event()
+
+    async def listed(asked):
+        await go.wait()
+        return FolderSuggestions(project=asked.prefix, in_git=True)
+
+    async with cockpit({name: "o"}) as opened:
+        opened.engine.answers[ListFolders] = listed
+        opened.nav.select(f"{name}-box")
+        await opened.pilot.press("n")
+        await opened.until(lambda: "○ this folder ○ a new worktree" in " ".join(opened.screen_text().split()))
+        go.set()
+        await opened.until(lambda: "● a new worktree" in opened.says("#spawn-where"))
+        assert opened.says("#spawn-title") == "Start an agent in shop"
+        assert "in use" not in opened.screen_text()
+        form(opened).query_one("#spawn-where").focus()
+        await press(opened, "left")
+        assert opened.says("#spawn-title") == "Start an agent in shop-wt-cart"
+        await opened.until(lambda: "This folder is in use" in opened.screen_text())
+
+
 async def test_keys_when_typed_behind_the_start_then_wait_for_the_new_agent(monkeypatch):
     monkeypatch.setattr("sot_tui.screens.key_queue.WAIT_SECS", 600)
     async with cockpit({"a": "o"}) as opened:

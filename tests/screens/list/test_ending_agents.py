@@ -41,6 +41,16 @@ async def test_confirmation_names_what_stays_on_disk(git, kept):
     async with cockpit(scene) as one:
         await mark_and_press_x(one)
         assert f"On disk Nothing is deleted: {kept}" in words(one)
+        assert "worktree-clean" not in words(one)
+
+
+async def test_confirmation_says_how_to_remove_a_worktree_that_we_created():
+    scene = Scene({"api": "o"})
+    git = GitStatus(top="/src/worktrees/shop-wt-api", common="/src/shop/.git", branch="wt/api")
+    scene.show(scene.fleet._replace(git={"/src/api": git}))
+    async with cockpit(scene) as one:
+        await mark_and_press_x(one)
+        assert "sot-tui worktree-clean removes the worktree" in words(one)
 
 
 @pytest.mark.parametrize(

@@ -93,7 +93,11 @@ async def test_row_when_ended_run_again_and_removed_then_each_is_asked_and_done(
         await ask(opened, way, "x", "end")
         said = asked(opened.app)
         assert "End Api?" in said
-        for words in ("Stops sh and all it started", f"its files stay in {comm_home.parent}/src/Api", "Its recording"):
+        for words in (
+            "Stops sh and all it started",
+            f"its files stay in {comm_home.parent}/src/Api",
+            "Its terminal output",
+        ):
             assert words in " ".join(said.split())
         await opened.pilot.press("enter")
         await opened.until(lambda: opened.app.screen is opened.nav)

@@ -55,6 +55,17 @@ async def test_draft_when_its_agent_is_restarted_or_cleared_then_it_reaches_that
         assert [(sent.to, sent.text) for sent in one.engine.asked_for(SendPrompt)] == [(ADDRESS, "go on")]
 
 
+async def test_prompt_box_when_the_agent_predates_setup_then_it_says_so_on_opening():
+    async with cockpit({}, (50, 20)) as one:
+        await show(one, FIRST)
+        one.nav.select(rules.session_key(FIRST))
+        await press(one, "r", *"go")
+        await one.until(lambda: "started before setup? Restart it first" in one.screen_text())
+        await show(one, FIRST._replace(door=BY_SIGNAL_FILE))
+        await one.until(lambda: "before setup" not in one.screen_text())
+        assert one.nav.prompt_bar.draft.text == "go"
+
+
 async def test_pin_name_and_selection_when_a_session_gets_an_address_then_they_follow_it():
     async with cockpit({}) as one:
         await show(one, FIRST, SECOND)

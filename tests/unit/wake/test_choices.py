@@ -157,6 +157,13 @@ def test_recorded_dialog_has_the_right_effects_and_refusal(file, effects, refusa
     assert (offer.option_effects, offer.refusal_option_index) == (tuple(effects.split()), refusal)
 
 
+def test_reviewing_codex_hooks_grants_nothing_but_trusting_them_does():
+    recording = screen_verb.read_recording(str(DATA / "dialogs/codex-tall.cast"))
+    offer = choices.parse_dialog(screen_verb.replay_recording_until(*recording, 8.7).screen)
+    assert offer.labels[0] == "Review hooks"
+    assert offer.option_effects == ("choice", "lasting", "deny")
+
+
 def test_yes_with_unknown_conditions_needs_confirmation_and_a_remembered_no_is_not_the_refusal():
     options = ("❯ 1. Yes, and grant", "  2. Allow for this file", "  3. No, and don't ask again", "  4. No")
     offer = offered(RULE, "Allow it?", *options)
