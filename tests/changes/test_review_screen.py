@@ -110,7 +110,8 @@ class JsonClient:
     """An engine's client as another machine has it: every command and result crosses as JSON text."""
 
     def __init__(self, engine):
-        self._engine, self.now, self.subscribe_to_changes, self.is_lost = engine, engine.now, engine.listen, False
+        self._engine, self.now, self.is_lost = engine, engine.now, False
+        self.subscribe_to_changes = engine.subscribe_to_changes
 
     @property
     def fleet(self):

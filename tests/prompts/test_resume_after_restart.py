@@ -30,12 +30,12 @@ class Route:
 
 class ResumedQueue:
     def __init__(self):
-        self.all = {"key": StoredQueue(prompts=(StoredPrompt("id", "next", 0.0),), acknowledged=None)}
+        self.queues = {"key": StoredQueue(prompts=(StoredPrompt("id", "next", 0.0),), acknowledged=None)}
         core = SimpleNamespace(home=SimpleNamespace(clock=SystemClock()), fleet=Fleet(), apply_event=lambda _: None)
         self.worker = PromptQueueWorker(core, self, self, "key", lambda: None)
 
-    async def update(self, key, change, _delivered=""):
-        self.all[key] = change(self.all[key])
+    async def update_queue(self, key, change, _delivered=""):
+        self.queues[key] = change(self.queues[key])
 
     def set_waiting_reason(self, *_, **__):
         pass
@@ -46,7 +46,7 @@ class ResumedQueue:
     async def step_through(self, *routes):
         for self.route in routes:
             await self.worker.deliver_next_if_ready(FAILED)
-        return self.all["key"].paused
+        return self.queues["key"].paused
 
 
 def plugin(turn):

@@ -121,7 +121,7 @@ class YesNoDialog(Dialog[T]):
 
     def _set_border_subtitle(self, text: str) -> None:
         for frame in self.query("YesNoDialog > Vertical"):
-            frame.border_subtitle = Content(text) if text else None
+            frame.border_subtitle = Content(text)
 
     def update_key_hint_line(self) -> None:
         """Update the key hints and the keys in the button labels. Remove the buttons' padding if they do not fit."""

@@ -165,7 +165,8 @@ def test_hidden_working_folder_of_our_own_process_makes_a_folders_users_unknown(
 
 def test_posix_lock_names_its_holder_also_after_the_holder_has_asked(tmp_path):
     path = str(tmp_path / "owner.lock")
-    ask = [sys.executable, "-c", f"from {posix_lock.__name__} import find_holder; print(find_holder({path!r}))"]
+    script = f"import {posix_lock.__name__} as lock; print(lock.find_lock_holder_pid({path!r}))"
+    ask = [sys.executable, "-c", script]
     assert posix_lock.find_lock_holder_pid(path) is None
     descriptor = posix_lock.recreate_and_lock_file(path)
     assert posix_lock.find_lock_holder_pid(path) == os.getpid()
