@@ -13,6 +13,13 @@ pytestmark = [pytest.mark.live, pytest.mark.timeout(600)]
 TOPICS = ("aardvark", "bandicoot", "capybara", "dugong")
 
 
+def search_with_headless_runs(screen, word):
+    """Search the history. These tests make their conversations with headless runs, which are hidden at first."""
+    screen.type(f"h{word}\r")
+    if "run hidden" in until(lambda: ("1 found" in (shown := screen.text()) or "run hidden" in shown) and shown):
+        screen.type(".")
+
+
 @pytest.mark.parametrize("agent", ["claude", "codex"])
 def test_conversation_when_three_others_share_its_folder_then_the_right_one_goes_on(machine, set_up, agent):
     api = set_up(agent, hooks=agent == "claude")
@@ -31,7 +38,7 @@ def test_conversation_when_three_others_share_its_folder_then_the_right_one_goes
 
     def press(topic, key, answer=""):
         screen.shows("new agent")
-        screen.type(f"h{topic}\r")
+        search_with_headless_runs(screen, topic)
         screen.shows("1 found")
         screen.shows(ids[topic][0][-12:])
         screen.type(key)
@@ -82,7 +89,7 @@ def test_conversation_when_begun_above_the_state_root_then_it_goes_on_in_a_folde
     machine.start()
     screen = machine.plain("sot-tui")
     screen.shows("new agent")
-    screen.type("hibex\r")
+    search_with_headless_runs(screen, "ibex")
     until(lambda: "1 found" in (shown := screen.text()) and "enter resume" in shown, screen.text)
     screen.type("\r")
     screen.shows("a folder of its own")
