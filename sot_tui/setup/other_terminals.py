@@ -228,7 +228,7 @@ def _install_into_account(home: CommHome, change: AccountChange, *, notify: bool
     """Install the planned components. Return the path of the settings backup, or "" if none was made."""
     target, parts = change
 
-    def edit(current: dict[str, Any]) -> dict[str, Any]:
+    def add_hooks_and_status_line(current: dict[str, Any]) -> dict[str, Any]:
         current = _add_hook_entries(target, current, notify=notify) if SetupComponent.HOOKS in parts else current
         return status_line.with_status_line(current, target.environ) if SetupComponent.STATUS_LINE in parts else current
 
@@ -236,7 +236,7 @@ def _install_into_account(home: CommHome, change: AccountChange, *, notify: bool
         paths.make_folder(home.disk, usage_data_folder(target.environ))
     if not os.path.lexists(target.path):
         _update_created_paths(home, target.environ, target.path, created=True)
-    outcome = settings.edit_settings(home, target.path, edit)
+    outcome = settings.edit_settings(home, target.path, add_hooks_and_status_line)
     for name, path in _list_installable_files(target).items():
         if _component_for_file(target, name) in parts:
             skills.install(home, path, name)
@@ -246,21 +246,24 @@ def _install_into_account(home: CommHome, change: AccountChange, *, notify: bool
 def _uninstall_from_account(home: CommHome, target: InstallTarget) -> str:
     """Remove everything that sot-tui installed. Return the path of the settings backup, or "" if none was made."""
 
-    def edit(current: dict[str, Any]) -> dict[str, Any]:
+    def remove_hooks_and_status_line(current: dict[str, Any]) -> dict[str, Any]:
         return hook_entries.with_hooks_removed(status_line.without_status_line(current))
 
     current, backup = settings.read_settings(home, target.path).settings, ""
     if (
         target.path in _read_created_paths(home, target.environ)
         and current
-        and not edit(current)
+        and not remove_hooks_and_status_line(current)
         and not os.path.islink(target.path)
     ):
         home.disk.unlink(target.path)
         if "/" in target.table.hooks_file:
             with suppress(OSError):  # the folder has the user's files in it
                 home.disk.rmdir(os.path.dirname(target.path))
-    elif isinstance(outcome := settings.edit_settings(home, target.path, edit, create=False), settings.SettingsChanged):
+    elif isinstance(
+        outcome := settings.edit_settings(home, target.path, remove_hooks_and_status_line, create=False),
+        settings.SettingsChanged,
+    ):
         backup = outcome.backup
     for name, path in target.extra_files().items():
         skills.uninstall(home, path, name)

@@ -197,11 +197,11 @@ def _print_notification_notes(home: CommHome, agent: str, pushing: int) -> None:
 def _uninstall_hooks(home: CommHome, target: InstallTarget, notify: bool, *, usage: bool) -> ExitCode:
     path, what = target.path, "notification hooks" if notify else "status line" if usage else "hooks"
 
-    def without(before: dict[str, Any]) -> dict[str, Any]:
+    def remove_hooks_from_settings(before: dict[str, Any]) -> dict[str, Any]:
         before = status_line.without_status_line(before) if usage or not notify else before
         return hook_entries.with_hooks_removed(before, only_notify=notify) if notify or not usage else before
 
-    done = hook_settings.edit_settings(home, path, without, create=False)
+    done = hook_settings.edit_settings(home, path, remove_hooks_from_settings, create=False)
     if isinstance(done, SettingsChanged):
         print_result(f"{target.title}: removed sot-tui's {what} from {path}{_format_backup_note(done)}")
     else:

@@ -151,7 +151,7 @@ class _TrialMerger:
         return self._scratch.name
 
     def merge_with_base(self, snapshot: GitSnapshot, paths: _ChangedPaths) -> _TrialMergeOutcome:
-        def merge(reader: GitReader) -> tuple[str, ...]:
+        def find_conflicting_files(reader: GitReader) -> tuple[str, ...]:
             fork = snapshot.fork  # it may be a commit that only the remote branch has
             if changes.SQUASHED not in snapshot.notes:
                 fork = reader.read_output_text("merge-base", snapshot.base_commit, snapshot.work_tree.head) or fork
@@ -161,10 +161,10 @@ class _TrialMerger:
             tree = self._write_checkout_as_git_tree(snapshot)
             return tree_merge.merge_trees(reader, fork, snapshot.base_commit, tree).conflicts
 
-        return self._run_cached_merge((snapshot.content_hash, snapshot.base_commit), snapshot, merge)
+        return self._run_cached_merge((snapshot.content_hash, snapshot.base_commit), snapshot, find_conflicting_files)
 
     def merge_checkouts(self, one: GitSnapshot, other: GitSnapshot) -> _TrialMergeOutcome:
-        def merge(reader: GitReader) -> tuple[str, ...]:
+        def find_conflicting_files(reader: GitReader) -> tuple[str, ...]:
             base = reader.read_output_text("merge-base", one.work_tree.head, other.work_tree.head)
             if not base:
                 return ()
@@ -172,7 +172,7 @@ class _TrialMerger:
                 reader, base, self._write_checkout_as_git_tree(one), self._write_checkout_as_git_tree(other)
             ).conflicts
 
-        return self._run_cached_merge((one.content_hash, other.content_hash), one, merge)
+        return self._run_cached_merge((one.content_hash, other.content_hash), one, find_conflicting_files)
 
     def _run_cached_merge(
         self, key: object, snapshot: GitSnapshot, merge: Callable[[GitReader], tuple[str, ...]]

@@ -60,7 +60,7 @@ def copy_ignored_files(source: str, top: str, names: Sequence[str]) -> tuple[str
     ]
     with open(f"{git.read_output(top, 'rev-parse', '--absolute-git-dir')}/{COPIED_LIST_FILE}", "ab", 0) as record:
 
-        def copy_and_record(name: str) -> None:
+        def copy_file_and_record_hash(name: str) -> None:
             try:
                 _copy_file(f"{source}/{name}", f"{top}/{name}")
                 record.write(git.join_with_nul([f"{_hash_file(f'{top}/{name}')} {name}"]))
@@ -71,11 +71,11 @@ def copy_ignored_files(source: str, top: str, names: Sequence[str]) -> tuple[str
                         os.unlink(f"{top}/{name}")
 
         for name in rule_files:
-            copy_and_record(name)
+            copy_file_and_record_hash(name)
         others = git.join_with_nul(f"./{name}" for name in missing if name not in rule_files)
         ignored = git.run(top, "check-ignore", "-z", "--stdin", stdin_data=others).out
         for entry in filter(None, os.fsdecode(ignored).split("\0")):
-            copy_and_record(entry.removeprefix("./"))
+            copy_file_and_record_hash(entry.removeprefix("./"))
     return tuple(errors)
 
 
@@ -104,20 +104,22 @@ def find_files_blocking_removal(top: str, ignored: Sequence[str]) -> tuple[str, 
     with suppress(OSError), open(f"{git.find_git_folder(top)}/{COPIED_LIST_FILE}", "rb") as record:
         copied = dict(entry.partition(" ")[::-2] for entry in os.fsdecode(record.read()).split("\0"))
 
-    def blocking_files_in(name: str) -> Iterator[str]:
+    def iter_files_blocking_removal(name: str) -> Iterator[str]:
         path = f"{top}/{name}"
         try:
             if _is_generated_folder(name if os.path.isdir(path) else os.path.dirname(name), generated):
                 return
             if os.path.isdir(path) and not os.path.islink(path):
                 for inner in sorted(os.listdir(path)):
-                    yield from blocking_files_in(f"{name}/{inner}")
+                    yield from iter_files_blocking_removal(f"{name}/{inner}")
             elif name not in copied or copied[name] != _hash_file(path):
                 yield name
         except OSError:
             yield name
 
-    blocking = {entry: list(islice(blocking_files_in(entry.rstrip("/")), _MAX_LISTED_FILES + 1)) for entry in ignored}
+    blocking = {
+        entry: list(islice(iter_files_blocking_removal(entry.rstrip("/")), _MAX_LISTED_FILES + 1)) for entry in ignored
+    }
     return tuple(
         entry if len(files) > _MAX_LISTED_FILES else ", ".join(files) for entry, files in blocking.items() if files
     )

@@ -263,14 +263,14 @@ def sort_for_removal(states: Iterable[WorktreeState]) -> list[WorktreeState]:
     """Sort worktrees for removal, so that each one comes before the worktree that it is based on."""
     by_branch = {state.tree.branch: state for state in states}
 
-    def base_chain_length(state: WorktreeState) -> int:
+    def count_base_worktrees(state: WorktreeState) -> int:
         seen: list[str] = []
         while state.base in by_branch and state.base not in seen:
             seen.append(state.base)
             state = by_branch[state.base]
         return len(seen)
 
-    return sorted(states, key=base_chain_length, reverse=True)
+    return sorted(states, key=count_base_worktrees, reverse=True)
 
 
 def find_reason_to_keep_base_worktree(state: WorktreeState, others: Iterable[WorktreeState]) -> str:

@@ -128,13 +128,13 @@ class SelfTest:
             )
         self._clean_up.callback(_stop_daemon, daemon)
 
-        def is_listening() -> bool:
+        def is_daemon_listening() -> bool:
             if daemon.poll() is not None:
                 last_line = os.fsdecode(self._home.disk.read(log_path)).strip().rpartition("\n")[2]
                 raise RefusedError(f"sotd exited with {daemon.returncode}: {last_line}")
             return bool(self._connect().endpoint)
 
-        self._poll_until(is_listening, "sotd did not open its socket")
+        self._poll_until(is_daemon_listening, "sotd did not open its socket")
         return "it listens on its socket"
 
     def _check_terminal_starts(self) -> str:
@@ -177,16 +177,18 @@ class SelfTest:
         return f"an agent's background job was refused, because {reason}"
 
     def _check_agent_is_listed_once(self) -> str:
-        def find_entries_with_session() -> list[Mapping[str, Any]]:
+        def list_test_agent_entries() -> list[Mapping[str, Any]]:
             entries = [
-                entry for entry in self._fetch_agents_and_sessions() if entry["row"] == self._row or has_session(entry)
+                entry
+                for entry in self._fetch_agents_and_sessions()
+                if entry["row"] == self._row or is_test_session_entry(entry)
             ]
-            return entries if any(map(has_session, entries)) else []
+            return entries if any(map(is_test_session_entry, entries)) else []
 
-        def has_session(entry: Mapping[str, Any]) -> bool:
+        def is_test_session_entry(entry: Mapping[str, Any]) -> bool:
             return bool(entry["session"]) and entry["session"]["session_id"] == stand_in_agent.SESSION_ID
 
-        entries = self._poll_until(find_entries_with_session, "the daemon did not find the terminal's session")
+        entries = self._poll_until(list_test_agent_entries, "the daemon did not find the terminal's session")
         if len(entries) != 1:
             raise RefusedError(f"the terminal and its session are listed as {len(entries)} agents")
         return "the terminal and its session are one agent"

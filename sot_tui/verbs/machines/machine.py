@@ -79,24 +79,24 @@ def _add_machine(home: CommHome, target: str, name: str, *, install: bool) -> in
     known = None if name else stored.find_machine(stored.list_machines(home, os.environ), target)
     machine, is_interactive = known or stored.parse_machine(target, name), os.isatty(0) and os.isatty(2)
 
-    def connect(*, install: bool) -> adding.AddedMachine:
+    def connect_and_add_machine(*, install: bool) -> adding.AddedMachine:
         if install:
             print_stderr(f"Installing sot-tui {about.version()} on {machine.name} ...")
         return adding.add_machine(home, os.environ, machine, may_prompt=is_interactive, install=install)
 
     try:
         try:
-            added = connect(install=install)
+            added = connect_and_add_machine(install=install)
         except NotInstalledOnMachine as error:
             problem = f"{machine.name}: {error.message.partition(';')[0]}"
             if install or not (is_interactive and _confirm_install(problem)):
                 advice = error.message if install else f"{problem}; add --install to install this version there"
                 raise RefusedError(f"{advice}. {machine.name} was not added") from error
-            added = connect(install=True)
+            added = connect_and_add_machine(install=True)
         else:
             differs = f"{machine.name} runs sot-tui {added.version}, which works with this version"
             if not added.is_same_version and is_interactive and not install and _confirm_install(differs):
-                added = connect(install=True)
+                added = connect_and_add_machine(install=True)
     except MachineUnreachable as error:
         advice = "" if is_interactive else " in a terminal"
         reason = error.message.replace(f"; log in with `sot-tui machine add {machine.target}`", f"; try again{advice}")

@@ -75,12 +75,12 @@ def add_git_status(home: CommHome, agents: list[dict[str, Any]]) -> None:
     folders = iter({agent["work_folder"] for agent in agents if agent["here"] and agent["work_folder"]})
     deadline, tracker, by_folder = time.monotonic() + _LIST_TIMEOUT_S, PullRequestTracker(home), {}
 
-    def read() -> None:
+    def read_git_status_of_folders() -> None:
         for folder in folders:
             facts = changes.read_changes(folder, deadline - time.monotonic())
             by_folder[folder] = summary.git_state_as_json(facts, tracker.find_cached_pull_request(facts.work_tree))
 
-    threads = [threading.Thread(target=read, daemon=True) for _ in range(_THREADS)]
+    threads = [threading.Thread(target=read_git_status_of_folders, daemon=True) for _ in range(_THREADS)]
     for thread in threads:
         thread.start()
     for thread in threads:

@@ -198,11 +198,11 @@ class BaseFinder:
         names = [name for name in dict.fromkeys((default, current)) if name and name != branch]
         branches = [found for found in (self._read_branch_refs_cached(name) for name in names) if found.commit]
 
-        def count_missing_commits(other: refs.BranchRefs) -> int:
+        def count_commits_not_on_branch(other: refs.BranchRefs) -> int:
             excluded = (other.commit, *other.remotes.values())
             return int(self._reader.read_output_text("rev-list", "--count", head, "--not", *excluded, "--"))
 
         self.consulted_refs |= {ref for found in branches for ref in (found.preferred_ref, *found.remotes)}
         if head and len(branches) > 1:
-            branches.sort(key=count_missing_commits)
+            branches.sort(key=count_commits_not_on_branch)
         return branches[0].name if branches else ""
