@@ -63,12 +63,12 @@ def apply_status_updates(
     skips the ownership check.
     """
 
-    def edit(entry: dict[str, Any], now: Timestamp) -> dict[str, Any]:
+    def apply_updates_to_entry(entry: dict[str, Any], now: Timestamp) -> dict[str, Any]:
         for verb, text, origin in updates:
             entry = facts.apply_status_to_registry_entry(entry, verb, text, origin, now)
         return entry
 
-    return edit_registry_entry(home, handle, row, edit, wait)
+    return edit_registry_entry(home, handle, row, apply_updates_to_entry, wait)
 
 
 def edit_registry_entry(
@@ -77,7 +77,7 @@ def edit_registry_entry(
     """Edit the registry entry of the address `handle` under the lock. For `row`, see `apply_status_updates`."""
     discarded = ""
 
-    def change(snapshot: Registry) -> bool:
+    def apply_edit_to_registry(snapshot: Registry) -> bool:
         nonlocal discarded
         entry = snapshot.entry(handle)
         if entry is None:
@@ -94,7 +94,7 @@ def edit_registry_entry(
         snapshot.agents[handle] = updated
         return True
 
-    written = registry.update_registry(home, change, wait)
+    written = registry.update_registry(home, apply_edit_to_registry, wait)
     if isinstance(written, RegistryWriteFailed):
         return written
     return UpdateDiscarded(discarded) if discarded else EntryUpdated()

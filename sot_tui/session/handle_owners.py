@@ -78,10 +78,10 @@ class AddressOwnership:
         """
         derived = [names.derive_handle(self.project.folder, raw_host, tier) for tier in names.TIERS]
 
-        def is_new(handle: str) -> bool:
+        def is_new_to_this_project(handle: str) -> bool:
             return self_files.find_last_owning_project(self._home, self._environ, snapshot, handle) != self.project.root
 
-        return sorted(derived, key=is_new)
+        return sorted(derived, key=is_new_to_this_project)
 
     def first_free_handle(self, snapshot: Registry, raw_host: str, exclude: Container[str] = ()) -> str:
         """Return the first of the project's default addresses that no other project owns; empty if there is none."""

@@ -134,7 +134,7 @@ def _register_handle(
     clearance = NO_RULINGS
     owners = AddressOwnership(home, environ, context.project, context.self_file.path)
 
-    def take(snapshot: Registry) -> bool:
+    def choose_handle_and_add_entry(snapshot: Registry) -> bool:
         nonlocal choice
         choice = _choose_handle(_HandleChoiceInputs(snapshot, owners, clearance, home.clock.now()), context, request)
         if not choice.handle:
@@ -154,7 +154,7 @@ def _register_handle(
     if not context.row:  # query the daemon first, so that the registry lock is not held while waiting for it
         clearance = row_claims.query_handle_availability(home, environ, context, _candidate_handles(context, request))
         earlier_notes = (*earlier_notes, *clearance.notes)
-    written = registry.update_registry(home, take, request.wait)
+    written = registry.update_registry(home, choose_handle_and_add_entry, request.wait)
     if isinstance(written, RegistryWriteFailed):
         return JoinFailure((*earlier_notes, written.message), ExitCode.FAILED, written.is_lock_failure)
     notes = (*earlier_notes, *choice.notes)
@@ -472,13 +472,13 @@ def leave(home: CommHome, context: SessionIdentity) -> LeaveSuccess | LeaveFailu
         return LeaveFailure(_NOTHING_REMOVED)
     _record_handle_owner(home, os.environ, context.registry_snapshot, context.name)
 
-    def drop(snapshot: Registry) -> bool:
+    def remove_own_entry(snapshot: Registry) -> bool:
         other_row = identity.classify_handle_ownership(snapshot, context.name, context.row)[0] is HandleOwnership.OTHER
         if other_row or _belongs_to_other_project(snapshot, context.name, context):
             return False
         return snapshot.agents.pop(context.name, None) is not None
 
-    written = registry.update_registry(home, drop, RegistryLockTimeout.RULED)
+    written = registry.update_registry(home, remove_own_entry, RegistryLockTimeout.RULED)
     if isinstance(written, RegistryWriteFailed):
         return LeaveFailure(written.message)
     try:
@@ -501,7 +501,7 @@ def remove_other_sessions_entry(
     clearance = NO_RULINGS
     existed = False
 
-    def drop(snapshot: Registry) -> bool:
+    def remove_entry_unless_held(snapshot: Registry) -> bool:
         nonlocal row, existed
         row = row_claims.find_terminal_holding_address(snapshot, handle, context, clearance)
         existed = handle in snapshot.agents
@@ -515,7 +515,7 @@ def remove_other_sessions_entry(
     _record_handle_owner(home, environ, snapshot, handle)
     if identity.classify_handle_ownership(snapshot, handle, context.row)[0] is HandleOwnership.OTHER:
         clearance = row_claims.query_handle_availability(home, environ, context, (handle,))
-    written = registry.update_registry(home, drop, RegistryLockTimeout.RULED)
+    written = registry.update_registry(home, remove_entry_unless_held, RegistryLockTimeout.RULED)
     if isinstance(written, RegistryWriteFailed):
         return LeaveFailure(written.message, clearance.notes)
     if row:

@@ -446,7 +446,7 @@ def preregister_agent_address(home: CommHome, plan: SpawnPlan, row: str, agent: 
     )
     self_files.record_owning_project(home, os.environ, plan.handle, plan.project.root)
 
-    def add(snapshot: Registry) -> bool:
+    def add_entry_if_address_is_free(snapshot: Registry) -> bool:
         if snapshot.entry(plan.handle) is not None or letter_case.find_handles_sharing_inbox(
             home, plan.handle, snapshot.agents
         ):
@@ -463,7 +463,7 @@ def preregister_agent_address(home: CommHome, plan: SpawnPlan, row: str, agent: 
         }
         return True
 
-    written = registry.update_registry(home, add, RegistryLockTimeout.RULED)
+    written = registry.update_registry(home, add_entry_if_address_is_free, RegistryLockTimeout.RULED)
     return (*warnings, written.message) if isinstance(written, registry.RegistryWriteFailed) else warnings
 
 

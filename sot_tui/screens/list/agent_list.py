@@ -289,15 +289,20 @@ class AgentList(LineList):
         if not branch or not project or self._list_row_at(row).section is ListSection.NEEDS:
             return line.name
 
-        def iter_names(rows: range) -> Iterator[str]:
+        def iter_entry_names_in_rows(rows: range) -> Iterator[str]:
             """Yield the name of each entry in these rows, and an empty string for any other row."""
             for slot in map(self._list_row_at, rows):
                 if slot.kind is not ListRowKind.SECOND:
                     yield self._lines[slot.key].name if slot.kind in _LINES and slot.key in self._lines else ""
 
-        if next(name for name in iter_names(range(row - 1, -2, -1)) if not name.startswith(f"{project}/")) != project:
+        if (
+            next(
+                name for name in iter_entry_names_in_rows(range(row - 1, -2, -1)) if not name.startswith(f"{project}/")
+            )
+            != project
+        ):
             return line.name
-        below = next(iter_names(range(row + 1, len(self._slots) + 1)))
+        below = next(iter_entry_names_in_rows(range(row + 1, len(self._slots) + 1)))
         return f"{'├' if below.startswith(f'{project}/') else '└'} {branch}"
 
     # -- keyboard and mouse --------------------------------------------------------------------------------------------

@@ -106,7 +106,7 @@ class MachineConnections:
         )
         state = self._window_state.add_machine(machine.name, client)
 
-        def update_outage() -> None:
+        def update_outage_from_connection_status() -> None:
             status = client.status
             if status.is_connected:
                 state.outage = None
@@ -116,9 +116,9 @@ class MachineConnections:
                 state.outage = outage.Outage(client.machine.name, words, status.reason, status.since, since_there)
             self._changed()
 
-        client.subscribe_to_changes(update_outage)
+        client.subscribe_to_changes(update_outage_from_connection_status)
         client.listen_for_notices(lambda notice: self._show_interrupted_command_result(state, notice))
-        update_outage()
+        update_outage_from_connection_status()
         client.start()
 
     def _show_interrupted_command_result(self, state: WindowState, notice: LateCommandResultNotice) -> None:

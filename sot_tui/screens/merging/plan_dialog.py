@@ -344,12 +344,12 @@ class MergeDialog(YesNoDialog[bool]):
     def action_back(self) -> None:
         """Close the dialog, and cancel its merge if that is running."""
 
-        async def cancel(merge_id: str) -> None:
+        async def cancel_merge(merge_id: str) -> None:
             machine.show_command_result(await machine.client.run_command(CancelMerges((merge_id,))))
 
         machine = self.window_state
         if merge := self._find_merge_in_batch(self._running_batch):
-            self.app.run_worker(cancel(merge.id), group=OPENING, exit_on_error=False)
+            self.app.run_worker(cancel_merge(merge.id), group=OPENING, exit_on_error=False)
         self.dismiss(result=False)
 
     def action_background(self) -> None:

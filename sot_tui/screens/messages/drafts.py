@@ -214,14 +214,18 @@ class DraftStore:
         From another machine, only the prompts that its engine could not deliver are loaded.
         """
 
-        def drafts_on_machine() -> list[Draft]:
+        def list_drafts_stored_on_machine() -> list[Draft]:
             return [draft for draft in self._by_slot.values() if draft.stored_on == machine]
 
-        idle = {draft.name: draft.stored for draft in drafts_on_machine() if not (draft.is_editing or draft.sending)}
+        idle = {
+            draft.name: draft.stored
+            for draft in list_drafts_stored_on_machine()
+            if not (draft.is_editing or draft.sending)
+        }
         # A draft that is sent during the request may still be in the response, and must not reappear.
-        names = self._deleting | {draft.name for draft in drafts_on_machine()}
+        names = self._deleting | {draft.name for draft in list_drafts_stored_on_machine()}
         loaded = await self._run_command_on_machine(machine, LoadDrafts())
-        names |= {draft.name for draft in drafts_on_machine()}
+        names |= {draft.name for draft in list_drafts_stored_on_machine()}
         for stored in loaded.drafts:
             if stored.slot not in names and (not machine or stored.slot.startswith(UNSENT_PROMPT)):
                 self._add_stored_draft(stored, machine)
@@ -230,7 +234,7 @@ class DraftStore:
                 self._report(CommandOutcome(good=False, sentence=error))
         elif not loaded.faults:
             stored_names = {stored.slot for stored in loaded.drafts}
-            for draft in drafts_on_machine():
+            for draft in list_drafts_stored_on_machine():
                 is_unchanged = (
                     draft.stored is not None
                     and draft.stored is idle.get(draft.name)

@@ -145,7 +145,7 @@ async def _wait_for_editor(process: subprocess.Popen[bytes]) -> int:
     exit_code: Future[int] = Future()
     exit_code.set_running_or_notify_cancel()
 
-    def wait() -> None:
+    def block_until_editor_exits() -> None:
         try:
             while os.WIFSTOPPED(status := os.waitpid(process.pid, os.WUNTRACED)[1]):
                 with suppress(OSError):  # it was killed meanwhile, or has no process group of its own
@@ -155,5 +155,5 @@ async def _wait_for_editor(process: subprocess.Popen[bytes]) -> int:
         process.returncode = os.waitstatus_to_exitcode(status)
         exit_code.set_result(process.returncode)
 
-    threading.Thread(target=wait, name="sot-editor", daemon=True).start()
+    threading.Thread(target=block_until_editor_exits, name="sot-editor", daemon=True).start()
     return await asyncio.wrap_future(exit_code)

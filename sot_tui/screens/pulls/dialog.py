@@ -84,21 +84,23 @@ class PullRequestDialog(YesNoDialog[None]):
         self._source = os.urandom(8).hex()
 
     def compose(self) -> ComposeResult:
-        def labelled(name: str, widget: Widget) -> Horizontal:
+        def build_labelled_row(name: str, widget: Widget) -> Horizontal:
             label = show.SafeText(Content(name.capitalize()), classes="pull-label")
             return Horizontal(label, widget, classes="pull-line", id=f"pull-{name}-line")
 
         with Vertical(classes="frame"):
             yield show.SafeText(id="pull-heading")
             yield PagedText(id="pull-details")
-            yield labelled("title", TextField(id="pull-title", compact=True, select_on_focus=False))
-            yield labelled("body", SanitizedTextArea(id="pull-body", compact=True, highlight_cursor_line=False))
+            yield build_labelled_row("title", TextField(id="pull-title", compact=True, select_on_focus=False))
+            yield build_labelled_row(
+                "body", SanitizedTextArea(id="pull-body", compact=True, highlight_cursor_line=False)
+            )
             for name, options in _CHOICES.items():
                 chosen = options[0].key if options else ""
                 group = RadioGroup(
                     options, chosen, lambda _: self._update_display(), self.action_down, id=f"pull-{name}"
                 )
-                yield labelled(name, group)
+                yield build_labelled_row(name, group)
             yield show.SafeText(id="pull-status")
             with Horizontal(classes="pull-buttons"):
                 yield ConfirmationButton("Cancel", "back", id="pull-back")
@@ -265,11 +267,11 @@ class PullRequestDialog(YesNoDialog[None]):
     def action_reply(self) -> None:
         """Send the agent a prompt that asks it to commit, resolve the conflicts or fix the failure."""
 
-        async def send(task: str) -> None:
+        async def send_fix_prompt_to_agent(task: str) -> None:
             self._close_or_show_error(await follow_up.send_fix_prompt(self.window_state, self._key, task, self._source))
 
         self._progress = "Sending …"
-        self.app.run_worker(send(self._fix_prompt), exit_on_error=False)
+        self.app.run_worker(send_fix_prompt_to_agent(self._fix_prompt), exit_on_error=False)
 
     def _close_or_show_error(self, outcome: CommandOutcome) -> None:
         """Return to the agent list after a success. After a failure, show the error and keep the title and body."""

@@ -234,11 +234,13 @@ class AgentPane(Horizontal):
         self._labels["card"].set_content(header)
         if self._labels["panel"].display:
 
-            def messages(cells: int) -> Content:
+            def format_messages_for_width(cells: int) -> Content:
                 return self._format_recent_messages(line, cells) if line and not placeholder else Content("")
 
             self._labels["panel"].set_content(
-                status_text.render_changes_panel(fleet, line, width, messages) if line else messages(width)
+                status_text.render_changes_panel(fleet, line, width, format_messages_for_width)
+                if line
+                else format_messages_for_width(width)
             )
         current, hits = view.match_number_and_total
         search_status = f" {current} of {hits}" if hits else " No matches" if self.search_field.value else ""

@@ -65,12 +65,15 @@ def prepend_access_problems(
 def _prepend_root_cause_finding(
     cause: DoctorFinding, findings: list[DoctorFinding], blocked: Sequence[str]
 ) -> list[DoctorFinding]:
-    def follows(finding: DoctorFinding) -> bool:
+    def is_caused_by_blocked_path(finding: DoctorFinding) -> bool:
         return bool(finding.step) and any(
             path in finding.fact or quote_for_shell(path) in finding.step for path in blocked
         )
 
-    return [cause, *(finding._replace(step=cause.step) if follows(finding) else finding for finding in findings)]
+    return [
+        cause,
+        *(finding._replace(step=cause.step) if is_caused_by_blocked_path(finding) else finding for finding in findings),
+    ]
 
 
 def _nearest_existing_path(path: str) -> str:
