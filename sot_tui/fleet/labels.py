@@ -255,22 +255,27 @@ def _add_unique_suffixes(fleet: Fleet, name: str, agents: list[Agent]) -> dict[s
     If none is unique, the agent's key is used as its name.
     """
 
-    def kind(agent: Agent) -> str:
+    def get_agent_kind(agent: Agent) -> str:
         return session.agent if (session := rules.find_session(fleet, agent)) else ""
 
-    def terminal(agent: Agent) -> str:
+    def get_terminal_name(agent: Agent) -> str:
         # Unlike a pid, it outlasts a restart. The terminal of a server's thread is only a guess.
         session = None if rules.find_terminal(fleet, agent) else rules.find_session(fleet, agent)
         return session.terminal.replace("/", "") if session and session.door != BY_SERVER else ""
 
-    def lasting_id(agent: Agent) -> str:
+    def get_stable_id(agent: Agent) -> str:
         row, session = rules.find_terminal(fleet, agent), rules.find_session(fleet, agent)
         if row:
             return row.id
         # Claude Code gets a new session id on /clear but keeps its pid. Threads of one server share a pid.
         return (str(session.pid) if session.pid and session.door != BY_SERVER else session.id) if session else ""
 
-    suffixes: tuple[Callable[[Agent], str], ...] = (kind, terminal, lambda agent: lasting_id(agent)[-4:], lasting_id)
+    suffixes: tuple[Callable[[Agent], str], ...] = (
+        get_agent_kind,
+        get_terminal_name,
+        lambda agent: get_stable_id(agent)[-4:],
+        get_stable_id,
+    )
     unique_names: dict[str, str] = {}
     for suffix_of in suffixes:
         uses = Counter(map(suffix_of, agents))

@@ -84,14 +84,14 @@ def with_hooks_installed(settings: Settings, agent: str, program: str, *, notify
 def _with_hook_entries(settings: Settings, entries: Iterable[HookSpec], agent: str, program: str) -> Settings:
     remaining = {entry: _build_hook_handler(entry, agent, program) for entry in entries}
 
-    def keep(event: str, matcher: str, handler: Settings) -> Settings | None:
+    def keep_handler_if_wanted(event: str, matcher: str, handler: Settings) -> Settings | None:
         for entry, expected in remaining.items():
             if (entry.event, entry.matcher, expected) == (event, matcher, handler):
                 del remaining[entry]  # any further copy is a duplicate and is dropped
                 return handler
         return None
 
-    events = _transform_hook_handlers(settings, keep)
+    events = _transform_hook_handlers(settings, keep_handler_if_wanted)
     return {**settings, "hooks": _append_handlers(events, remaining)}
 
 
@@ -102,12 +102,12 @@ def with_hooks_removed(settings: Settings, *, only_notify: bool = False) -> Sett
     option. Raises RefusedError for malformed settings.
     """
 
-    def keep(_: str, __: str, handler: Settings) -> Settings | None:
+    def remove_or_keep_handler(_: str, __: str, handler: Settings) -> Settings | None:
         if not only_notify or _parse_handler_subcommand(handler) == NOTIFY:
             return None
         return _without_notify_option(handler)
 
-    events = _transform_hook_handlers(settings, keep)
+    events = _transform_hook_handlers(settings, remove_or_keep_handler)
     result = {**settings, "hooks": events}
     if not events and settings.get("hooks"):
         del result["hooks"]
@@ -121,7 +121,7 @@ def find_missing_hook_entries(settings: Settings, agent: str, program: str, *, n
         for entry in required_hook_entries(settings, agent, notify=notify)
     }
 
-    def visit(event: str, matcher: str, handler: Settings) -> Settings:
+    def mark_entry_as_present(event: str, matcher: str, handler: Settings) -> Settings:
         for entry in [
             entry
             for entry, expected in remaining.items()
@@ -130,7 +130,7 @@ def find_missing_hook_entries(settings: Settings, agent: str, program: str, *, n
             del remaining[entry]
         return handler
 
-    _transform_hook_handlers(settings, visit)
+    _transform_hook_handlers(settings, mark_entry_as_present)
     return list(remaining)
 
 
@@ -159,7 +159,7 @@ def find_installed_entries(settings: Settings, agent: str) -> list[tuple[HookSpe
     older = dict(WITH_HOOKS[agent].newer_hooks)
     matches: list[tuple[HookSpec, str, str]] = []
 
-    def visit(event: str, _: str, handler: Settings) -> Settings:
+    def collect_installed_entries(event: str, _: str, handler: Settings) -> Settings:
         program, _, arguments = handler["command"].rpartition(_GUARD_SEPARATOR)[2].rpartition(f" {HOOK} ")
         matches.extend(
             (entry, program, handler["command"])
@@ -170,7 +170,7 @@ def find_installed_entries(settings: Settings, agent: str) -> list[tuple[HookSpe
         )
         return handler
 
-    _transform_hook_handlers(settings, visit)
+    _transform_hook_handlers(settings, collect_installed_entries)
     return matches
 
 
@@ -201,7 +201,7 @@ def _find_push_notifier_for_each_event(settings: Settings) -> dict[str, str]:
     """
     owners: dict[str, str] = {}
 
-    def visit(event: str, _: str, handler: Any) -> Any:
+    def record_push_notifier(event: str, _: str, handler: Any) -> Any:
         command = handler.get("command") if isinstance(handler, dict) else None
         if _parse_handler_subcommand(handler) == NOTIFY or (
             _parse_handler_subcommand(handler) and str(command).endswith(_NOTIFY_SUFFIX)
@@ -211,7 +211,7 @@ def _find_push_notifier_for_each_event(settings: Settings) -> dict[str, str]:
             owners[event] = _OTHER_PROGRAM
         return handler
 
-    _transform_hook_handlers(settings, visit, is_ours=lambda _: True)
+    _transform_hook_handlers(settings, record_push_notifier, is_ours=lambda _: True)
     return owners
 
 

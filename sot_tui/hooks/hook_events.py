@@ -129,7 +129,7 @@ def record_permission_dialog(home: CommHome, context: SessionIdentity, event: Ho
 def record_interrupt(home: CommHome, context: SessionIdentity) -> str:
     """Record that the user interrupted the turn. It ends without being marked as finished work to review."""
 
-    def edit(entry: dict[str, Any], now: Timestamp) -> dict[str, Any]:
+    def apply_interrupt_to_entry(entry: dict[str, Any], now: Timestamp) -> dict[str, Any]:
         updated = facts.apply_status_to_registry_entry(entry, StatusSubcommand.STOP, None, "", now)
         return (
             facts.apply_status_to_registry_entry(updated, StatusSubcommand.IDLE, None, "", now)
@@ -141,7 +141,7 @@ def record_interrupt(home: CommHome, context: SessionIdentity) -> str:
     if entry_updates.get_own_registry_entry(context) is None:
         return ""
     result = entry_updates.edit_registry_entry(
-        home, context.name, context.row, edit, RegistryLockTimeout.TOUCH
+        home, context.name, context.row, apply_interrupt_to_entry, RegistryLockTimeout.TOUCH
     )  # Codex gives this hook three seconds
     return result.message if isinstance(result, RegistryWriteFailed) else ""
 
@@ -167,11 +167,11 @@ def record_heartbeat(home: CommHome, context: SessionIdentity, session: str, *, 
     With `resumes`, also record that the agent's dialog has closed.
     """
 
-    def closes_dialog(entry: dict[str, Any]) -> bool:
+    def should_mark_dialog_closed(entry: dict[str, Any]) -> bool:
         return resumes and entry.get("dialog") is not None
 
-    def edit(entry: dict[str, Any], now: Timestamp) -> dict[str, Any] | None:
-        if closes_dialog(entry):
+    def apply_heartbeat_to_entry(entry: dict[str, Any], now: Timestamp) -> dict[str, Any] | None:
+        if should_mark_dialog_closed(entry):
             return facts.apply_status_to_registry_entry(entry, StatusSubcommand.RESUMED, None, "", now)
         return facts.refresh_entry_timestamps(entry, now) if _is_status_stale(entry, home.clock.now()) else None
 
@@ -180,8 +180,10 @@ def record_heartbeat(home: CommHome, context: SessionIdentity, session: str, *, 
         return
     if entry.get("dialog") is None:
         heartbeat.record_heartbeat_check(home, session)
-    if closes_dialog(entry) or _is_status_stale(entry, home.clock.now()):
-        entry_updates.edit_registry_entry(home, context.name, context.row, edit, RegistryLockTimeout.HEARTBEAT)
+    if should_mark_dialog_closed(entry) or _is_status_stale(entry, home.clock.now()):
+        entry_updates.edit_registry_entry(
+            home, context.name, context.row, apply_heartbeat_to_entry, RegistryLockTimeout.HEARTBEAT
+        )
 
 
 def _is_status_stale(entry: dict[str, Any], now: float) -> bool:

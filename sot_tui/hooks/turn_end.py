@@ -210,10 +210,10 @@ def discard_turn_extension(home: CommHome, hold: TurnExtended) -> None:
 def _record_stop_hook_start(home: CommHome, context: SessionIdentity) -> None:
     """Set `stop_at` in the registry, so that no daemon types into the terminal during the check. Ignores failure."""
 
-    def edit(entry: dict[str, Any], now: Timestamp) -> dict[str, Any]:
+    def set_stop_time(entry: dict[str, Any], now: Timestamp) -> dict[str, Any]:
         return {**entry, "stop_at": now}
 
-    entry_updates.edit_registry_entry(home, context.name, context.row, edit, RegistryLockTimeout.TOUCH)
+    entry_updates.edit_registry_entry(home, context.name, context.row, set_stop_time, RegistryLockTimeout.TOUCH)
 
 
 def _check_for_mail_new_to_session(home: CommHome, handle: str, session: str) -> _TurnExtensionNotice:

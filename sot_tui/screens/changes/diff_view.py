@@ -194,14 +194,14 @@ class DiffView(LineList):
     def jump_to_change(self, direction: int) -> bool:
         """Move to the start of the next change (`direction` 1) or previous one (-1). Return False if there is none."""
 
-        def is_changed(at: int) -> bool:
+        def is_changed_line(at: int) -> bool:
             return (row := self.diff_row_at(self.screen_rows[at])) is not None and row.sign not in {
                 diff.SAME,
                 diff.FOLD,
             }
 
         for at in range(self.cursor_index + direction, len(self.screen_rows) if direction > 0 else 0, direction):
-            if is_changed(at) and not is_changed(at - 1):
+            if is_changed_line(at) and not is_changed_line(at - 1):
                 self.move_cursor(at, self.size.height // 3)
                 return True
         return False

@@ -18,11 +18,11 @@ async def run_in_daemon_thread(function: Callable[..., T], *args: object) -> T:
     future: Future[T] = Future()
     future.set_running_or_notify_cancel()
 
-    def run() -> None:
+    def call_and_resolve_future() -> None:
         try:
             future.set_result(function(*args))
         except Exception as error:  # noqa: BLE001  (re-raised in the awaiting caller)
             future.set_exception(error)
 
-    threading.Thread(target=run, name="sot-diff", daemon=True).start()
+    threading.Thread(target=call_and_resolve_future, name="sot-diff", daemon=True).start()
     return await asyncio.wrap_future(future)
