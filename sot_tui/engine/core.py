@@ -99,7 +99,7 @@ class EngineCore:
         """
         cleared: list[ProcessRecord] = []
 
-        def work() -> T:
+        def write_and_collect_cleared_locks() -> T:
             try:
                 return function()
             finally:
@@ -107,7 +107,7 @@ class EngineCore:
 
         self._writing += 1
         try:
-            return await self.run_in_thread("registry", work)
+            return await self.run_in_thread("registry", write_and_collect_cleared_locks)
         finally:
             self._writing -= 1
             self._log_reclaimed_locks(cleared, description)

@@ -91,14 +91,21 @@ async def record_dialog_changes_forever(core: EngineCore, mark_healthy: Callable
 
 
 async def _write_status_to_registry(core: EngineCore, agent: Agent, fact: StatusUpdate) -> None:
-    def edit(entry: dict[str, Any], now: Timestamp) -> dict[str, Any] | None:
+    def apply_status_if_entry_unchanged(entry: dict[str, Any], now: Timestamp) -> dict[str, Any] | None:
         is_unchanged = (
             registry_entry.parse_agent(agent.handle, entry) == agent
         )  # otherwise a hook has updated the entry since
         return facts.apply_status_to_registry_entry(entry, fact.verb, fact.text, "", now) if is_unchanged else None
 
     await core.may_write.wait()
-    write = partial(entry_updates.edit_registry_entry, core.home, agent.handle, None, edit, RegistryLockTimeout.TOUCH)
+    write = partial(
+        entry_updates.edit_registry_entry,
+        core.home,
+        agent.handle,
+        None,
+        apply_status_if_entry_unchanged,
+        RegistryLockTimeout.TOUCH,
+    )
     result = await core.write_registry("our own write (a dialog)", write)
     core.rescan_requested.set()
     if isinstance(result, registry.RegistryWriteFailed):

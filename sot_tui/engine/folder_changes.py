@@ -107,17 +107,17 @@ async def watch_folders(
     for folder in folders:
         spellings.setdefault(real_paths.realpath_with_on_disk_case(folder), []).append(folder)
 
-    def to_watched_paths(path: str) -> list[str]:
+    def list_path_aliases(path: str) -> list[str]:
         parent, name = os.path.split(path)
         return [*spellings.get(path, ()), *(f"{folder}/{name}" for folder in spellings.get(parent, ()))] or [path]
 
-    def is_wanted(change: Change, path: str) -> bool:
-        return watch_filter is None or any(watch_filter(change, spelled) for spelled in to_watched_paths(path))
+    def passes_watch_filter(change: Change, path: str) -> bool:
+        return watch_filter is None or any(watch_filter(change, spelled) for spelled in list_path_aliases(path))
 
     stop = _BlockingStopEvent(folders, secs, step_ms)
     changes = awatch(
         *spellings,
-        watch_filter=is_wanted,
+        watch_filter=passes_watch_filter,
         step=step_ms if stop.events is None else STEP_MS,
         debounce=debounce_ms,
         stop_event=stop,
@@ -130,6 +130,6 @@ async def watch_folders(
             async for batch in changes:
                 if batch:
                     stop.last_change = time.monotonic()
-                yield {spelled for _, path in batch for spelled in to_watched_paths(path)}
+                yield {spelled for _, path in batch for spelled in list_path_aliases(path)}
     finally:
         stop.set()

@@ -65,7 +65,7 @@ def find_sessions_awaiting_answer(fleet: Fleet) -> list[str]:
 def update_last_seen(home: CommHome, handles: Sequence[str], host: str) -> str:
     """Update `last_seen` for those of the addresses that belong to this machine. Return a warning, or "" on success."""
 
-    def change(contents: Registry) -> bool:
+    def set_last_seen_to_now(contents: Registry) -> bool:
         now = format_timestamp(home.clock.now())
         changed = False
         for handle in handles:
@@ -77,7 +77,7 @@ def update_last_seen(home: CommHome, handles: Sequence[str], host: str) -> str:
 
     if not handles:
         return ""
-    result = registry.update_registry(home, change, RegistryLockTimeout.TOUCH)
+    result = registry.update_registry(home, set_last_seen_to_now, RegistryLockTimeout.TOUCH)
     if not isinstance(result, registry.RegistryWriteFailed):
         return ""
     return f"{UPDATE_FAILED_WARNING} (handles: {', '.join(handles)}). {result.message}"

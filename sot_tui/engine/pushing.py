@@ -136,19 +136,19 @@ class PushService:
         listening = await self._bind_hook_socket(mark_healthy)
         loop = asyncio.get_running_loop()
 
-        def log(line: str) -> None:
+        def log_if_error(line: str) -> None:
             if any(word in line for word in _LOGGED_ERRORS):
                 with suppress(RuntimeError):  # the loop is closed, so nobody would read the line
                     loop.call_soon_threadsafe(self._log_push, line, False)
 
-        def discard(_line: str) -> None:
+        def ignore_dry_run_line(_line: str) -> None:
             """Discard a line that only a dry run would print."""
 
         served = delivery.create_push_delivery_setup(
-            self._home, self._environ, self._base, self.host, self._send, say=discard, warn=log
+            self._home, self._environ, self._base, self.host, self._send, say=ignore_dry_run_line, warn=log_if_error
         )
         channel = served.channel._replace(has_buttons=self._is_event_answerable_by_phone)
-        serving = server.NotifyServer(channel, log, cancel=served.cancel, drain_secs=DRAIN_SECS)
+        serving = server.NotifyServer(channel, log_if_error, cancel=served.cancel, drain_secs=DRAIN_SECS)
         work = asyncio.ensure_future(self._server_thread.run(partial(serving.serve, listening.listener)))
         try:
             self._log_status_once(f"the hooks' pushes are taken at {self._path}")
@@ -217,13 +217,13 @@ class PushService:
         """
         expected_switch = self.switch
 
-        def send() -> bool:
+        def send_and_log_push() -> bool:
             is_on = expected_switch == switch.read_phone_answer_settings(self._home, self._environ, self.sender.target)
             sent = self.sender.send(notice, actions, sequence) if is_on else decision_log.SendResult(delivered=False)
             decision_log.log_engine_push_result(self._home, self._base, about, notice._replace(body=""), sent)
             return sent.delivered
 
-        return await self._push_thread.run(send)
+        return await self._push_thread.run(send_and_log_push)
 
     async def remove_notification(self, sequence: str) -> bool:
         """Remove a notification from the phone, if the rate limit allows. Return False if this should be retried."""

@@ -180,7 +180,7 @@ def _record_program(argv: list[str]) -> _TerminalRecording:
     events: list[RecordedEvent] = []
     decode = {kind: codecs.getincrementaldecoder("utf-8")("replace").decode for kind in ("o", "i")}
 
-    def record(kind: str, data: bytes) -> bytes:
+    def record_event(kind: str, data: bytes) -> bytes:
         events.append((time.monotonic() - started, kind, decode[kind](data)))
         return data
 
@@ -192,12 +192,12 @@ def _record_program(argv: list[str]) -> _TerminalRecording:
     if os.isatty(0):
         child.interact(
             escape_character=None,
-            output_filter=lambda data: record("o", data),
-            input_filter=lambda data: record("i", data),
+            output_filter=lambda data: record_event("o", data),
+            input_filter=lambda data: record_event("i", data),
         )
     else:
         with suppress(pexpect.EOF, KeyboardInterrupt):
             while True:
-                record("o", child.read_nonblocking(65536))
+                record_event("o", child.read_nonblocking(65536))
     child.close()
     return _TerminalRecording(columns, lines, [*events, (time.monotonic() - started, "m", "ended")])

@@ -182,7 +182,7 @@ async def _list_folders(context: CommandContext, command: command_types.ListFold
     home, environ, fleet = context.home, context.environ, context.core.fleet
     login = await context.callers.get_environment(context.origin, command.asker) if context.origin.machine else None
 
-    def scan() -> command_types.FolderSuggestions:
+    def build_folder_suggestions() -> command_types.FolderSuggestions:
         # Some agents may be only on the caller's PATH.
         callers_path = (login or processes.read_selected_env_vars(command.asker, ["PATH"]) or {}).get("PATH", "")
         path = f"{callers_path}:{environ.get('PATH', os.defpath)}"
@@ -191,6 +191,6 @@ async def _list_folders(context: CommandContext, command: command_types.ListFold
 
     try:
         async with asyncio.timeout(new_row.LIST_SECS):
-            return await context.in_thread(scan)
+            return await context.in_thread(build_folder_suggestions)
     except TimeoutError:
         return command.build_failure(f"{command.prefix}: it could not be listed within {new_row.LIST_SECS:g} s")

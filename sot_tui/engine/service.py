@@ -500,13 +500,15 @@ class Engine:
         )
         taken_over = bool(self.fleet.rows)
 
-        def changed(*_: object) -> None:
+        def publish_terminal_states(*_: object) -> None:
             # Until every row has been checked, "stopped" may only mean unchecked, so keep the previous engine's states.
             if rows.has_started or not taken_over:
                 self._publish_terminal_states(evidence.get_terminal_states())
 
-        rows.subscribe_to_changes(changed)
-        evidence = self._evidence = TerminalStateTracker(self._home, self._environ, rows, self._row_work.run, changed)
+        rows.subscribe_to_changes(publish_terminal_states)
+        evidence = self._evidence = TerminalStateTracker(
+            self._home, self._environ, rows, self._row_work.run, publish_terminal_states
+        )
         try:
             await evidence.turns.load()
             await rows.load()

@@ -89,12 +89,12 @@ class ReviewService:
     async def read_file_lines(self, command: ReadFileLines) -> FileLines:
         reader, last = self._readers[self._can_save_reviews], self._git.snapshots.get(command.folder)
 
-        def read() -> FileLines:
+        def read_blob_line_range() -> FileLines:
             work_tree = last.work_tree if last and last.work_tree.top else checkout.find_checkout(command.folder)
             lines = reader.read_blob_lines(work_tree, command.blob)
             return FileLines(tuple(lines[max(0, command.start) :][: max(0, command.count) or None]))
 
-        return await self._run_git(read)
+        return await self._run_git(read_blob_line_range)
 
     async def _run_git(self, function: Callable[[], T]) -> T:
         return await self._git.pool.run(partial(_call_with_errors_as_refusals, function))
@@ -112,13 +112,13 @@ class ReviewService:
                 await self._end_review(store)
             return StoredReview()
 
-        def load() -> StoredReview:
+        def load_stored_review() -> StoredReview:
             comments, damaged_paths = store.load_comments()
             return StoredReview(
                 comments, store.load_last_reviewed_version(), store.load_viewed_marks(), "".join(damaged_paths[:1])
             )
 
-        return await self._run_in_store_thread(load)
+        return await self._run_in_store_thread(load_stored_review)
 
     async def update_review(self, folder: str, update: Callable[[ReviewStore], None]) -> None:
         """Apply a change to a folder's stored review. Raises RefusedError if it cannot be written."""

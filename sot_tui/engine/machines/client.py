@@ -320,12 +320,12 @@ class RemoteEngineClient:
         if reply.response.error:
             return command.build_failure(f"{self.machine.name}: {sanitize_line(reply.response.error)}")
 
-        def decode() -> T:
+        def decode_reply_json() -> T:
             data = untrusted.parse_untrusted_json(reply.text)
             return cast("T", json_values.decode_value(command.spec.result, data, lenient=True))
 
         try:
-            return decode() if len(reply.text) < _INLINE_CHARS else await self._pool.run(decode)
+            return decode_reply_json() if len(reply.text) < _INLINE_CHARS else await self._pool.run(decode_reply_json)
         except (json_values.JsonDecodingError, ValueError, TypeError) as error:
             source = f"{self.machine.name} (sot-tui {self._daemon.version})"
             return command.build_failure(f"the reply of {source} is not understood: {sanitize_line(str(error), 200)}")

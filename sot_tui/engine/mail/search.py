@@ -87,7 +87,7 @@ def _build_line_filter(command: SearchMail, inbox: str) -> Callable[[bytes], boo
     sender = command.sender or (command.owner if command.owner != inbox else "")
     needles = [word.encode() for word in words if _is_never_json_escaped(word)]
 
-    def wanted(line: bytes) -> bool:
+    def line_matches_query(line: bytes) -> bool:
         # Reject most lines without parsing them. Lines with a \u escape or a NUL byte may match only after parsing, so
         # they skip this test.
         if b"\\u" not in line and b"\0" not in line:
@@ -102,7 +102,7 @@ def _build_line_filter(command: SearchMail, inbox: str) -> Callable[[bytes], boo
         text = "\n".join((frame.sender, frame.to or inbox, frame.repo, frame.msg)).lower()
         return all(_matches_search_term(word, frame, inbox, text) for word in words)
 
-    return wanted
+    return line_matches_query
 
 
 def _matches_search_term(word: str, frame: frames.MessageFrame, inbox: str, text: str) -> bool:

@@ -79,7 +79,7 @@ class _FolderMove:
         return []
 
     def update_registry(self) -> None:
-        def change(current: Registry) -> bool:
+        def update_moved_project_roots(current: Registry) -> bool:
             for handle in current.agents:
                 entry = current.entry(handle) or {}
                 if registry.entry_belongs_to_host(entry, self._host) and (
@@ -89,7 +89,7 @@ class _FolderMove:
             return self.found
 
         if self._home.disk.exists(self._home.registry_path):
-            written = registry.update_registry(self._home, change, RegistryLockTimeout.RULED)
+            written = registry.update_registry(self._home, update_moved_project_roots, RegistryLockTimeout.RULED)
             if isinstance(written, registry.RegistryWriteFailed):
                 raise RefusedError(written.message)
 

@@ -52,7 +52,7 @@ async def run_state_change_commands(
     )
     running: set[asyncio.Task[None]] = set()
 
-    async def run(key: str, variables: dict[str, str], *, has_room: bool) -> None:
+    async def run_command_and_log_result(key: str, variables: dict[str, str], *, has_room: bool) -> None:
         work = partial(
             _run_command,
             core,
@@ -73,7 +73,11 @@ async def run_state_change_commands(
                 if settings.config.values.get(key := f"on_{change.state.value}"):
                     marks = await core.run_in_thread("desk", MarksFile(core.home, core.environ).read)
                     variables = _build_command_environment(change.fleet or fleet, marks, change, clock.now())
-                    running.add(task := asyncio.create_task(run(key, variables, has_room=len(running) < MAX_WAITING)))
+                    running.add(
+                        task := asyncio.create_task(
+                            run_command_and_log_result(key, variables, has_room=len(running) < MAX_WAITING)
+                        )
+                    )
                     task.add_done_callback(running.discard)
             mark_healthy()
             await asyncio.sleep(PAUSE_SECS)

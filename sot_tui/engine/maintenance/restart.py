@@ -203,18 +203,18 @@ def _wait_for_new_engine(
     The new engine may be in an open dashboard, if that takes over before the newly started `daemon` does.
     """
 
-    def has_changed() -> bool:
+    def is_new_engine_listening() -> bool:
         pid = daemon_lock.find_current_lock_holder(home, environ).pid
         return pid != old.pid and pid == str(_socket_listener_pid(home, environ))
 
-    _wait_until(home, lambda: has_changed() or bool(daemon and daemon.poll() is not None), _START_SECS)
+    _wait_until(home, lambda: is_new_engine_listening() or bool(daemon and daemon.poll() is not None), _START_SECS)
     new = daemon_lock.find_current_lock_holder(home, environ)
     if daemon and new.pid == str(daemon.pid):
         daemon.returncode = 0  # it outlives this process, so nobody waits for it
     elif daemon:
         daemon.terminate()
         daemon.wait()
-    if not has_changed():
+    if not is_new_engine_listening():
         raise RefusedError(f"the new daemon did not start; see {paths.daemon_log_path(environ)}")
     return new
 
@@ -272,14 +272,14 @@ def _hold_upgrade_lock(home: CommHome, environ: Mapping[str, str]) -> Iterator[N
     """Lock the file that marks an upgrade in progress. Other commands wait for this lock until the new daemon is up."""
     path = paths.upgrade_marker_path(environ)
 
-    def has_lock() -> bool:
+    def try_lock() -> bool:
         with suppress(BlockingIOError):
             fcntl.flock(marker, fcntl.LOCK_EX | fcntl.LOCK_NB)
             return True
         return False
 
     with open(os.open(path, os.O_RDWR | os.O_CREAT, 0o600), "rb") as marker:
-        if not _wait_until(home, has_lock, _START_SECS):
+        if not _wait_until(home, try_lock, _START_SECS):
             raise RefusedError("another command is still upgrading it")
         try:
             yield

@@ -205,7 +205,7 @@ class MergeQueue:
             if self._jobs[job_id].cancel_requested:
                 raise RefusedError(CANCELLED)
 
-        async def end_agent(row: str) -> None:
+        async def stop_and_remove_agent(row: str) -> None:
             if not (outcome := await self._run_command(EndRow(row, remove=True))).good:
                 raise RefusedError(outcome.sentence)
 
@@ -223,7 +223,7 @@ class MergeQueue:
             {
                 "progress": show_progress,
                 "leftovers": save_uncommitted_tree_hash,
-                "end": end_agent,
+                "end": stop_and_remove_agent,
                 "occupants": self.list_folder_occupants,
             },
         )

@@ -201,13 +201,13 @@ class PromptDispatcher:
         if not paused and rules.describe_how_program_ended(rules.find_terminal(self._core.fleet, agent)):
             raise RefusedError(f"{name} has ended; run it again first")
 
-        def change(queue: StoredQueue) -> StoredQueue:
+        def set_queue_paused(queue: StoredQueue) -> StoredQueue:
             if not paused:
                 return queue._replace(hold="", paused="", acknowledged=None)
             waiting = tuple(prompt._replace(skips_pause=False) for prompt in queue.prompts)
             return queue._replace(prompts=waiting, hold=BY_USER, paused="you paused it")
 
-        await self._queues.update_queue(key, change)
+        await self._queues.update_queue(key, set_queue_paused)
         self._get_or_create_runner(key).wake.set()
         return CommandOutcome(good=True, sentence=f"{'Paused' if paused else 'Resumed'} the queue of {name}")
 

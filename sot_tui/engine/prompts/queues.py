@@ -98,7 +98,7 @@ class PromptQueueStore:
         A prompt with a known id is not added again.
         """
 
-        def change(queue: StoredQueue) -> StoredQueue:
+        def insert_prompt(queue: StoredQueue) -> StoredQueue:
             if self.find_queue_key(prompt.id) or self.was_delivered(prompt.id):
                 return queue
             size = sum(len(queued.text) for other in self.queues.values() for queued in other.prompts) + len(
@@ -114,12 +114,12 @@ class PromptQueueStore:
             prompts = (*queue.prompts[:position], prompt, *queue.prompts[position:])
             return queue._replace(prompts=prompts, name=name, owner=queue.owner or owner)
 
-        await self.update_queue(key, change)
+        await self.update_queue(key, insert_prompt)
 
     async def edit_prompt(self, prompt_id: str, *, text: str = "", position: int | None = None) -> None:
         """Change a queued prompt's text or position. If neither is given, remove the prompt."""
 
-        def change(queue: StoredQueue) -> StoredQueue:
+        def edit_or_move_prompt(queue: StoredQueue) -> StoredQueue:
             prompts = list(queue.prompts)
             index = next((index for index, queued in enumerate(prompts) if queued.id == prompt_id), None)
             if index is None or prompts[index].attempt:
@@ -135,7 +135,7 @@ class PromptQueueStore:
                 queue = queue._replace(hold=queue_file.BY_USER, paused="a prompt could not be delivered")
             return queue._replace(prompts=tuple(prompts))
 
-        await self.update_queue(self.find_queue_key(prompt_id), change)
+        await self.update_queue(self.find_queue_key(prompt_id), edit_or_move_prompt)
 
     def _publish_queues(self) -> None:
         self._notes = {key: note for key, note in self._notes.items() if key in self.queues}

@@ -85,7 +85,7 @@ class CodexServerRoute:
         )
 
     async def _call_codex_server(self, function: Callable[[CodexClient, str], T]) -> T:
-        def call() -> T:
+        def call_with_owning_server() -> T:
             server = next(
                 (server for server in self._sessions.list_codex_servers() if server.has_thread(self._thread)), None
             )
@@ -93,7 +93,7 @@ class CodexServerRoute:
                 raise RefusedError(_NO_SERVER)
             return function(server, self._thread)
 
-        return await self._sessions.run_in_codex_server_thread(call)
+        return await self._sessions.run_in_codex_server_thread(call_with_owning_server)
 
 
 class CodexQueueRoute:

@@ -170,7 +170,7 @@ class PromptQueueWorker:
         self._recovering_since = None
         handed_back = status is DeliveryStatus.FAILED and prompt.id in self.refusals
 
-        def change(queue: StoredQueue) -> StoredQueue:
+        def apply_delivery_result(queue: StoredQueue) -> StoredQueue:
             rest = tuple(queued for queued in queue.prompts if queued.id != prompt.id)
             if status is DeliveryStatus.DELIVERED:
                 return _update_pause_after_delivery(queue._replace(prompts=rest), prompt, self.readiness.turn)
@@ -190,7 +190,9 @@ class PromptQueueWorker:
             self._resumed_through = None
             self._not_before = self._clock.monotonic() + SETTLE_SECS.get(prompt.attempt.partition(":")[0], 0.0)
         await asyncio.shield(
-            self._queues.update_queue(self._key, change, prompt.id if status is DeliveryStatus.DELIVERED else "")
+            self._queues.update_queue(
+                self._key, apply_delivery_result, prompt.id if status is DeliveryStatus.DELIVERED else ""
+            )
         )
         if status is DeliveryStatus.DELIVERED:
             self.readiness = replace(self.readiness, stop="")

@@ -104,14 +104,14 @@ class PullRequestJobs:
         request: Mapping[str, object],
         on_done: Callable[[PullRequestJob], Awaitable[None]],
     ) -> None:
-        async def end_agent(row: str) -> None:
+        async def stop_and_remove_agent(row: str) -> None:
             if not (outcome := await self._run_command(EndRow(row, remove=True))).good:
                 raise RefusedError(outcome.sentence)
 
         handlers: dict[str, Callable[[Any], Awaitable[object]]] = {
             "progress": partial(self._record_progress, job_id),
             "occupants": self._merges.list_folder_occupants,
-            "end": end_agent,
+            "end": stop_and_remove_agent,
         }
         result = PullRequestJob.failure("That did not work, because of an error in sot-tui")
         try:

@@ -166,16 +166,21 @@ def plan_launch(
         str(uuid.uuid4()) if any("{id}" in word for word in (*table.start, *selector)) else ""
     )
 
-    def filled(argv: Argv) -> Argv:
+    def fill_argv_placeholders(argv: Argv) -> Argv:
         return tuple(word.replace("{id}", conversation).replace("{path}", agent_env["PATH"]) for word in argv)
 
     extra, positional = arguments.split_at_double_dash(extra)
-    options = (*filled(table.start), *extra)
+    options = (*fill_argv_placeholders(table.start), *extra)
     if old_conversation:
         mode = resuming.last_permission_mode(home, table, agent_env, old_conversation, "" if row.past else row_folder)
         options = permission_modes.build_resume_arguments(table, options, mode)
     program = _find_program(row.program or table.program, environ, *table.search)
-    head = (program, *_get_private_server_option(table, program, options, agent_env), *options, *filled(selector))
+    head = (
+        program,
+        *_get_private_server_option(table, program, options, agent_env),
+        *options,
+        *fill_argv_placeholders(selector),
+    )
     tail = (*filter(None, [table.first_prompt]), *positional)
     agent_env |= row_setup.build_launch_env_variables(home, table, agent_env)
     setup = row_setup.build_launch_arguments(home, table._replace(start=options), agent_env, row.cwd, conversation)

@@ -114,11 +114,11 @@ class RowManager(CapsuleManager):
             await self.load()
         semaphore = asyncio.Semaphore(STARTUP_CONCURRENCY)
 
-        async def boot(managed: ManagedTerminal) -> None:
+        async def reconnect_or_resume_agent(managed: ManagedTerminal) -> None:
             async with semaphore:
                 await self._reconnect_or_resume_agent(managed)
 
-        await asyncio.gather(*(boot(managed) for managed in self._rows.values()))
+        await asyncio.gather(*(reconnect_or_resume_agent(managed) for managed in self._rows.values()))
         for managed in self._rows.values():
             self._start_monitoring_terminal(managed)
         self.has_started = True
