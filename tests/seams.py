@@ -114,7 +114,7 @@ class Process:
         return self.machine.running.get(pid)
 
     def status(self, pid):
-        return processes.read_status(pid)
+        return processes.read_process_status(pid)
 
     def arguments(self, pid):
         return processes.read_arguments(pid)

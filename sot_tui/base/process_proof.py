@@ -96,7 +96,7 @@ class SystemProcessInfo:
         return next(SystemProcessInfo._serial)
 
     def status(self, pid: int) -> ProcessStatus | UnknownResult | None:
-        return processes.read_status(pid)
+        return processes.read_process_status(pid)
 
     def arguments(self, pid: int) -> list[str] | UnknownResult:
         return processes.read_arguments(pid)

@@ -80,7 +80,7 @@ def _query_process_backend(
 
 def _is_zombie(pid: int) -> bool:
     try:
-        _select_backend().read_status(pid)
+        _select_backend().read_process_status(pid)
     except OSError as error:
         return isinstance(error, ProcessLookupError)
     return False
@@ -100,25 +100,25 @@ def is_pid_free(pid: int) -> bool:
     return False
 
 
-def read_status(pid: int) -> ProcessStatus | UnknownResult | None:
+def read_process_status(pid: int) -> ProcessStatus | UnknownResult | None:
     """Return a process's parent, name and state; None if it has exited, even if it is still a zombie."""
-    return _query_process_backend(pid, lambda backend: backend.read_status(pid), None)
+    return _query_process_backend(pid, lambda backend: backend.read_process_status(pid), None)
 
 
 def is_stopped(pid: int) -> bool:
     """Return whether a process is known to be stopped by a signal, such as SIGSTOP."""
-    status = read_status(pid)
+    status = read_process_status(pid)
     return bool(status and status.is_stopped)
 
 
 def belongs_to_other_account(pid: int) -> bool:
     """Return whether a process is known to run as another OS user."""
-    return _query_process_backend(pid, lambda backend: backend.read_owner(pid) != os.geteuid(), False) is True
+    return _query_process_backend(pid, lambda backend: backend.read_owner_uid(pid) != os.geteuid(), False) is True
 
 
-def read_age(pid: int) -> float | UnknownResult | None:
+def read_process_age_secs(pid: int) -> float | UnknownResult | None:
     """Return the seconds since a process started; None if it has exited."""
-    return _query_process_backend(pid, lambda backend: backend.read_age(pid), None)
+    return _query_process_backend(pid, lambda backend: backend.read_process_age_secs(pid), None)
 
 
 def read_arguments(pid: int) -> list[str] | UnknownResult:
@@ -133,7 +133,7 @@ def read_cmdline(pid: int) -> list[str]:
     """
     arguments = read_arguments(pid)
     if arguments is UNKNOWN:
-        status = read_status(pid)
+        status = read_process_status(pid)
         return [status.name] if status else []
     return [argument for argument in arguments if argument]
 
@@ -221,7 +221,9 @@ def find_processes_in_folder(path: str) -> list[int] | UnknownResult:
         cwd = read_cwd(pid)
         if cwd is not UNKNOWN:
             inside += [pid] if _is_inside_folder(cwd, folder) else []
-        elif not (has_procfs() or belongs_to_other_account(pid) or _is_system_service(pid) or read_status(pid) is None):
+        elif not (
+            has_procfs() or belongs_to_other_account(pid) or _is_system_service(pid) or read_process_status(pid) is None
+        ):
             return UNKNOWN
     return inside
 
@@ -238,7 +240,7 @@ def _is_inside_folder(path: str, folder: str) -> bool:
 
 
 def _is_system_service(pid: int) -> bool:
-    session, status = read_session_leader_pid(pid), read_status(pid)
+    session, status = read_session_leader_pid(pid), read_process_status(pid)
     return session in {0, _INIT_PID} or bool(session == pid and status and status.parent == _INIT_PID)
 
 
@@ -264,11 +266,11 @@ def iter_ancestors(pid: int) -> Iterator[int]:
     An agent terminal's host process (capsule) adopts the orphans below it. The walk ends at such an orphan, because the
     host process did not start it.
     """
-    status = read_status(pid)
+    status = read_process_status(pid)
     for _ in range(_MAX_ANCESTORS):
         if not status or not status.parent:
             return
-        parent, status = status.parent, read_status(status.parent)
+        parent, status = status.parent, read_process_status(status.parent)
         if status and is_orphan_adopted_by_capsule(status.name, pid):
             return
         yield parent
@@ -375,7 +377,7 @@ def _is_older_than_all_capsules(pid: int) -> bool:
         if belongs_to_other_account(other) or (variables and variables["HOME"] != os.environ.get("HOME")):
             continue
         # An age grows between two reads, so this order errs on the side of a younger process.
-        age, capsule_age = read_age(pid), read_age(other)
+        age, capsule_age = read_process_age_secs(pid), read_process_age_secs(other)
         if not age or capsule_age is UNKNOWN or age <= (capsule_age or 0):
             return False
     return True
@@ -384,7 +386,7 @@ def _is_older_than_all_capsules(pid: int) -> bool:
 def _list_pid_and_ancestors(pid: int) -> list[int] | UnknownResult:
     """Return a process and all its ancestors up to the root of the process tree."""
     lineage: list[int] = []
-    while len(lineage) <= _MAX_ANCESTORS and (status := read_status(pid)):
+    while len(lineage) <= _MAX_ANCESTORS and (status := read_process_status(pid)):
         lineage.append(pid)
         if not (pid := status.parent):
             return lineage

@@ -178,7 +178,7 @@ def clear_done_flag(home: CommHome, handle: str, own_host: str) -> RegistryWritt
     """
     was_done: list[bool] = []
 
-    def remove_done(registry: Registry) -> bool:
+    def remove_done_flag_from_entry(registry: Registry) -> bool:
         entry = _find_local_entry_with_done_flag(registry, handle, own_host)
         was_done.append(entry is not None)
         if entry is None:
@@ -191,7 +191,7 @@ def clear_done_flag(home: CommHome, handle: str, own_host: str) -> RegistryWritt
     snapshot = read_registry(home)
     if isinstance(snapshot, RegistryReadFailed) or _find_local_entry_with_done_flag(snapshot, handle, own_host) is None:
         return None
-    result = update_registry(home, remove_done, RegistryLockTimeout.TOUCH)
+    result = update_registry(home, remove_done_flag_from_entry, RegistryLockTimeout.TOUCH)
     return None if was_done == [False] else result
 
 

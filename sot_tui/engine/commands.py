@@ -65,13 +65,15 @@ def command_handler(
     command; turn it off for frequent commands that change neither.
     """
 
-    def register(run: Callable[[CommandContext, C], Awaitable[T]]) -> Callable[[CommandContext, C], Awaitable[T]]:
+    def register_handler(
+        run: Callable[[CommandContext, C], Awaitable[T]],
+    ) -> Callable[[CommandContext, C], Awaitable[T]]:
         if command_type in HANDLERS:
             raise TypeError(f"{command_type.spec.name} has two handlers")
         HANDLERS[command_type] = CommandHandler(run, log, rescan)
         return run
 
-    return register
+    return register_handler
 
 
 class EngineUnavailable(RefusedError):

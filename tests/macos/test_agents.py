@@ -122,7 +122,7 @@ def test_signal_to_a_group_of_zombies_is_no_error(mac):
 import os, subprocess
 from sot_tui.base import processes, runner
 child = subprocess.Popen(["true"], start_new_session=True)
-while processes.read_status(child.pid):
+while processes.read_process_status(child.pid):
     os.sched_yield()
 runner.signal_process_group(child.pid, 9)
 try:

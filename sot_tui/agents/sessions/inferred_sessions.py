@@ -79,7 +79,7 @@ def read_interactive_agent_process(
         return None
     if argv[programs[0]] in processes.read_cmdline(parent)[:3]:  # the agent relaunched itself with more memory
         return None
-    folder, age = processes.read_cwd(pid), processes.read_age(pid)
+    folder, age = processes.read_cwd(pid), processes.read_process_age_secs(pid)
     if not folder or not isinstance(age, float):
         return None
     return InteractiveAgentProcess(
@@ -143,7 +143,7 @@ class InferredSessionReader:
         """Yield a session for each process that can be matched to a non-empty conversation."""
         groups: dict[tuple[str, str, str], list[InteractiveAgentProcess]] = {}
         for agent_process in running:
-            if processes.read_status(agent_process.pid) is not None:
+            if processes.read_process_status(agent_process.pid) is not None:
                 groups.setdefault((agent_process.agent, agent_process.store, agent_process.folder), []).append(
                     agent_process
                 )

@@ -31,13 +31,13 @@ if TYPE_CHECKING:
 
         def list_pids(self) -> list[int]: ...
 
-        def read_status(self, pid: int) -> ProcessStatus:
+        def read_process_status(self, pid: int) -> ProcessStatus:
             """Return a process's parent, name and state. A zombie counts as exited."""
 
-        def read_owner(self, pid: int) -> int:
+        def read_owner_uid(self, pid: int) -> int:
             """Return the effective user id."""
 
-        def read_age(self, pid: int) -> float:
+        def read_process_age_secs(self, pid: int) -> float:
             """Return the seconds since the process started."""
 
         def read_arguments(self, pid: int) -> list[str]: ...

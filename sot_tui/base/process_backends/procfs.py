@@ -31,21 +31,21 @@ def list_pids() -> list[int]:
     return pids
 
 
-def read_status(pid: int) -> ProcessStatus:
+def read_process_status(pid: int) -> ProcessStatus:
     name, fields = _read_stat(pid)
     if fields[0] in {b"Z", b"X"}:
         raise ProcessLookupError(pid)
     return ProcessStatus(int(fields[1]), name, int(fields[19]), fields[0] == b"T")
 
 
-def read_owner(pid: int) -> int:
+def read_owner_uid(pid: int) -> int:
     return int(_read_file(pid, "status").partition(b"\nUid:")[2].split()[1])
 
 
-def read_age(pid: int) -> float:
+def read_process_age_secs(pid: int) -> float:
     with open(f"{ROOT}/uptime", "rb") as file:
         uptime = float(file.read().split()[0])
-    return uptime - read_status(pid).start_tick / os.sysconf("SC_CLK_TCK")
+    return uptime - read_process_status(pid).start_tick / os.sysconf("SC_CLK_TCK")
 
 
 def read_arguments(pid: int) -> list[str]:

@@ -27,7 +27,7 @@ def list_pids() -> list[int]:
         return [pid for pid in psutil.pids() if pid]
 
 
-def read_status(pid: int) -> ProcessStatus:
+def read_process_status(pid: int) -> ProcessStatus:
     # macOS stores start times by the wall clock, which can be set back, so they cannot order a parent and its child.
     with _convert_psutil_errors_to_os_errors(), (process := psutil.Process(pid)).oneshot():
         state = process.status()
@@ -36,12 +36,12 @@ def read_status(pid: int) -> ProcessStatus:
         return ProcessStatus(process.ppid(), process.name(), is_stopped=state == psutil.STATUS_STOPPED)
 
 
-def read_owner(pid: int) -> int:
+def read_owner_uid(pid: int) -> int:
     with _convert_psutil_errors_to_os_errors():
         return psutil.Process(pid).uids().effective
 
 
-def read_age(pid: int) -> float:
+def read_process_age_secs(pid: int) -> float:
     with _convert_psutil_errors_to_os_errors():
         return time.time() - psutil.Process(pid).create_time()
 
@@ -55,7 +55,7 @@ def read_environment(pid: int) -> dict[str, str]:
     with _convert_psutil_errors_to_os_errors():
         environment = dict(psutil.Process(pid).environ())
     if not environment:  # for a restricted program, such as /bin/zsh, macOS reports no variables and no error
-        read_status(pid)
+        read_process_status(pid)
         raise PermissionError(errno.EPERM, "the environment is hidden")
     environment.pop(_LAUNCHER_VARIABLE, None)
     return environment

@@ -26,7 +26,7 @@ async def load_away_mode(core: EngineCore) -> None:
 async def set_away(core: EngineCore, *, away: bool) -> CommandOutcome:
     """Turn away mode on or off, on disk and in the state of all agents (the fleet)."""
 
-    def write() -> None:
+    def write_or_remove_away_marker() -> None:
         paths.make_tui_state_folder(core.home.disk, core.environ)
         with suppress(FileNotFoundError):
             core.home.disk.unlink(paths.away_marker_path(core.environ))
@@ -34,7 +34,7 @@ async def set_away(core: EngineCore, *, away: bool) -> CommandOutcome:
             core.home.disk.write_new_file(paths.away_marker_path(core.environ), b"")
 
     try:
-        await core.run_in_thread("desk", write)
+        await core.run_in_thread("desk", write_or_remove_away_marker)
     except OSError as error:
         return CommandOutcome(
             good=False, sentence=f"{paths.away_marker_path(core.environ)} could not be written: {error.strerror}"

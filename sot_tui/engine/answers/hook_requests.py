@@ -122,7 +122,7 @@ class HookRequestHandler:
         """
         ancestors = await self._pool.run(lambda: set(processes.iter_ancestors(pid)))
 
-        def find() -> Session | None:
+        def find_in_known_sessions() -> Session | None:
             known = self._core.fleet.sessions.values()
             return next(
                 (
@@ -133,9 +133,9 @@ class HookRequestHandler:
                 None,
             )
 
-        if find() is None:
+        if find_in_known_sessions() is None:
             await self._sessions.rescan_and_wait()
-        return find()
+        return find_in_known_sessions()
 
 
 class _HookRequest:
@@ -174,7 +174,7 @@ class _HookRequest:
         """Accept an answer for as long as the hook waits. Return whether the request is known to be resolved."""
         core, waiting = self._core, self._pending
 
-        def should_release() -> bool:
+        def should_let_hook_exit_unanswered() -> bool:
             """Return whether to let the hook exit without an answer.
 
             Some hooks keep the agent's own dialog hidden while they run. Such a hook may wait only while the user is
@@ -182,12 +182,12 @@ class _HookRequest:
             """
             return self._message.is_true("hidden") and not (core.fleet.away and self.has_answer_options)
 
-        if should_release() or waiting.id in core.fleet.requests:
-            return not should_release()
+        if should_let_hook_exit_unanswered() or waiting.id in core.fleet.requests:
+            return not should_let_hook_exit_unanswered()
         waiting.send = partial(self._send_reply, writer)
         listening = asyncio.create_task(self._wait_for_hook_confirmation(reader))
         stop_listening = core.subscribe_to_changes(
-            lambda: self._finished.set() if should_release() and not waiting.answered else None
+            lambda: self._finished.set() if should_let_hook_exit_unanswered() and not waiting.answered else None
         )
         self._requests.add(waiting)
         try:

@@ -158,7 +158,7 @@ class MailNoticeService:
             return "told it through its hook"
         by_server = session.door == BY_SERVER
 
-        def queue() -> str:
+        def queue_notice_in_codex() -> str:
             if not announced_mail.claim_right_to_send_notice(self._home, session.id, count):
                 return ""
             try:
@@ -175,7 +175,7 @@ class MailNoticeService:
                 raise
             return "told it by its server" if by_server else "told it by codex queue"
 
-        return await (self._sessions.run_in_codex_server_thread if by_server else self._blocking)(queue)
+        return await (self._sessions.run_in_codex_server_thread if by_server else self._blocking)(queue_notice_in_codex)
 
     def _queue_via_codex_server(self, session: Session) -> bool:
         servers = self._sessions.list_codex_servers()

@@ -29,7 +29,7 @@ async def answer_mail_question(
     """Send the user's answer to a question that an agent asked by mail. Return None if the question id is unknown."""
     home, operator = core.home, core.fleet.operator
 
-    def send() -> CommandOutcome | None:
+    def validate_and_send_answer() -> CommandOutcome | None:
         question = None
         try:
             if not (question := questions.read_questions(home, operator).get(command.id)):
@@ -46,7 +46,7 @@ async def answer_mail_question(
         except SotError as error:
             return CommandOutcome(good=False, sentence=error.message) if question else None
 
-    outcome = await core.run_in_thread("send", send) if operator else None
+    outcome = await core.run_in_thread("send", validate_and_send_answer) if operator else None
     if outcome:  # recount first, so the need is gone when the answer is confirmed
         handles = core.fleet.agents
         core.apply_event(

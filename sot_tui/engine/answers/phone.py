@@ -294,7 +294,7 @@ class PhoneButtonService:
         actions: str = "",
         sequence: str = "",
     ) -> None:
-        async def send() -> None:
+        async def send_push_or_schedule_retry() -> None:
             if await self._pusher.send_push_now(about, notice, actions, sequence):
                 self._failures = 0
                 on_delivered()
@@ -303,7 +303,7 @@ class PhoneButtonService:
                 self._retry_at = self._home.clock.monotonic() + engine_pushes.compute_retry_delay(self._failures) / 10
                 self._failures += 1
 
-        await _run_with_shutdown_grace(send())
+        await _run_with_shutdown_grace(send_push_or_schedule_retry())
 
     # -- answering ---------------------------------------------------------------------------------------------------
 

@@ -25,7 +25,7 @@ async def read_screen_requests(
     Each request's id depends on the dialog's exact text and on when it opened.
     """
 
-    async def read_dialog(agent: Agent) -> Request | None:
+    async def read_agent_dialog_as_request(agent: Agent) -> Request | None:
         row, verdict = rules.find_terminal(fleet, agent), rules.get_state_with_source(fleet, agent, now)
         if row is None or verdict.state is not State.BLOCKED or rules.list_answerable_requests(fleet, agent, now):
             return None
@@ -53,7 +53,7 @@ async def read_screen_requests(
     agents = rules.list_agents(fleet)
     return {
         agent.handle: request
-        for agent, request in zip(agents, await asyncio.gather(*map(read_dialog, agents)), strict=True)
+        for agent, request in zip(agents, await asyncio.gather(*map(read_agent_dialog_as_request, agents)), strict=True)
         if request
     }
 

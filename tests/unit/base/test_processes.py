@@ -65,7 +65,7 @@ def test_running_process_is_described_exactly(start, monkeypatch):
     process = start()
     pid, lock = process.pid, str(process.folder / "held.lock")
     assert pid in processes.list_all_pids()
-    assert processes.read_status(pid).parent == os.getpid()
+    assert processes.read_process_status(pid).parent == os.getpid()
     assert list(processes.iter_ancestors(process.child))[:3] == [pid, os.getpid(), os.getppid()]
     assert processes.read_arguments(pid)[-5:] == ODD_ARGUMENTS
     assert processes.read_selected_env_vars(pid, ["ODD", "MISSING"]) == {"ODD": "a=b c\nd"}
@@ -89,11 +89,15 @@ def test_backends_agree_on_what_the_test_cannot_predict(start):
     process = start()
     for pid in (process.pid, process.child, os.getpid()):
         until(lambda pid=pid: procfs.read_environment(pid))  # empty until its exec is complete
-        for name in ("read_owner", "read_arguments", "read_environment", "read_executable", "read_cwd"):
+        for name in ("read_owner_uid", "read_arguments", "read_environment", "read_executable", "read_cwd"):
             assert getattr(procfs, name)(pid) == getattr(psutil_backend, name)(pid), name
-        assert procfs.read_status(pid).parent == psutil_backend.read_status(pid).parent
+        assert procfs.read_process_status(pid).parent == psutil_backend.read_process_status(pid).parent
         # psutil knows the boot time only to the second.
-        assert procfs.read_age(pid) - 2 < psutil_backend.read_age(pid) < procfs.read_age(pid) + 2
+        assert (
+            procfs.read_process_age_secs(pid) - 2
+            < psutil_backend.read_process_age_secs(pid)
+            < procfs.read_process_age_secs(pid) + 2
+        )
 
 
 @pytest.mark.usefixtures("backend")
@@ -106,17 +110,17 @@ def test_terminal_opened_after_the_first_question_is_found(start):
 @pytest.mark.usefixtures("backend")
 def test_exited_process_gives_empty_answers_even_as_a_zombie():
     with subprocess.Popen(["true"]) as process:
-        until(lambda: processes.read_status(process.pid) is None)
+        until(lambda: processes.read_process_status(process.pid) is None)
         assert (processes.read_cmdline(process.pid), processes.read_cwd(process.pid)) == ([], "")
     assert processes.read_environment(process.pid) == {}
-    assert processes.read_status(process.pid) is None
+    assert processes.read_process_status(process.pid) is None
 
 
 @linux_only
 def test_missing_proc_makes_a_running_process_unknown(monkeypatch, tmp_path):
     monkeypatch.setattr(procfs, "ROOT", str(tmp_path))
     questions = (
-        processes.read_status,
+        processes.read_process_status,
         processes.read_arguments,
         processes.read_environment,
         processes.find_row_id_of_process,
@@ -129,7 +133,7 @@ def test_missing_psutil_makes_every_answer_unknown(monkeypatch):
     monkeypatch.setattr(processes, "has_procfs", lambda: False)
     monkeypatch.setitem(sys.modules, psutil_backend.__name__, None)
     assert (
-        processes.read_status(os.getpid())
+        processes.read_process_status(os.getpid())
         is processes.find_row_id_of_process(os.getpid())
         is processes.list_all_pids()
         is UNKNOWN
