@@ -103,6 +103,15 @@ class AgentListEntry(NamedTuple):
         """The name by which commands address this agent."""
         return self.label.name
 
+    @property
+    def repository(self) -> tuple[str, str, str]:
+        """The machine and project name that a repository's agent shares with those in its worktrees."""
+        return self.machine, self.label.machine, self.sort_key[3].partition("\0")[0]
+
+    def is_listed_under(self, parent: AgentListEntry) -> bool:
+        """Return whether this is a worktree or shell of the project that `parent` works in."""
+        return self.repository == parent.repository and self.name.startswith(f"{parent.name}/")
+
 
 class Overview(NamedTuple):
     """All list entries by key, in display order."""

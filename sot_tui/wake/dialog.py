@@ -252,6 +252,15 @@ def classify_dialog(frame: DialogFrame) -> DialogKind | None:
     return DialogKind.OTHER if any(text.endswith("?") for text in above) else None
 
 
+def is_startup_dialog(lines: tuple[str, ...]) -> bool:
+    """Return whether a dialog may be one of those that an agent shows in a series before its first turn.
+
+    That includes any dialog of an unknown kind, such as an offer to update.
+    """
+    kind = classify_dialog(DialogFrame(lines, len(lines), has_menu=True))
+    return kind not in {DialogKind.PERMISSION, DialogKind.QUESTION, DialogKind.PLAN, DialogKind.LIMIT}
+
+
 def _extract_dialog_title(kind: DialogKind, frame: DialogFrame) -> str:
     """Return a dialog's title: its heading, or its question if that is more informative."""
     above = [text for line in frame.lines[: frame.options] if (text := line.strip(" ╌"))]

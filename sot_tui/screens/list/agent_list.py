@@ -2,7 +2,7 @@
 
 Entries do not move while the user may be about to pick one. An agent that no longer needs the user keeps its position
 until the cursor leaves it. Any other entry keeps its position briefly after being selected. No entry moves while the
-mouse pointer moves over the list.
+mouse pointer moves over the list, or while the user is marking agents.
 """
 
 from __future__ import annotations
@@ -34,6 +34,8 @@ if TYPE_CHECKING:
 
 HOLD_SECS = 3.0
 """How long entries keep their positions after the cursor or pointer has moved."""
+MARKING_HOLD_SECS = 60.0
+"""The same while the user is marking agents. It is limited so that forgotten marks cannot keep a question down."""
 _FULL_LOCATION_FROM = 100
 """From this width on, a single-row entry shows its location in full."""
 _MIN_SUMMARY_CELLS = 10
@@ -81,7 +83,7 @@ class AgentList(LineList):
         self._heights: dict[str, EntryHeight] = {}
         """The desired height of each entry that needs more than one row."""
         self._longest, self._any_title = 0, False
-        self._stepped_at = self._pointed_at = float("-inf")
+        self._stepped_at = self._pointed_at = self._marking_at = float("-inf")
 
     def set_entries(self, lines: Sequence[AgentListEntry], first: str = "") -> None:
         """Show these entries. If the selected entry is gone, select the one whose key is `first`."""
@@ -105,11 +107,19 @@ class AgentList(LineList):
 
     def _list_entries_exempt_from_reorder(self, previous: dict[str, SortKey]) -> list[str]:
         key = self.selected
-        if monotonic() - self._pointed_at < HOLD_SECS:
+        if monotonic() - self._pointed_at < HOLD_SECS or self._is_marking:
             return list(previous)
         if key is None or key not in previous:
             return []
         return [key] if previous[key][0] is ListSection.NEEDS or monotonic() - self._stepped_at < HOLD_SECS else []
+
+    @property
+    def _is_marking(self) -> bool:
+        return bool(self._window_state.marked) and monotonic() - self._marking_at < MARKING_HOLD_SECS
+
+    def hold_order_for_marking(self, *, hold: bool) -> None:
+        """Start or stop keeping every entry in place while the user marks agents."""
+        self._marking_at = monotonic() if hold else float("-inf")
 
     @property
     def has_postponed_reordering(self) -> bool:
@@ -118,7 +128,7 @@ class AgentList(LineList):
 
     def allow_immediate_reordering(self) -> None:
         """Let entries that were kept in place move to their sorted positions, when the user asks for a reorder."""
-        self._stepped_at = self._pointed_at = float("-inf")
+        self._stepped_at = self._pointed_at = self._marking_at = float("-inf")
 
     # -- rows ----------------------------------------------------------------------------------------------------------
 
@@ -284,32 +294,31 @@ class AgentList(LineList):
         return tail
 
     def _format_entry_name(self, row: int, line: AgentListEntry) -> str:
-        """Return the name to show for an entry. A worktree listed below its repository is shown as `├ branch`."""
-        project, _, branch = line.name.partition("/")
-        if not branch or not project or self._list_row_at(row).section is ListSection.NEEDS:
+        """Return the name to show for an entry. An unmarked worktree below its repository reads `├ branch`."""
+        branch = line.name.partition("/")[2]
+        if not branch or self._list_row_at(row).section is ListSection.NEEDS:
             return line.name
 
-        def iter_entry_names_in_rows(rows: range) -> Iterator[str]:
-            """Yield the name of each entry in these rows, and an empty string for any other row."""
+        def iter_entries(rows: range) -> Iterator[AgentListEntry | None]:
+            """Yield each entry in these rows, and None for any other row."""
             for slot in map(self._list_row_at, rows):
                 if slot.kind is not ListRowKind.SECOND:
-                    yield self._lines[slot.key].name if slot.kind in _LINES and slot.key in self._lines else ""
+                    yield self._lines.get(slot.key) if slot.kind in _LINES else None
 
-        if (
-            next(
-                name for name in iter_entry_names_in_rows(range(row - 1, -2, -1)) if not name.startswith(f"{project}/")
-            )
-            != project
-        ):
+        def is_sibling(other: AgentListEntry | None) -> bool:
+            return other is not None and "/" in other.name and other.repository == line.repository
+
+        parent = next(other for other in iter_entries(range(row - 1, -2, -1)) if not is_sibling(other))
+        if parent is None or not line.is_listed_under(parent) or line.identity in self._window_state.marked:
             return line.name
-        below = next(iter_entry_names_in_rows(range(row + 1, len(self._slots) + 1)))
-        return f"{'├' if below.startswith(f'{project}/') else '└'} {branch}"
+        return f"{'├' if is_sibling(next(iter_entries(range(row + 1, len(self._slots) + 1)))) else '└'} {branch}"
 
     # -- keyboard and mouse --------------------------------------------------------------------------------------------
 
     def move_by_lines(self, lines: int) -> None:
         """Move the selection down, or up for a negative number."""
         self._stepped_at = monotonic()
+        self.hold_order_for_marking(hold=self._is_marking)
         super().move_by_lines(lines)
 
     @on(events.MouseMove)

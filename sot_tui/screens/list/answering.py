@@ -2,7 +2,7 @@
 
 A request cannot be approved until all of it has been on the screen. Answer keys are ignored briefly after a question
 appears without any action by the user. An answer that also applies to later requests is confirmed first. After an
-answer, the next agent that needs the user is selected.
+answer, the next agent that needs the user is selected, except between an agent's start-up questions.
 """
 
 from __future__ import annotations
@@ -255,10 +255,14 @@ class QuestionAnswerer:
 
     def _select_next_agent_after_answer(self, line: AgentListEntry, question: AgentQuestion, key: str) -> None:
         """Select the next agent that needs the user, unless the agent just answered has more questions."""
+        from sot_tui.wake.dialog import is_startup_dialog  # noqa: PLC0415  (not in the first frame)
+
         window_state, request = self._window_state.machine_state_for_entry(line), question.request
         current = window_state.find_entry(line.key)
         if current is None or key in question.unfinished:
             return
+        if question.dialog and is_startup_dialog(question.dialog.lines):
+            return  # another may follow within seconds, and the user's next digit is meant for that one
         if request is None:
             # A question that the agent reports now is a new one. Only the registry lags behind the answer.
             if rules.get_state_with_source(window_state.fleet, current.agent, window_state.now()).fact:

@@ -386,6 +386,12 @@ class NavScreen(BaseScreen[None]):
 
     # -- actions: the list -------------------------------------------------------------------------------------------
 
+    async def action_act(self, name: str, key: str = "") -> None:
+        """Run an action. One that uses the marks or jumps to another agent ends the marking, so the list may move."""
+        if name in {"reply", "wall", "merge", "end", "next_waiting"}:
+            self.selection.lines.hold_order_for_marking(hold=False)
+        await super().action_act(name, key)
+
     def action_next_waiting(self) -> None:
         self.go_to(self.selection.advance_to_waiting_agent(shown_only=True))
 

@@ -97,6 +97,7 @@ class AgentSelection:
 
     def toggle_mark(self) -> None:
         self._window_state.marked ^= {self.identity}
+        self.lines.hold_order_for_marking(hold=True)
         self.lines.repaint()
         count = len(self._window_state.marked)
         self._window_state.show_success(
@@ -111,6 +112,7 @@ class AgentSelection:
             self.filter.clear()
         else:
             self._window_state.marked.clear()
+            self.refresh()
             self.lines.repaint()
 
     def sync_with_cursor(self) -> AgentListEntry | None:

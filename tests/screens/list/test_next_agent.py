@@ -6,7 +6,7 @@ import pytest
 
 from sot_tui.engine.client import AnswerDialog
 from sot_tui.screens.list.next_agent import ListedAgent, NextAgentChoice, choose_next_agent
-from tests.screens.list.scenes import cockpit, press
+from tests.screens.list.scenes import Scene, cockpit, press
 
 NEEDS = {"ask1": "? make", "ask2": "? make", "done1": "+ ok", "done2": "+ ok", "quiet": "o"}
 
@@ -99,3 +99,37 @@ async def test_start_form_when_the_chosen_agent_is_gone_then_it_proposes_the_rep
         opened.engine.show(fleet._replace(agents=agents, rows={"notes": fleet.rows["notes"]}))
         await press(opened)
         assert await proposed_folder(opened) == "/src/shop"
+
+
+def show_startup_question(scene, name, heading):
+    """Draw one of the questions that Codex asks before its first turn."""
+    text = f"\x1b[H\x1b[2J\x1b[?25l  {heading}\n\n  Go on?\n\n› 1. Continue\n  2. Quit\n\n  enter continue · esc back"
+    scene.viewers[name].terminal.feed(text.replace("\n", "\r\n").encode(), 0.0)
+    scene.viewers[name].change()
+
+
+@pytest.mark.parametrize("heading", ["Folder access", "Hooks need review"])
+async def test_answer_when_it_is_to_a_startup_question_then_the_agent_stays_selected_for_its_next_one(heading):
+    scene = Scene(NEEDS)
+    show_startup_question(scene, "ask2", heading)
+    async with cockpit(scene) as opened:
+        await press(opened, "j")
+        await opened.until(lambda: opened.nav.pane.shown_question.fully_visible)
+        await press(opened, "2")
+        await opened.until(lambda: "Answered ask2" in opened.screen_text())
+        await press(opened)
+        assert opened.nav.selected_entry.name == "ask2"
+
+
+async def test_digit_when_the_selected_agent_has_just_left_the_list_then_its_neighbour_is_not_answered(monkeypatch):
+    monkeypatch.setattr("sot_tui.screens.requests.guards.is_too_soon_to_answer", lambda *_: True)
+    async with cockpit({"ask1": "? make", "ask2": "? make", "ask3": "? make"}) as opened:
+        await press(opened, "j")
+        fleet = opened.engine.fleet
+        agents = {handle: agent for handle, agent in fleet.agents.items() if handle != "ask2-box"}
+        opened.engine.show(fleet._replace(agents=agents, rows={key: fleet.rows[key] for key in ("ask1", "ask3")}))
+        await opened.until(lambda: opened.nav.selection.entry_key == "ask3-box")
+        await press(opened)
+        await opened.until(lambda: opened.nav.pane.shown_question.fully_visible)
+        await press(opened, "1")
+        assert opened.engine.asked_for(AnswerDialog) == []

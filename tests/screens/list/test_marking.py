@@ -1,0 +1,50 @@
+"""The list while the user marks agents."""
+
+import pytest
+
+from sot_tui.screens.list import agent_list
+from tests.screens.list.scenes import cockpit, press
+
+AGENTS = {"api": "* Working", "blog": "* Working", "docs": "o", "shop": "o"}
+
+
+def order(opened):
+    return " ".join(key.removesuffix("-box") for key in opened.nav.selection.lines.keys[:4])
+
+
+async def mark_one_while_others_change(opened):
+    await press(opened, "j", "plus", "j")
+    opened.engine.put("api", "o")
+    opened.engine.put("shop", "+ Done")
+    await press(opened)
+
+
+@pytest.mark.parametrize("key", ["escape", "space", "r"])
+async def test_order_when_agents_change_during_marking_then_it_holds_until_the_user_goes_on(key):
+    async with cockpit(AGENTS) as opened:
+        await mark_one_while_others_change(opened)
+        assert order(opened) == "api blog docs shop"
+        assert "1 needs you" in opened.screen_text()
+        await press(opened, key)
+        await opened.until(lambda: order(opened).startswith("shop blog"))
+
+
+async def test_order_when_the_user_has_left_the_marks_alone_then_it_is_updated(monkeypatch):
+    async with cockpit(AGENTS) as opened:
+        await mark_one_while_others_change(opened)
+        monkeypatch.setattr(agent_list, "MARKING_HOLD_SECS", 0.0)
+        await opened.until(lambda: order(opened).startswith("shop blog"))
+
+
+async def test_worktree_when_it_is_marked_then_it_has_its_full_name():
+    async with cockpit({"shop": "o", "shop-wt-cart": "o"}) as opened:
+        assert "└ cart" in opened.screen_text()
+        await press(opened, "j", "plus")
+        assert "+shop/cart" in opened.screen_text()
+
+
+async def test_worktree_when_the_agent_above_is_on_another_machine_then_it_is_not_drawn_as_its_child():
+    async with cockpit({"shop": "o", "shop-wt-cart": "o"}) as opened:
+        repository, worktree, *_ = opened.app.window_state.all_agents.entries.values()
+        assert worktree.is_listed_under(repository)
+        assert not worktree._replace(machine="atlas").is_listed_under(repository)
