@@ -60,7 +60,7 @@ def command_handler(
 ) -> Callable[[Callable[[CommandContext, C], Awaitable[T]]], Callable[[CommandContext, C], Awaitable[T]]]:
     """Return a decorator that registers a command's handler.
 
-    The handler returns the result, or raises RefusedError, which becomes `command.failed(...)`. `log` is the topic
+    The handler returns the result, or raises RefusedError, which is turned into a failure result. `log` is the topic
     under which results go to the event log. With `rescan`, the engine rereads the registry and inboxes right after the
     command; turn it off for frequent commands that change neither.
     """

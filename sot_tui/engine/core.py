@@ -1,7 +1,7 @@
 """State shared by the engine's services and command handlers: the fleet, event log and threads.
 
-The fleet is the snapshot of all agents. It changes only through `update` and `apply_event`, and no service keeps a copy
-of its own.
+The fleet is the snapshot of all agents. It changes only through `update_fleet` and `apply_event`, and no service keeps
+a copy of its own.
 """
 
 from __future__ import annotations
@@ -113,9 +113,9 @@ class EngineCore:
             self._log_reclaimed_locks(cleared, description)
 
     def log_unreported_lock_reclaims(self) -> None:
-        """Log the dead processes' registry locks that this process cleared without going through `write_registry`.
+        """Log each time that this process, outside `write_registry`, cleared a dead process's registry lock.
 
-        Does nothing while a `write_registry` call is running, because that call logs them.
+        Does nothing while a `write_registry` call is running, because that call writes such log lines itself.
         """
         if not self._writing:
             self._log_reclaimed_locks(registry_lock.pop_reclaimed_dead_holders(), "a write of our own")

@@ -49,7 +49,10 @@ _SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
 
 
 def main(home: CommHome, socket: str = "", *, while_rows: bool = False, replace: bool = False) -> int:
-    """Run the daemon and return its exit code. With `replace`, an older daemon is stopped once this one has loaded."""
+    """Run the daemon and return its exit code.
+
+    With `replace`, a running older daemon is stopped first, but only after this process has imported its modules.
+    """
     preload.import_reachable_modules(__name__)
     manager = SystemdNotifier(os.environ)
     hosting = EngineWriteLock(home, os.environ, "", socket, what="daemon")
@@ -148,7 +151,10 @@ async def _stop_when_lock_lost(hosting: EngineWriteLock, stop: asyncio.Event) ->
 
 
 async def stop_when_idle(engine: Engine, stop: asyncio.Event, idle_secs: float = IDLE_EXIT_SECS) -> None:
-    """Set `stop` after `idle_secs` with no agent that depends on the daemon, no open window, and away mode off."""
+    """Set `stop` once the daemon has not been needed for `idle_secs`.
+
+    It is needed while an agent depends on it, a dashboard is open, a merge is queued or away mode is on.
+    """
     clock = asyncio.get_running_loop().time
     last_needed = clock()
     while clock() - last_needed < idle_secs:

@@ -41,9 +41,9 @@ RETRY_SECS = 5.0
 
 
 def find_unrecorded_dialog_changes(fleet: Fleet, waited: set[str]) -> dict[Agent, StatusUpdate]:
-    """Return, by agent, the status updates (dialog opened, agent resumed) that the registry does not have yet.
+    """Return, by agent, the openings and closings of dialogs that are not yet recorded in the registry.
 
-    `waited` is updated in place. It holds the addresses of agents that were seen to be blocked by a dialog.
+    `waited` holds the addresses of agents that were seen blocked by a dialog. It is updated in place.
     """
     missing: dict[Agent, StatusUpdate] = {}
     waited &= {handle for handle in waited if handle in fleet.agents and fleet.agents[handle].fact == "dialog"}

@@ -101,9 +101,9 @@ def _do_nothing() -> None:
 def _make_thread_job(
     function: Callable[[], T], on_done: Callable[[], None]
 ) -> tuple[Callable[[], None], asyncio.Future[T]]:
-    """Return a callable for a worker thread, and the future for its result.
+    """Wrap `function` as a job for a worker thread. Return the job and a future for its result.
 
-    `on_done` is called on the event loop, even if the caller was cancelled.
+    When the job ends, `on_done` is called on the event loop, even if the future was cancelled.
     """
     loop = asyncio.get_running_loop()
     future: asyncio.Future[T] = loop.create_future()

@@ -1,8 +1,9 @@
 """Events that change the snapshot of all agents (the fleet), and the pure function that applies one.
 
-Most changes only replace fields: call `core.update(away=True)`. An event class exists where a change needs logic or a
-line in the event log. The revision rises only with a visible change, and listeners are called only then. An unreadable
-registry never empties the fleet: the last good agents stay, with the time at which they were read (WRI-11).
+To simply replace fields, no event is needed: call `core.update_fleet(away=True)`. An event class exists where a change
+needs logic or a line in the event log. Only a change that the user can see raises the fleet's revision number and calls
+the listeners. If the registry is unreadable, the fleet keeps the agents from the last successful read, with the time of
+that read (WRI-11).
 """
 
 from __future__ import annotations
@@ -119,7 +120,10 @@ FleetEvent: TypeAlias = (
 
 
 def apply_event_to_fleet(fleet: Fleet, event: FleetEvent) -> Fleet:
-    """Return the state of all agents (the fleet) after an event, with the next revision if the change is visible."""
+    """Return the snapshot of all agents (the fleet) as it is after an event.
+
+    Its revision number goes up only if the user can see the change.
+    """
     match event:
         case FleetFieldsUpdated(fields):
             after = fleet._replace(**{name: _freeze_mapping(value) for name, value in fields.items()})

@@ -56,7 +56,7 @@ def count_agents_sending_through_daemon(fleet: Fleet, now: float) -> int:
 
 
 def count_dependent_agents(fleet: Fleet, now: float) -> int:
-    """Return how many agents depend on this machine's daemon."""
+    """Count the agents that need this machine's daemon, to run in its terminals or to send mail through it."""
     return count_running_terminals(fleet) + count_agents_sending_through_daemon(fleet, now)
 
 
@@ -89,9 +89,9 @@ class DaemonHandover:
         """The message to print once the terminal is restored; empty if there is none."""
 
     async def start_daemon_if_needed(self, fleet: Fleet, on_leave: str) -> None:
-        """Start a background daemon if the `on_leave` setting calls for one.
+        """Start a background daemon as the dashboard exits, if the `on_leave` setting calls for one.
 
-        With the value `rows`, one is started only if an agent depends on it, a merge is queued or the user is away.
+        With `on_leave = "rows"`, it is started only if an agent depends on it, a merge is queued or the user is away.
         """
         now = self._home.clock.now()
         running = count_dependent_agents(fleet, now)

@@ -77,7 +77,7 @@ class EngineWriteLock:
 
     @property
     def is_other_daemon_listening(self) -> bool:
-        """Return whether another daemon was found listening on the control socket without holding the daemon lock."""
+        """Return whether another daemon was found on the control socket, one that does not hold the daemon lock."""
         return bool(self._other_daemon)
 
     def try_lock_and_decide_role(self) -> EngineRoleDecided:

@@ -63,7 +63,10 @@ def find_sessions_awaiting_answer(fleet: Fleet) -> list[str]:
 
 
 def update_last_seen(home: CommHome, handles: Sequence[str], host: str) -> str:
-    """Update `last_seen` for those of the addresses that belong to this machine. Return a warning, or "" on success."""
+    """Set `last_seen` to now in the registry entries of `handles`, skipping those of other machines.
+
+    Return a warning, or "" on success.
+    """
 
     def set_last_seen_to_now(contents: Registry) -> bool:
         now = format_timestamp(home.clock.now())

@@ -61,7 +61,10 @@ def register_user_address(home: CommHome, environ: Mapping[str, str], operator: 
 def remove_offline_address(
     home: CommHome, environ: Mapping[str, str], operator: UserMailIdentity, handle: str
 ) -> CommandOutcome:
-    """Remove the registry entry of an address (handle) that is no longer alive, as the `leave` command does."""
+    """Remove an offline agent's address from the registry, as the `leave` command does.
+
+    Refused if the address is the user's own or is online again.
+    """
     caller = verify_user_address(home, environ, operator)
     if caller.refusal:
         return CommandOutcome(good=False, sentence=caller.refusal)
@@ -77,5 +80,5 @@ def remove_offline_address(
 
 
 def verify_user_address(home: CommHome, environ: Mapping[str, str], operator: UserMailIdentity) -> SessionIdentity:
-    """Check the user's identity again, because a message may only be sent from a verified address."""
+    """Verify the user's mail address before a send. The returned identity has a `refusal` if that fails."""
     return identity.resolve_identity(home, environ, home.path, operator.pin)

@@ -211,9 +211,9 @@ class PushService:
         return self._gate.should_hold(BLOCKED)
 
     async def send_push_now(self, about: str, notice: PushNotification, actions: str, sequence: str = "") -> bool:
-        """Send a push notification that has already passed the rate limit.
+        """Send a push notification and return whether it was delivered. The caller must check the rate limit.
 
-        Its buttons and body, which may hold a command, are not logged.
+        Its buttons and body are not logged, because they may contain a command.
         """
         expected_switch = self.switch
 
@@ -257,9 +257,9 @@ class PushService:
             await wait_for_event(changed, self._tick_s)
 
     def _reload_push_topic(self) -> switch.PhoneAnswerSettings | None:
-        """Switch to the push topic last saved in a dashboard.
+        """Start sending push notifications to the address (topic) that the user last saved in a dashboard.
 
-        Return the settings for answering by phone, if that is on.
+        Return the settings for answering agents from the phone, or None if that feature is off.
         """
         saved_topic = settings.read_saved_topic(self._home, self._environ)
         if saved_topic and (target := running_senders.resolve_engine_push_topic(self._home, self._environ, self._what)):
@@ -267,7 +267,10 @@ class PushService:
         return switch.read_phone_answer_settings(self._home, self._environ, self.sender.target)
 
     async def _send_without_cancellation(self, work: Callable[[], str | None]) -> str | None:
-        """Run a send in the worker thread. At shutdown, a push in progress still gets its first attempt."""
+        """Run `work`, which sends a push notification, in the worker thread and return its result.
+
+        If cancelled, wait up to `DRAIN_SECS` first, so that the notification still gets one attempt at shutdown.
+        """
         sending = asyncio.ensure_future(self._push_thread.run(work))
         try:
             return await asyncio.shield(sending)
@@ -343,9 +346,9 @@ class PushService:
     def _find_new_inbox_lines(
         self, record: PushQueueState, handle: str, total: int
     ) -> tuple[list[ScannedInboxLine], list[engine_pushes.InboxLineFingerprint]]:
-        """Return the inbox lines not yet checked for push notifications, and a marker for each line that was read.
+        """Return the inbox lines not yet checked for push notifications, and a fingerprint of each line read.
 
-        The next call uses the markers to tell which lines are new. `total` is the number of complete lines in the
+        The next call uses the fingerprints to tell which lines are new. `total` is the number of complete lines in the
         inbox.
         """
         seen = record.mail.get(handle, ())
@@ -427,7 +430,10 @@ class PushService:
             raise
 
     def _save_push_queue_state(self, record: PushQueueState) -> None:
-        """Save the queued and sent pushes for this message folder, and use the new record once it is written."""
+        """Write the record of queued and sent push notifications to disk, then make it the current record.
+
+        The file has one record per mail folder; the others are kept.
+        """
         path, by_home = self._get_push_queue_path(), self._read_push_queue_file()
         by_home[self._get_comm_home_key()] = engine_pushes.encode_push_queue_state(record)
         JsonFile(self._home.disk, path).save(by_home)

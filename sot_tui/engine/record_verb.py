@@ -95,7 +95,10 @@ def main(argv: list[str]) -> int:
 
 
 def anonymise_recording(events: Iterable[RecordedEvent], words: Iterable[str]) -> list[RecordedEvent]:
-    """Replace each private word in a recording with a placeholder of the same length, even if it spans two events."""
+    """Replace `words` and secrets in a terminal recording with placeholders of the same length.
+
+    A word is found even if it is split across two recorded events.
+    """
     originals = list(events)
     longest_first = sorted({word for word in words if len(word) >= _MIN_WORD_CHARS}, key=len, reverse=True)
     pattern = re.compile("|".join([*map(re.escape, longest_first), _SECRETS.pattern]), re.IGNORECASE)

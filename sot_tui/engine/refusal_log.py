@@ -15,7 +15,10 @@ BURST, REFILL_SECS = 20, 600.0
 
 
 class RefusalLog:
-    """Rate-limits refusal log lines with a token bucket. The next logged line says how many were left out."""
+    """Builds the log lines for refused callers, with a rate limit (a token bucket).
+
+    Lines over the limit are dropped, and the next logged line says how many.
+    """
 
     def __init__(self) -> None:
         self._tokens, self._updated, self._omitted = float(BURST), 0.0, 0

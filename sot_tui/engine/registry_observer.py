@@ -81,7 +81,11 @@ class RegistryObserver:
         )
 
     def _find_who_cleared_lock(self, dead: ProcessRecord) -> LockCleared:
-        """Work out who cleared a dead process's lock, from the last marker file left by clearing it (RCL-06)."""
+        """Work out who cleared a dead process's registry lock.
+
+        A process that clears a lock leaves a marker file, and the newest one names it (RCL-06). Without a marker file,
+        the lock was removed by hand.
+        """
         chain, record = (
             lock_inspection.inspect_reclaim_markers(self._home, dead).chain,
             dead.lock_file_line.rstrip("\n"),

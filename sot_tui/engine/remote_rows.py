@@ -63,7 +63,7 @@ class RemoteScreenClient:
         return RemoteScreen(tuple(line[:LINE_CHARS] for line in lines[:LINES_LIMIT]))
 
     async def mark_turn_seen(self, fleet: Fleet, handle: str) -> CommandOutcome:
-        """Ask a remote agent's machine to clear its `done` flag, by reporting that the user has viewed its terminal."""
+        """Ask a remote agent's machine to mark the agent's finished turn as seen, which clears its `done` flag."""
         agent = fleet.agents[handle]
         reply = await self._request_in_thread(fleet, agent, "workspace.activate", {"read": True})
         if not isinstance(reply, str):

@@ -196,12 +196,12 @@ class TerminalStateTracker:
 
 
 def _get_dialog_key(report: StatusReport) -> tuple[object, ...]:
-    """Return a key that identifies the reported dialog; empty if there is none."""
+    """Return a value that tells one dialog in an agent's status report from another; empty if none is open."""
     return (report.says, *(part.id for part in report.parts if part.state == "blocked")) if report.is_blocked else ()
 
 
 def _needs_screen_read(row: Row, run: _TrackedAgentProcess) -> bool:
-    """Return whether reading an agent's screen can reveal more about its state than its terminal signals do."""
+    """Return whether an agent's screen must be read, because the status that it reports may be incomplete."""
     if run.report.source == REPORT:
         # Codex reports the end of a turn, but not the menu that follows a plan.
         may_show_plan = run.report.state != WORKING and "plan" in dict(run.table.headings)

@@ -20,9 +20,10 @@ if TYPE_CHECKING:
 async def read_screen_requests(
     dialogs: TerminalDialogs, rows: RowManager, fleet: Fleet, now: float
 ) -> dict[str, Request]:
-    """Return a request for each on-screen dialog that can be read in full, keyed by agent address.
+    """Read the dialogs on blocked agents' screens, and return each as a `Request`, keyed by agent address.
 
-    Each request's id depends on the dialog's exact text and on when it opened.
+    A dialog that cannot be read in full is left out. A request's id depends on the dialog's exact text and on when it
+    opened.
     """
 
     async def read_agent_dialog_as_request(agent: Agent) -> Request | None:

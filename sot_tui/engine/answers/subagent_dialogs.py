@@ -21,9 +21,10 @@ if TYPE_CHECKING:
 
 
 class SubagentDialogCloser:
-    """Closes a Codex sub-agent's leftover dialog.
+    """Closes the dialog that Codex leaves on screen after a sub-agent's request was answered through its server.
 
-    Call `find` before sending the answer, so that the sub-agent's next request is not mistaken for this one.
+    Call `find_closing_keypress` before sending the answer, so that the sub-agent's next request is not mistaken for
+    this one.
     """
 
     def __init__(self, core: EngineCore, dialogs: TerminalDialogs, rows: Callable[[], RowManager | None]) -> None:
@@ -45,6 +46,6 @@ class SubagentDialogCloser:
         return AnswerDialog(row, offer.option_number_keys[-1], offer.lines) if is_its_dialog else None
 
     async def send_closing_keypress(self, keypress: AnswerDialog) -> None:
-        """Send the keypress that `find` returned, if the same dialog is still open."""
+        """Send the keypress from `find_closing_keypress`, if the same dialog is still open."""
         if rows := self._rows():
             await self._dialogs.answer(rows, keypress)

@@ -68,7 +68,10 @@ class Command(Generic[T]):
         return self.spec.access not in (READS, WRITES)
 
     def build_failure(self, reason: str) -> T:
-        """Return this command's result for a failure. Unlike with `refused`, the command may have been partly run."""
+        """Return this command's result for a failure, after which it may have been partly run.
+
+        Use `build_refusal` if it was not run at all.
+        """
         result: T = self.spec.result.failure(reason)
         return result
 

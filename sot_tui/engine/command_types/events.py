@@ -70,6 +70,6 @@ class EventLogPage(CommandResult):
 
 @frozen
 class ReadEvents(Command[EventLogPage], name="read_events", access=READS):
-    """Return the event log lines after the given line number that are still in memory; 0 returns all."""
+    """Return the event log's lines after line number `after`, as far as they are still in memory."""
 
     after: int = 0

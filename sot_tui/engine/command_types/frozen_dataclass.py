@@ -39,7 +39,10 @@ class _SharedDataclassMethods:
 
 @dataclass_transform(frozen_default=True, field_specifiers=(field,))
 def frozen(cls: type[T]) -> type[T]:
-    """Make a class a frozen dataclass. For values created by the thousand, the standard `dataclass` is faster."""
+    """Make a class a frozen dataclass that is quick to import.
+
+    Its instances are slower to create, so use the standard `dataclass` for classes with thousands of instances.
+    """
     for name in ("__init__", "__eq__", "__hash__", "__repr__", "__setattr__"):
         setattr(cls, name, vars(_SharedDataclassMethods)[name])
     return dataclass(init=False, repr=False, eq=False)(cls)

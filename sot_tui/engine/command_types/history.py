@@ -48,7 +48,7 @@ class ReadConversationPage(Command[ConversationPage], name="read_conversation", 
 
 
 class FoundConversation(NamedTuple):
-    """A past conversation, with the message that matched a search or that represents it in a listing."""
+    """A past conversation in a list or in search results, with one message from it, such as the match."""
 
     agent: str
     id: str
@@ -98,7 +98,7 @@ class SearchConversations(
 
 
 class FinishedTask(NamedTuple):
-    """One finished turn of an agent. The prompt that started the turn is in `conversation`."""
+    """One finished turn of an agent: a prompt and its answer. The prompt is in the `conversation` field."""
 
     conversation: FoundConversation
     answer: str
@@ -124,7 +124,7 @@ class FinishedTaskGroup(NamedTuple):
 
 @frozen
 class FinishedWork(ResultWithError):
-    """The tasks that agents finished this week: today's first, each period grouped by project."""
+    """The tasks that agents finished this week, grouped by project. Today's groups come before the earlier ones."""
 
     groups: tuple[FinishedTaskGroup, ...] = ()
     left_out: int = 0
@@ -164,6 +164,9 @@ class FindResumeFolders(Command[ResumeFolderOptions], name="find_resume_folders"
 
 @frozen
 class CreateFolderForResume(Command[CommandOutcome], name="create_substitute_folder", access=WRITES):
-    """Create the folder that `FindResumeFolders` proposed for resuming a conversation outside its original folder."""
+    """Create a substitute folder for resuming a conversation whose original folder cannot be used.
+
+    The path is one that `FindResumeFolders` proposed.
+    """
 
     folder: str

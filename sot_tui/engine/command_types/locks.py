@@ -81,7 +81,7 @@ class LockRecoveryResult(CommandResult):
 
 @frozen
 class RecoverLock(Command[LockRecoveryResult], name="recover", access=WRITES, if_refused="the lock was left as it is"):
-    """Verify again that the registry lock's holder is dead, then reclaim the lock (FLD-12)."""
+    """Clear the registry lock, after checking once more that the process holding it is dead (FLD-12)."""
 
     record: str
     """The holder record that the dialog shows. A lock with any other record is left alone."""

@@ -19,7 +19,10 @@ class SendMessage(Command[CommandOutcome], name="send", access=WRITES, if_refuse
     text: str
 
     def is_user_only(self) -> bool:
-        """Return whether the text has a `[question ID` or `[answer ID` tag. Only the user may send such an answer."""
+        """Return whether only the user may send this message, because it answers an agent's question.
+
+        Such a message contains a `[question ID` or `[answer ID` tag.
+        """
         return bool(re.search(r"\[(question|answer) [0-9a-f]{8}", self.text))
 
     def build_failure(self, reason: str) -> CommandOutcome:
@@ -281,7 +284,7 @@ class EditorFile(ResultWithError):
 
 @frozen
 class CreateEditorFile(Command[EditorFile], name="lay_out", access=WRITES, if_refused="no file was made"):
-    """Write a string, or a message's full text, to a private file for an editor."""
+    """Write `text`, or the full text of an inbox message, to a private file that the user can open in an editor."""
 
     text: str = ""
     letter: InboxMessage | None = None

@@ -63,7 +63,7 @@ class MergeDescription:
 
 @frozen
 class MergePreview:
-    """The merge plan for one agent's branch, for each combination of options, or the reason why it has no plan."""
+    """What merging one agent's branch would do under each combination of options, or why it cannot be merged."""
 
     agent: str
     name: str

@@ -17,7 +17,7 @@ from sot_tui.fleet.values import Request  # noqa: TC001  (the wire reads field t
 
 @frozen
 class MarkTurnSeen(Command[CommandOutcome], name="clear_done", access=WRITES):
-    """Mark an agent's finished turn as seen (WRK-18)."""
+    """Record that the user has seen an agent's finished turn, which clears its `done` flag (WRK-18)."""
 
     handle: str
 
@@ -95,7 +95,10 @@ class AnswerAgentRequest(
 
 @frozen
 class KeyOnlyDialogs(CommandResult):
-    """The dialogs that only keystrokes can answer, each paired with its agent's id in the dashboard's list."""
+    """The agents' dialogs that can be answered only by pressing keys in their terminals.
+
+    Each is paired with the id that its agent has in the dashboard's list.
+    """
 
     requests: tuple[tuple[str, Request], ...] = ()
 

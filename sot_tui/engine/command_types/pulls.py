@@ -82,7 +82,10 @@ class PlanPullRequest(UsesCallerEnvironment, Command[PullRequestJob], name="plan
 class RunPullRequestStep(
     UsesCallerEnvironment, Command[PullRequestJob], name="run_pull_request_step", access=USER_ONLY
 ):
-    """Take the step that `PlanPullRequest` described. Refused if anything in that plan has changed."""
+    """Open, update or merge a pull request, or clean up after it, as `PlanPullRequest` proposed.
+
+    Refused if anything in that plan has changed.
+    """
 
     agent: str
     fingerprint: str

@@ -36,7 +36,7 @@ class LoadReview(Command[StoredReview], name="load_review", access=READS):
 
 @frozen
 class DiffResult(ResultWithError):
-    """A folder's git status and one of its diffs."""
+    """The result of `ReadDiff`: a folder's git status and the requested diff."""
 
     status: GitStatus = GitStatus()
     shown: ReviewedVersion = ReviewedVersion()

@@ -104,7 +104,7 @@ class ResumeRow(
 
 @frozen
 class ResumeCommandLine(CommandResult):
-    """A command line to show to the user."""
+    """The command line that would restart a stopped agent, for display to the user."""
 
     text: str
     fault: str = ""
@@ -117,7 +117,7 @@ class ResumeCommandLine(CommandResult):
 
 @frozen
 class GetResumeCommand(UsesCallerEnvironment, Command[ResumeCommandLine], name="resume_line", access=READS):
-    """Return the command line that `ResumeRow` would run."""
+    """Return the command line with which `ResumeRow` would restart a stopped agent."""
 
     row: str
 

@@ -76,7 +76,7 @@ class HandshakeValidator:
         self._comm_home = frames.encode_utf8(comm_home).decode()  # a path may hold bytes that no frame can carry
 
     def validate(self, frame: DaemonFrame) -> ClientHello | HandshakeRejection:
-        """Return the parsed hello, or the first reason to reject the connection."""
+        """Check a client's first frame (the handshake). Return it parsed, or the reason to reject the client."""
         hello = parse_hello(frame)
         if isinstance(hello, HandshakeRejection):
             return hello

@@ -72,7 +72,10 @@ class PeerConnection:
         writer.transport.set_write_buffer_limits(high=0)
 
     def start_task(self, name: str, work: Callable[[], Coroutine[None, None, None]]) -> bool:
-        """Run `work` until the connection ends. Return False if it has ended, or a task of this name is running."""
+        """Start `work` as a background task that is cancelled when the connection ends.
+
+        Return False, and start nothing, if the connection has already ended or a task called `name` is still running.
+        """
         if self._closed or name in self._tasks:
             return False
         task = self._tasks[name] = asyncio.create_task(work(), name=f"sot-peer-{name}")

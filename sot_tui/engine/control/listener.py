@@ -99,7 +99,7 @@ def open_control_socket(home: CommHome, path: str) -> ControlSocketListener:
 
 
 async def wait_for_listener(home: CommHome, in_thread: Awaitable[ControlSocketListener]) -> ControlSocketListener:
-    """Wait for a thread that opens a listener. If cancelled, close the listener so that it does not leak."""
+    """Return the listening socket that `in_thread` opens. If cancelled, close it so that it does not leak."""
     listening = asyncio.ensure_future(in_thread)
     try:
         return await asyncio.shield(listening)
@@ -149,7 +149,10 @@ def close_control_socket(home: CommHome, listener: ControlSocketListener) -> Non
 
 
 def _is_in_default_socket_folder(path: str) -> bool:
-    """Return whether the path is in the default `sessions` folder, whose parent must be created too."""
+    """Return whether the socket is in a folder named `sessions`, as it is by default.
+
+    In that case the caller must also create the parent of that folder.
+    """
     return os.path.basename(os.path.dirname(path)) == "sessions"
 
 

@@ -118,10 +118,12 @@ class ControlServer:
     ) -> None:
         """Set up the server without listening yet.
 
-        `client` is the engine. `log` takes a line and whether it reports success. `on_window_count` is called whenever
-        one of the user's windows connects or disconnects. `link` returns the status of this machine's link to its hub.
-        `own_window` is the name of the dashboard that this daemon runs in, and `show_notice` shows a notice in all
-        windows. Tests can pass `offers` to replace delivery over links.
+        `client` is the engine. `log` takes a log line and whether it reports a success. `on_window_count` gets the
+        number of the user's dashboards whenever one connects or disconnects.
+
+        `link` returns the status of this machine's connection to the mail relay (hub). `own_window` is the name of the
+        dashboard that this daemon runs in, and `show_notice` shows a notice in all dashboards. Tests can pass `offers`
+        to replace mail delivery to other machines.
         """
         self.config = site
         self.ready = asyncio.Event()
@@ -274,9 +276,9 @@ class ControlServer:
         accepted.close()
 
     def _evict_connection(self, pid: int) -> bool:
-        """Make room for a connection from process `pid`, and return whether that succeeded.
+        """Close one connection to make room for a new one from process `pid`. Return whether one was closed.
 
-        If another process has too many connections open, one of them is closed.
+        Only a connection of a process that has too many open is closed.
         """
         index = processes.choose_connection_to_evict([holder for holder, _ in self._connection_tasks.values()], pid)
         if index is None:
@@ -389,7 +391,10 @@ class ControlServer:
             self._hub.add_link(connection)
 
     def _build_hello_response(self, first: DaemonFrame, *, pending: bool) -> bytes:
-        """Return the response to a client's handshake. `pending` means that some missed events cannot be replayed."""
+        """Return the response to a client's handshake.
+
+        `pending` tells a reconnecting client that some of the events it missed are no longer available.
+        """
         payload = {
             "session_id": self._session,
             "revision": self.revision,
@@ -416,7 +421,7 @@ class ControlServer:
         return missed if len(missed) == self.revision - hello.last_seen_revision else None
 
     async def _reject_handoff_client(self, connection: PeerConnection, first: DaemonFrame) -> None:
-        """Answer a client that connected in the `handoff` role with an error: its requests are not supported."""
+        """Complete the handshake of a client with the unsupported `handoff` role, then refuse its first request."""
         await connection.send(self._build_hello_response(first, pending=False))
         async with asyncio.timeout(HELLO_SECS):
             frame = await connection.read_frame()

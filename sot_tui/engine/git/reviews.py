@@ -67,7 +67,7 @@ class ReviewService:
     # -- diffs ---------------------------------------------------------------------------------------------------------
 
     async def read_diff(self, command: ReadDiff) -> DiffResult:
-        """Take a snapshot of the folder, publish it as its git status, and return the requested diff."""
+        """Return the requested diff of a folder's changes. Also updates the git status that dashboards show for it."""
         reader, folder = self._readers[self._can_save_reviews], command.folder
         last = self._git.snapshots.get(folder)
         snapshot: GitSnapshot | None = None

@@ -1,4 +1,4 @@
-"""Runs dashboards' searches of past conversations, and decides which logs they may read.
+"""Searches past conversations for dashboards, and decides which conversation logs a dashboard may read.
 
 A log is opened only if it belongs to a listed agent, or if a search has reported it.
 """
@@ -90,7 +90,7 @@ class HistoryService:
         return search_id in self._searches
 
     def start_search(self, archive: TranscriptArchive, request: SearchConversations) -> None:
-        """Start a search, and stop the one that it replaces."""
+        """Start a search of past conversations, first stopping the search that `request.replaces` names."""
         self._stop_search(request.replaces)
         self._stop_search(request.search_id)
         self._searches[request.search_id] = _RunningSearch(archive, request, self._search_pool)

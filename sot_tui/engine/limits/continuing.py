@@ -1,4 +1,7 @@
-"""Sends "continue" to agents stopped by a usage limit, a reboot or a kill, at most once per interruption."""
+"""Sends the prompt "continue" to agents that a usage limit, a reboot or a killed process has interrupted.
+
+An agent gets this prompt at most once per interruption.
+"""
 
 from __future__ import annotations
 

@@ -19,10 +19,10 @@ KEPT_SECS = 60.0
 
 
 class CallerEnvironments:
-    """Finds the environment that an agent started by a caller would get.
+    """Finds the environment variables that a new agent would get from the dashboard that starts it.
 
-    For a caller on another machine, this means running a login shell. That is too slow to repeat on every keystroke, so
-    the result is cached briefly.
+    For a dashboard on another machine, this means running a login shell. That is too slow to repeat on every keystroke,
+    so the result is cached briefly.
     """
 
     def __init__(self, home: CommHome, engine_environ: Mapping[str, str], in_thread: ThreadRunner) -> None:

@@ -150,7 +150,10 @@ class RemoteEngineClient:
         return self._home.clock.now() + self._clock_offset
 
     def subscribe_to_changes(self, changed: Callable[[], None]) -> Callable[[], None]:
-        """Call `changed` after each visible change of `fleet` or `status`. Return a function that unsubscribes."""
+        """Call `changed` whenever the remote agents' state or the connection status changes visibly.
+
+        Return a function that unsubscribes.
+        """
         self._listeners.append(changed)
         return lambda: self._listeners.remove(changed)
 

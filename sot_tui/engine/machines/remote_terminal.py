@@ -106,7 +106,7 @@ class RemoteTerminal(CapsuleClient):
         return self._send_input("keys", keys=[capsule_protocol.encode_key(key) for key in pressed])
 
     async def send_mouse_event(self, mouse: MouseInput) -> str:
-        """Send a mouse event without waiting, like `keys`."""
+        """Send a mouse event without waiting for a response. Return any error from earlier input, or ""."""
         return self._send_input("mouse", **capsule_protocol.encode_mouse(mouse))
 
     def _send_input(self, op: str, **fields: object) -> str:

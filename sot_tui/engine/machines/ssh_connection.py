@@ -42,7 +42,7 @@ class RequestNotSent(MachineUnreachable):
 
 
 class RemoteReply(NamedTuple):
-    """A daemon's response, with the JSON text that it may have sent in several parts."""
+    """A remote daemon's response. `text` is the JSON text that came with it, joined if it was sent in parts."""
 
     response: wire.DaemonResponse
     text: str

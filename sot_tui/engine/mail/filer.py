@@ -186,7 +186,10 @@ class InboxDeliverer:
     # -- blocking steps, run in a thread -------------------------------------------------------------------------------
 
     def _append_batch_to_inbox(self, waiting: Sequence[_PendingInboxDelivery], notes: list[str]) -> list[_Outcome]:
-        """Append a batch of messages to their inbox, or return where they must be sent instead."""
+        """Append a batch of messages to one inbox, and return an outcome for each.
+
+        If this daemon cannot append them itself, the outcome is a refusal or says where to forward them.
+        """
         route = self._choose_route(waiting[0].request)
         if not isinstance(route, _AppendLocally):
             return [route] * len(waiting)
@@ -228,7 +231,11 @@ class InboxDeliverer:
         return refused if isinstance(refused, InboxDeliveryFailure) else _AppendLocally(own_manager, wait_s)
 
     def _refuse_if_unroutable(self, request: DeliveryRequest) -> InboxDeliveryFailure | None:
-        """Refuse a message if the mail folder is missing, or if the hub sent it for another machine's agent."""
+        """Return a failure if this machine cannot deliver the message, else None.
+
+        It cannot if the mail folder is missing, or if the mail relay (hub) sent the message and its recipient is not
+        online on this machine.
+        """
         with suppress(OSError):  # the next step reports the error
             if not self._home.disk.exists(self._home.path):
                 return _build_unknown_address_failure(request.to)
@@ -238,13 +245,16 @@ class InboxDeliverer:
         return refused if isinstance(refused, InboxDeliveryFailure) else None
 
     def _fail_if_sender_timed_out(self, timeout_s: float, started_at: float) -> InboxDeliveryFailure | None:
-        """Return a failure if more than `timeout_s` has passed, since the sender would miss the response."""
+        """Return a failure if the delivery has waited longer than `timeout_s`, or None if it may go ahead.
+
+        After that time the sender stops waiting, and would never learn that the message was delivered.
+        """
         if self._home.clock.monotonic() - started_at <= timeout_s:
             return None
         return _build_delivery_failure(f"this daemon was busy for {timeout_s:g}s — nothing was appended")
 
     def _check_recipient(self, to: str, *, local_only: bool = False) -> InboxDeliveryFailure | str:
-        """Check that the recipient is registered and live. Return "" if so, else `_UNLISTED` or a failure.
+        """Return "" if the recipient is registered and online, `_UNLISTED` if it is not registered, else a failure.
 
         With `local_only`, a recipient on another machine counts as not registered.
         """

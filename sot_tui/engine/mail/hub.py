@@ -56,7 +56,10 @@ class _MessageAwaitingMachine:
 
 
 class MailHub:
-    """Tracks the machines connected to this daemon. Calling an instance asks all of them to deliver a message."""
+    """Relays mail to the other machines that are connected to this daemon.
+
+    Calling an instance with a message asks all of those machines to deliver it.
+    """
 
     def __init__(
         self,
@@ -111,7 +114,10 @@ class MailHub:
     # -- offers ------------------------------------------------------------------------------------------------------
 
     async def __call__(self, request: DeliveryRequest) -> InboxDeliverySuccess | InboxDeliveryFailure:
-        """Ask all connected machines at once to deliver a message. Return the first success or combined failure."""
+        """Ask all connected machines at once to deliver a message.
+
+        Return as soon as one succeeds. If none does, return one failure that sums up their answers.
+        """
         seconds = (
             inbox_lock.timeout_from_env(inbox_lock.WRITE_TIMEOUT_VARIABLE, self._environ) + links.FORWARD_GRACE_SECS
         )

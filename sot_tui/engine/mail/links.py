@@ -182,7 +182,10 @@ class HubLink:
     async def _serve_requests(
         self, connection: PeerConnection, pings: _LinkPinger, mark_healthy: Callable[[], None]
     ) -> str:
-        """Send the handshake, then serve the hub's requests until disconnected. Return the reason, or "" at EOF."""
+        """Send the handshake to the mail relay (hub), then answer its requests until the connection ends.
+
+        Return why the connection ended, or "" at EOF.
+        """
         hello = wire.encode_hello(
             wire.ClientIdentity(self._host, f"sotd-{self._host}", "link"), f"sotd-hub-link-{self._home.procs.pid()}"
         )

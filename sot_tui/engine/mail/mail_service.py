@@ -60,8 +60,8 @@ class MailService:
     ) -> dict[str, Mail]:
         """Return the message counts of the inboxes whose contents or read position changed since the last call.
 
-        Only some inboxes are checked: the user's, those in `due`, those without a reliable count yet, and those with
-        unopened messages.
+        To save disk reads, only these are checked: the user's inbox, the addresses in `due`, inboxes without a reliable
+        count yet, and inboxes with unopened messages.
         """
         from sot_tui.fleet import open_questions  # noqa: PLC0415  (keeps it out of startup time)
 
@@ -134,7 +134,7 @@ class MailService:
         return BroadcastResult(not failed, summary, tuple(failed.values()), tuple(failed), reached)
 
     def _verify_sender(self, target: str) -> SessionIdentity | str:
-        """Verify the user's sender identity and return it, or return a FAILED line with the reason."""
+        """Return the user's verified identity for sending mail, or a `FAILED ...` line with the reason."""
         if self.user is None:
             return f"FAILED -> {target}: you are not joined; nothing was sent"
         sender = operator.verify_user_address(self._home, self._environ, self.user)
@@ -257,6 +257,6 @@ class MailService:
 def _find_stale_unopened_flags(
     waits: Sequence[UnopenedMessage], messages: Sequence[InboxMessage], total: int
 ) -> list[UnopenedMessage]:
-    """Return the saved "unopened" flags that no longer apply, because the inbox was truncated or their line changed."""
+    """Return the saved records of unopened messages whose line in the inbox is now gone or different."""
     marks = {message.line: message.mark for message in messages}
     return [entry for entry in waits if entry.line > total or marks.get(entry.line, entry.mark) != entry.mark]

@@ -54,7 +54,10 @@ def extract_message_text(line: bytes) -> str:
 
 
 def format_for_editor(message: InboxMessage, text: str) -> str:
-    """Format a message as a text file. Control characters are escaped, because an editor may pass them on."""
+    """Format a message, with its headers, as a text file to open in an editor.
+
+    Control characters are escaped, because an editor may send them to the terminal.
+    """
     headers = [
         ("from", f"{message.sender} ({message.repo})" if message.repo else message.sender),
         ("to", message.to or ("all" if message.kind is MessageKind.BROADCAST else "not said")),

@@ -69,7 +69,7 @@ def search_next_mail_chunk(home: CommHome, store: WindowStateStore, command: Sea
 
 
 def list_inboxes(home: CommHome, first: str) -> list[str]:
-    """Return the addresses that have an inbox: `first`, then the others by most recent modification."""
+    """Return the addresses that have an inbox, most recently changed first, but with `first` at the front."""
     handles = [
         name.removesuffix(_INBOX_SUFFIX)
         for name in home.disk.listdir(home.inbox_folder)
@@ -114,7 +114,7 @@ def _matches_search_term(word: str, frame: frames.MessageFrame, inbox: str, text
 
 
 def _is_never_json_escaped(word: str) -> bool:
-    """Return whether a word always appears literally in a JSON line, because no encoder escapes its characters."""
+    """Return whether a word has only ASCII letters and digits, so that raw JSON can be searched for it."""
     return word.isalnum() and word.isascii()
 
 

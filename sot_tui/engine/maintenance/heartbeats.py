@@ -60,7 +60,10 @@ class RegistryHeartbeats:
         (self._reachable.set if self._window or enabled else self._reachable.clear)()
 
     def publish_unregistered_user_address(self) -> None:
-        """While the user is absent, publish their configured mail address to dashboards without registering it."""
+        """Tell dashboards the user's configured mail address, without adding it to the registry.
+
+        Used while the user is absent.
+        """
         self._core.update_fleet(
             operator=from_registry.operator_handle(self._core.fleet.host, self._config) if self._core.fleet.host else ""
         )
@@ -109,9 +112,10 @@ class RegistryHeartbeats:
                 mark_healthy()
 
     async def send_agent_heartbeats(self, rows: RowManager, mark_healthy: Callable[[], None]) -> None:
-        """Refresh the registry timestamps of running agents and reachable sessions.
+        """Keep updating `last_seen` in the registry for running agents, so that they count as online.
 
-        This pauses while a lock recovery dialog is open.
+        This covers agents in sot-tui's terminals, and those elsewhere that can be notified of mail or await the user's
+        answer. It pauses while a lock recovery dialog is open.
         """
         passes = liveness.HeartbeatSchedule(self._home.clock)
         while True:
@@ -137,9 +141,10 @@ class RegistryHeartbeats:
             await asyncio.sleep(liveness.TICK_SECS)
 
     async def _should_skip_heartbeat(self, handles: tuple[str, ...], next_s: float) -> bool:
-        """Return whether to skip a heartbeat because it would clear a lock whose holder has died.
+        """Return whether to skip a heartbeat, so that the user can decide about a dead process's registry lock.
 
-        It is never skipped if one of `handles` would count as offline before the next one, due in `next_s` seconds.
+        Writing the heartbeat would clear that lock. It is never skipped if one of `handles` would count as offline
+        before the next heartbeat, due in `next_s` seconds.
         """
         if not self._window or self._config.get_str("clear_dead_locks") == "auto":
             return False
@@ -168,7 +173,7 @@ class RegistryHeartbeats:
 
 
 async def _mark_healthy_while_waiting(event: asyncio.Event, mark_healthy: Callable[[], None]) -> None:
-    """Wait for an event, marking the service as healthy while it is idle."""
+    """Wait for `event`. If it is not set yet, first call `mark_healthy` to report that the service works."""
     if not event.is_set():
         mark_healthy()
     await event.wait()

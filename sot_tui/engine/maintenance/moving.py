@@ -30,9 +30,9 @@ if TYPE_CHECKING:
 
 
 def apply_folder_move(home: CommHome, environ: Mapping[str, str], old: str, new: str = "") -> str:
-    """Rewrite stored paths from `old` to `new` (default: the home folder), and return a message for the user.
+    """Update the stored paths after the folder `old` has moved to `new`, which defaults to the home folder.
 
-    Raises RefusedError and OSError.
+    Return a message for the user. Raises RefusedError and OSError.
     """
     old, new = os.path.abspath(old), os.path.realpath(new or paths.home_folder(environ))
     if not os.path.isdir(new):
@@ -111,7 +111,10 @@ class _FolderMove:
                 store.save(replace(row, root=root))
 
     def symlink_old_drafts_to_new_home(self) -> None:
-        """If the mail folder moved too, create a symlink so that the engine still finds the user's drafts and flags."""
+        """If the mail folder moved too, record its new path in a symlink named after the old one.
+
+        The user's drafts and message flags are stored by that path, so the engine needs the symlink to find them.
+        """
         comm = self._home.disk.real_path(self._home.path)
         if f"{comm}/".startswith(f"{self._new}/"):
             link = former_names.moved_home_symlink_path(

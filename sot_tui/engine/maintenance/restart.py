@@ -152,7 +152,10 @@ def upgrade_daemon(home: CommHome, environ: Mapping[str, str]) -> str | None:
 
 
 def _replace_daemon(home: CommHome, environ: Mapping[str, str], old: DaemonLockHolder) -> DaemonLockHolder:
-    """Replace an older daemon, keeping its environment, folder and options. Returns the engine that runs afterwards."""
+    """Restart an older daemon with this version, keeping its environment, working folder and options.
+
+    Return the process that holds the daemon lock afterwards.
+    """
     command, pid, daemon = _find_daemon_command(), int(old.pid), None
     lineage = [process.args for process in ancestry.read_process_and_ancestors(home, pid).chain]
     if pid == 1 or (len(lineage) == 2 and services.NAME in map(os.path.basename, lineage[1])):
@@ -186,7 +189,10 @@ def _replace_daemon(home: CommHome, environ: Mapping[str, str], old: DaemonLockH
 
 
 def _count_open_requests(home: CommHome, environ: Mapping[str, str]) -> int:
-    """Count the agents' requests that await an answer at a hook or a server; 0 if the daemon cannot be queried."""
+    """Count the agents' questions that wait to be answered through a hook or an agent's server.
+
+    Return 0 if the daemon cannot be queried.
+    """
     with suppress(SotError, KeyError):
         return sum(
             need["door"] in {"hook", "server"}
@@ -198,9 +204,10 @@ def _count_open_requests(home: CommHome, environ: Mapping[str, str]) -> int:
 def _wait_for_new_engine(
     home: CommHome, environ: Mapping[str, str], old: DaemonLockHolder, daemon: subprocess.Popen[bytes] | None
 ) -> DaemonLockHolder:
-    """Wait until an engine other than `old` listens on the socket, and return it.
+    """Wait until an engine other than `old` holds the daemon lock and listens on the socket, and return it.
 
-    The new engine may be in an open dashboard, if that takes over before the newly started `daemon` does.
+    This is usually the newly started `daemon`, but an open dashboard may take the lock first. Raises RefusedError on
+    timeout.
     """
 
     def is_new_engine_listening() -> bool:

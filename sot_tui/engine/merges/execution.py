@@ -97,7 +97,10 @@ class ConfirmedMerge:
             self._leftovers_tree = tree
 
     def _find_commit_from_earlier_attempt(self) -> str:
-        """Return the branch's head if an earlier attempt created it by committing the uncommitted files, else ""."""
+        """Return the commit in which an earlier attempt at this merge saved the agent's uncommitted files.
+
+        Return "" unless the branch's head is such a commit.
+        """
         if not self._leftovers_tree:
             return ""
         folder = self._shown.folder
@@ -109,7 +112,10 @@ class ConfirmedMerge:
         return head
 
     def _finish_interrupted_merge(self) -> MergeResult | None:
-        """If this merge was made before an engine restart, finish its clean-up and return the result, else None."""
+        """If an earlier attempt made this merge before the engine restarted, finish its clean-up.
+
+        Return that merge's result, or None if the merge has not been made yet.
+        """
         context, shown = self._context, self._shown
         common = git.find_common_git_folder(shown.repository)
         with suppress(MergeStoppedError), locking.lock_repository(context, common):

@@ -182,7 +182,10 @@ def _build_preview(agent: AgentFolder, plan: MergePlan) -> MergePreview:
 
 
 def _build_error_preview(agent: AgentFolder, error: str) -> MergePreview:
-    """Build a preview that says why a merge cannot be planned. It lists the branches, as another target may work."""
+    """Build a merge preview that carries `error` instead of a plan.
+
+    It lists the repository's branches, so that the user can try another target branch.
+    """
     command = ("for-each-ref", "--sort=-committerdate", "--count=200", "--format=%(refname:lstrip=2)", "refs/heads")
     branches = git.read_output_or_empty(agent.folder, *command).split() if agent.folder else []
     return MergePreview(*agent, error=error, branches=tuple(branches) if branches[1:] else ())

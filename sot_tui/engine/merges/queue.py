@@ -94,7 +94,10 @@ class MergeQueue:
         return [job.progress for job in jobs]
 
     async def dismiss(self, job_id: str, *, handed_back: bool) -> None:
-        """Remove a finished merge from the list, or record that its agent was asked to fix it."""
+        """Remove a finished merge from the list.
+
+        With `handed_back`, keep it instead; a failed merge is then marked as given to its agent to fix.
+        """
         progress = self.get_job(job_id).progress
         if progress.is_pending:
             raise RefusedError(f"{progress.branch} is still in the merge queue")
@@ -106,7 +109,11 @@ class MergeQueue:
         await self._save_jobs()
 
     async def record_undo(self, commit: str, message: str) -> None:
-        """Mark the merge that created `commit` as undone, and later failed merges into its target as worth retrying."""
+        """Mark the merge that created `commit` as undone.
+
+        Later merges into the same branch that failed are labelled "Try again", since the undone merge may have been the
+        cause.
+        """
         for job in list(self._jobs.values()):
             if job.progress.commit == commit and job.progress.state is MergeState.MERGED:
                 self._set_state(job.id, MergeState.UNDONE, message)
@@ -114,9 +121,10 @@ class MergeQueue:
                 await self._save_jobs()
 
     def _mark_failures_outdated_by_undo(self, undone: MergeProgress) -> None:
-        """Mark the merges into the same target that failed after the undone merge as "Try again".
+        """After a merge is undone, label the later failed merges into the same target branch "Try again".
 
-        Their prompts that ask the agent for a fix are dropped, since the undo may have removed the cause.
+        The undone merge may have caused those failures, so the prompts that would ask their agents for a fix are
+        dropped.
         """
         text = f"Try again: it failed before the merge of {undone.branch} was undone"
         for job in list(self._jobs.values()):
@@ -127,7 +135,7 @@ class MergeQueue:
                 self._set_state(job.id, MergeState.FAILED, text)
 
     def get_job(self, job_id: str) -> MergeJob:
-        """Return a listed merge. Raises RefusedError if there is none with this id."""
+        """Return the queued, running or finished merge with this id. Raises RefusedError if there is none."""
         if job_id not in self._jobs:
             raise RefusedError("That merge is no longer listed")
         return self._jobs[job_id]
@@ -243,7 +251,7 @@ class MergeQueue:
             await self._mark_turn_seen(job)
 
     async def _mark_turn_seen(self, job: MergeJob) -> None:
-        """Mark the merged agent's turn as seen, unless it has finished another since the user confirmed the merge."""
+        """After a merge, mark its agent's last turn as seen, unless that turn ended after the merge was queued."""
         fleet, now = self._core.fleet, self._core.home.clock.now()
         agent = rules.find_agent(fleet, job.progress.agent)
         if agent is None or not rules.has_unseen_result(fleet, agent, now):

@@ -70,7 +70,7 @@ class MergeWorkerConnection:
 
 
 class ProgressReporter:
-    """Sends a merge's step and output to the engine, whose reply says whether to stop."""
+    """Reports a merge's current step and output to the engine, and learns from the reply if it was cancelled."""
 
     def __init__(self, engine: MergeWorkerConnection) -> None:
         self._engine = engine

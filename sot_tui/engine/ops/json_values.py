@@ -116,7 +116,7 @@ def get_field_types(kind: Any) -> dict[str, Any]:
 
 @cache
 def _required_fields(kind: Any) -> dict[str, bool]:
-    """Return a record's field names, each with whether it is required."""
+    """Map each field name of a dataclass or named tuple to whether it is required, that is, has no default."""
     if is_dataclass(kind):
         return {item.name: item.default is MISSING and item.default_factory is MISSING for item in fields(kind)}
     return {name: name not in kind._field_defaults for name in kind._fields}

@@ -72,7 +72,7 @@ def build_delivery_reply(outcome: InboxDeliverySuccess | InboxDeliveryFailure) -
 
 
 async def broadcast_notice(context: OpContext, request: OpRequest) -> OpReply:
-    """Broadcast a notice to every connection and window, and reply with the names of the receivers."""
+    """Send a short notice to every connected client and dashboard, and reply with the names of the receivers."""
     sender, to, text = request.get_string("from"), request.get_string("to", ""), request.get_string("text")
     notice_id = request.as_dict().get("id")
     if to:
@@ -90,6 +90,6 @@ async def broadcast_notice(context: OpContext, request: OpRequest) -> OpReply:
 
 
 def _list_notice_recipients(context: OpContext, request: OpRequest) -> Sequence[str]:
-    """Return the names of the other connections and of this daemon's own window, without duplicates."""
+    """Return who receives a broadcast notice: this daemon's own dashboard and all named clients but the sender."""
     named = (peer.hello.name for peer in context.roster.list_clients() if peer is not request.peer and peer.hello.name)
     return list(dict.fromkeys([*([context.own_window] if context.own_window else []), *named]))

@@ -106,10 +106,10 @@ class OpenTerminalChannel(Protocol):
     """An agent's terminal that is being relayed to a dashboard on another machine."""
 
     def forward_input(self, text: str) -> None:
-        """Pass whole request lines on to the terminal."""
+        """Forward complete lines of the terminal protocol from the remote dashboard to the agent's terminal."""
 
     def acknowledge_screens(self, count: int) -> None:
-        """Record that the dashboard has shown this many more screens."""
+        """Record that the remote dashboard has displayed `count` more screen updates, so that more can be sent."""
 
     def close(self) -> None:
         """Disconnect from the terminal, which keeps running."""
@@ -145,7 +145,10 @@ class ConnectedClient(Protocol):
         """
 
     def start_task(self, name: str, work: Callable[[], Coroutine[None, None, None]]) -> bool:
-        """Run `work` until the connection ends. Return False if it has ended, or a task of this name is running."""
+        """Start `work` as a background task that is cancelled when the connection ends.
+
+        Return False, and start nothing, if the connection has already ended or a task called `name` is still running.
+        """
 
 
 class ConnectedClientRegistry(Protocol):

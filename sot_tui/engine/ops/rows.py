@@ -258,7 +258,10 @@ def _log_session_action(context: OpContext, author: str, action: str, row: Row) 
 
 
 async def _is_terminal_stopped(context: OpContext, row_id: str) -> bool:
-    """Return whether an agent terminal is stopped. Waits up to `READY_SECS` for the checks at daemon startup."""
+    """Return whether an agent's terminal is known to be stopped.
+
+    Just after startup the daemon has not yet checked its terminals, so this waits up to `READY_SECS` for that.
+    """
     deadline = context.home.clock.monotonic() + READY_SECS
     while True:
         row = context.rows.find(row_id)

@@ -55,7 +55,7 @@ class TerminalRelay:
         self._typed_at = -math.inf
 
     def forward_input(self, text: str) -> None:
-        """Pass whole request lines on to the terminal. Disconnect from it if it has stopped reading them."""
+        """Forward complete protocol lines from the client to the terminal. Disconnect if it has stopped reading."""
         if self._writer.transport.get_write_buffer_size() > _INPUT_BUFFER_BYTES:
             self.close()
         elif not self._writer.is_closing():

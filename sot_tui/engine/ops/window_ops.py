@@ -221,7 +221,7 @@ async def _encode_result(context: OpContext, outcome: object) -> str:
 
 
 async def _pause_writes(context: OpContext, peer: ConnectedClient, command: PauseRegistryWrites) -> CommandOutcome:
-    """Pause or resume the engine's registry writes on behalf of a window, which can end only its own pauses."""
+    """Pause or resume the engine's registry writes for a dashboard. It cannot end another dashboard's pause."""
     if not command.rest and not peer.write_pauses:
         return CommandOutcome(good=True)
     peer.write_pauses += 1 if command.rest else -1

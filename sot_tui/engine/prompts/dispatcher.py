@@ -74,9 +74,10 @@ class PromptDispatcher:
         work: ThreadRunner,
         forget_turn: Callable[[str], None],
     ) -> None:
-        """`forget_turn` is called with a terminal's id when its agent accepts a prompt.
+        """Create the dispatcher.
 
-        It clears the record that the agent's last turn was interrupted.
+        `forget_turn` is called with a terminal's id when its agent accepts a prompt, so that the agent no longer shows
+        as interrupted.
         """
         self._forget_turn = forget_turn
         self._core, self._clock, self._sessions, self._drafts, self._work = (
@@ -115,7 +116,10 @@ class PromptDispatcher:
     # -- commands ----------------------------------------------------------------------------------------------------
 
     async def send(self, command: SendPrompt, *, wait: bool = True, first: bool = False) -> PromptOutcome:
-        """Queue a prompt. With `first`, it is delivered even if the queue is paused."""
+        """Queue a prompt for an agent and, with `wait`, wait briefly for its delivery.
+
+        With `first`, it goes ahead of the other prompts and is delivered even if the queue is paused.
+        """
         try:
             await self._require_queues_available()
             return await self._enqueue_prompt(command, wait=wait, first=first)
@@ -124,7 +128,10 @@ class PromptDispatcher:
 
     @asynccontextmanager
     async def open_queues_for_editing(self) -> AsyncIterator[PromptQueueStore]:
-        """Yield the queues for editing. Raises RefusedError if they are unavailable or the edit is refused."""
+        """Yield the prompt queue store, so that the caller can edit it.
+
+        Raises RefusedError, starting with "Not changed", if the queues are unavailable or the edit is refused.
+        """
         try:
             await self._require_queues_available()
             yield self._queues
@@ -136,7 +143,7 @@ class PromptDispatcher:
             raise RefusedError("the queues are not available; sot-tui doctor says why")
 
     async def _enqueue_prompt(self, command: SendPrompt, *, wait: bool, first: bool) -> PromptOutcome:
-        """Queue a prompt, and wait briefly for an idle agent to accept it. Raises RefusedError."""
+        """Queue a prompt and, with `wait`, wait briefly for its delivery. Raises RefusedError if it is refused."""
         if not re.fullmatch(r"[\w-]{0,64}", command.id, re.ASCII):
             raise RefusedError("a prompt's id has up to 64 letters, digits, dashes and underscores")
         text, (agent, key) = validate_prompt_text(command.text), await self._find_agent_and_queue(command.to)
@@ -294,7 +301,10 @@ class PromptDispatcher:
         )
 
     async def _read_agent_instance_id(self, agent: Agent) -> str:
-        """Return a value that changes when an agent is replaced: its terminal's creation time, or else its process."""
+        """Return an id that changes when another agent takes this one's place, or "" if there is none.
+
+        It is made from the terminal's creation time, or else from the agent's pid and start time.
+        """
         row_view, session = rules.find_terminal(self._core.fleet, agent), rules.find_session(self._core.fleet, agent)
         if row_view and row_view.is_agent:
             row = self._rows.find(row_view.id)

@@ -52,7 +52,11 @@ class FirstTaskSender:
             task.cancel()
 
     async def send_task(self, command: SendPrompt) -> PromptOutcome:
-        """Queue the task as a prompt, or store it as a draft until the agent has registered for mail."""
+        """Queue a new agent's first task as a prompt.
+
+        If that fails, save it as a draft. An agent that cannot take prompts gets it as mail once it has registered an
+        address.
+        """
         prompt = replace(command, id=command.id or os.urandom(16).hex())
         outcome = await self._dispatcher.send(prompt, wait=False)
         if outcome.good:

@@ -117,7 +117,7 @@ async def _detect_input_box_style(rows: RowManager, row_id: str, agent: str) -> 
 
 
 def _find_reason_not_to_type(snapshot: TerminalSnapshot, agent: str) -> str:
-    """Return why nothing may be typed on this screen, or ""."""
+    """Return why a prompt must not be typed on this screen, such as an open dialog, or "" if it may be."""
     style = input_boxes.get_input_box_style(agent, snapshot.signs.program)
     state = _get_state_reported_by_agent(snapshot, agent)
     checks = (
@@ -185,7 +185,10 @@ class _TypingAttempt:
         await self._wait_until_submitted()
 
     def _group_pastes_into_writes(self) -> list[bytes]:
-        """Group the pastes into writes that fit the terminal's input buffer. A single longer paste is not split."""
+        """Encode the prompt as bracketed pastes, and pack them into chunks that fit the terminal's input buffer.
+
+        A paste is never split, even if it is too long for a chunk.
+        """
         writes = [b""]
         for paste in pastes.split_into_pastes(self._text, self._style):
             data = _encode_bracketed_paste(paste)
@@ -276,7 +279,10 @@ class _TypingAttempt:
     async def _write_when_screen_matches(
         self, data: bytes, condition: Callable[[TerminalSnapshot], bool]
     ) -> TerminalSnapshot:
-        """Write once the screen has satisfied `condition` for `SETTLE_SECS`, and return that snapshot."""
+        """Send `data` to the terminal once its screen has satisfied `condition` for `SETTLE_SECS`.
+
+        Return the screen snapshot that was checked last before sending.
+        """
         now = asyncio.get_running_loop().time
         since = None
         async for snapshot in _poll_screens(self._rows, self._row_id, STALLED_SECS):

@@ -48,7 +48,10 @@ class PluginRoute:
 
     @property
     def is_refusing_prompts(self) -> bool:
-        """Whether Claude Code rejects plugin prompts, as it does after Esc until the user submits in its terminal."""
+        """Whether Claude Code currently rejects prompts from the plugin.
+
+        It does so after the user presses Esc, until they submit a prompt in its terminal.
+        """
         return self.state.get("refusing") is True
 
     async def check_readiness(self) -> PromptReadiness:
@@ -67,7 +70,7 @@ class PluginRoute:
         return replace(route.check_idle_agent_readiness(turns), obstacle=_AFTER_ESC * self.is_refusing_prompts)
 
     async def deliver(self, prompt: StoredPrompt) -> DeliveryResult:
-        """Submit a prompt, or run a slash command."""
+        """Send a prompt or slash command to Claude Code's plugin, and wait for the result of the delivery."""
         return await self._send_and_await_result({"type": "prompt", "id": prompt.id, "text": prompt.text})
 
     async def recover_delivery_result(self, prompt: StoredPrompt) -> DeliveryResult:
@@ -112,7 +115,7 @@ class PluginRoute:
 
 
 def _clean_plugin_error(message: str) -> str:
-    """Return an error of the plugin API without the name of the call that raised it."""
+    """Shorten a plugin's error message to one line, without its `$.command.run: ` prefix."""
     return " ".join(message.split()).rpartition("$.command.run: ")[2][:200]
 
 

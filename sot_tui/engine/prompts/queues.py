@@ -39,7 +39,7 @@ class PromptQueueStore:
 
     @property
     def queues(self) -> Mapping[str, StoredQueue]:
-        """The non-empty queues."""
+        """The prompt queues that hold at least one prompt, by queue key."""
         return self._stored.queues
 
     async def load(self) -> None:
@@ -70,7 +70,7 @@ class PromptQueueStore:
         )
 
     def set_waiting_reason(self, key: str, waiting: str, handle: str, *, stuck: bool = False) -> None:
-        """Publish why a queue's next prompt is delayed, and the address (handle) of the queue's agent."""
+        """Tell dashboards why a queue's next prompt is delayed. `handle` is the address of the queue's agent."""
         if self._notes.get(key) != (waiting, handle, stuck):
             self._notes[key] = (waiting, handle, stuck)
             self._publish_queues()
@@ -93,9 +93,9 @@ class PromptQueueStore:
             self._publish_queues()
 
     async def add(self, key: str, prompt: StoredPrompt, name: str, owner: str) -> None:
-        """Add a prompt to the end of a queue, or to the front if it may be sent while the queue is paused.
+        """Add a prompt to the end of a queue, unless a prompt with its id is already queued or was delivered.
 
-        A prompt with a known id is not added again.
+        A prompt that may be sent while the queue is paused (`skips_pause`) goes ahead of those that may not.
         """
 
         def insert_prompt(queue: StoredQueue) -> StoredQueue:

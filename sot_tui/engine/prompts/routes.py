@@ -76,7 +76,7 @@ class TypingRoute:
 
 @dataclass(frozen=True, slots=True)
 class UnavailableRoute:
-    """A placeholder for an agent that cannot receive prompts for now."""
+    """Stands in for a prompt delivery method while an agent has none. Every delivery fails with `obstacle`."""
 
     obstacle: str
     route_id: str = "none"

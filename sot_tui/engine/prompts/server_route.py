@@ -35,7 +35,7 @@ _NO_SERVER = "its server does not answer"
 
 
 class CodexServerRoute:
-    """Delivers prompts to one thread on a Codex server."""
+    """Delivers prompts to one Codex conversation (thread) through the Codex server."""
 
     def __init__(self, sessions: SessionWatcher, thread: str) -> None:
         self._sessions, self._thread = sessions, thread
@@ -69,7 +69,10 @@ class CodexServerRoute:
         return DeliveryResult(DeliveryStatus.DELIVERED if started else DeliveryStatus.NOT_NOW)
 
     async def recover_delivery_result(self, prompt: StoredPrompt) -> DeliveryResult | None:
-        """Look for the prompt in the thread's turns. Return None if the server cannot tell yet."""
+        """Find out whether an interrupted delivery succeeded, by looking for the prompt in the Codex conversation.
+
+        Return None if the Codex server cannot tell yet.
+        """
         if codex_turns.parse_slash_command(prompt.text):
             return DeliveryResult(DeliveryStatus.UNKNOWN, "Codex did not confirm it")
         try:
@@ -97,7 +100,10 @@ class CodexServerRoute:
 
 
 class CodexQueueRoute:
-    """Delivers prompts with `codex queue`, to a session started with `--no-daemon` in another terminal."""
+    """Delivers prompts by running `codex queue`.
+
+    Used for a Codex session that has no server (`--no-daemon`) and runs in a terminal outside sot-tui.
+    """
 
     route_id = "command"
 

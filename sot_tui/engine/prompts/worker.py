@@ -90,7 +90,10 @@ class PromptQueueWorker:
         return await self._deliver_prompt(prompt_route, prompt)
 
     def _publish_waiting_reason(self, obstacle: str, agent: Agent) -> None:
-        """Publish what delays the queue, and flag it for the user if an idle agent stays unreachable."""
+        """Tell dashboards why the next prompt is delayed.
+
+        The queue is flagged as stuck once the agent has been idle but unable to accept prompts for `STUCK_SECS`.
+        """
         now = self._clock.monotonic()
         self._blocked_since = (self._blocked_since or now) if obstacle and not self.readiness.busy else None
         self._queues.set_waiting_reason(
@@ -98,7 +101,10 @@ class PromptQueueWorker:
         )
 
     async def _check_readiness(self, agent: Agent, prompt_route: PromptRoute) -> PromptReadiness:
-        """Return whether the agent can accept a prompt. Its delivery route and its known state must both say so."""
+        """Return whether the agent can accept a prompt.
+
+        It can only if it has no open dialog and its delivery method (`prompt_route`) reports that it is ready.
+        """
         verdict = rules.get_state_with_source(self._core.fleet, agent, self._clock.now())
         is_text_question = verdict.fact == "question" or verdict.source == MAIL
         # Outside our terminals, rejecting Codex's plan leaves no trace. Only the next prompt clears the request.

@@ -51,7 +51,7 @@ class PullRequestJobs:
         on_done: Callable[[PullRequestJob], Awaitable[None]],
         exclusive_folder: str = "",
     ) -> PullRequestJob:
-        """Start a job on behalf of the process `asker`.
+        """Start a pull request job in the background. `asker` is the pid of the dashboard that requested it.
 
         Raises RefusedError if another job is changing `exclusive_folder`.
         """

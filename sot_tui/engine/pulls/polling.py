@@ -106,17 +106,20 @@ class PullRequestPoller:
                 self._to_look_up[folder], self._looked_up[folder] = checkout, cause
 
     def _match_folder_and_get_lookup_key(self, folder: str, checkout: Checkout) -> str:
-        """Match a folder to its cached pull request, and return a fingerprint of its branch's pushes.
+        """Link a folder to its cached pull request, and return a key for looking up its branch on GitHub.
 
-        The result is "" if no lookup is needed: the branch was never pushed, or its pull request is known and not
-        closed.
+        The key is a fingerprint of the branch's pushes. It is "" if no lookup is needed: the branch was never pushed,
+        or its pull request is known and not closed.
         """
         pull = self._tracker.link_folder_to_pull_request(folder, checkout).pull
         # An entry that an earlier version cached has no base, and its repository has no address to poll.
         return "" if pull and pull.base and pull.state != CLOSED else matching.fingerprint_branch_pushes(checkout)
 
     def _get_last_pull_request_mention_time(self, folder: str) -> float:
-        """Return when an agent in this folder ended a turn by mentioning a pull request, which it may have opened."""
+        """Return when an agent in this folder last mentioned a pull request in its final answer, or 0 if none did.
+
+        Such a mention suggests that the agent has just opened one.
+        """
         sessions = (session for session in self._core.fleet.sessions.values() if session.folder == folder)
         return max((item.finished for item in sessions if _MENTIONS_PULL_REQUEST.search(item.answer)), default=0.0)
 

@@ -132,7 +132,10 @@ class AgentProcess:
         return True
 
     def send_terminal_query_reply(self, data: bytes) -> None:
-        """Send the emulator's reply to a terminal query, unless too much input is pending."""
+        """Answer a query that the agent sent to its terminal, such as for the cursor position.
+
+        The answer is dropped if the agent already has too much unread input.
+        """
         if data and len(self.pending_input) < _REPLIES_LIMIT:
             self.queue_input(data)
 

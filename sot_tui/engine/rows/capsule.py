@@ -60,7 +60,7 @@ class CapsuleArgs(NamedTuple):
 
 
 class CapsuleStartReport(NamedTuple):
-    """The exit code and output line with which the initial process reports the start."""
+    """Whether an agent started, as the exit code and the line of output that the launching process reports."""
 
     code: int
     line: str

@@ -313,7 +313,7 @@ class CapsuleClient:
         return str((await self._send_request(op, **fields))[0].get("error", ""))
 
     async def _request_or_disconnect(self, op: str, **fields: object) -> list[dict[str, Any]]:
-        """Send a request that must succeed, and return the parts of the response. An error closes the connection."""
+        """Send a request and return the parts of its response. On an error response, disconnect and raise."""
         parts = await self._send_request(op, **fields)
         if "error" in parts[0]:
             raise self._abort_connection(str(parts[0]["error"]))

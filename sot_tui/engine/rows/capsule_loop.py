@@ -96,7 +96,7 @@ class AgentRun:
 
     @property
     def phase(self) -> str:
-        """The agent run's lifecycle state, as reported to clients."""
+        """The agent's lifecycle state: "starting", "ready", "ending" or "ended"."""
         if self.child.exit_status is not None:
             return "ended"
         if self._stop_requested_at is not None:
@@ -135,9 +135,10 @@ class AgentRun:
         self._typed_at = self.clock.monotonic()
 
     def is_unchanged_since_snapshot(self, revision: int, inputs: int) -> bool:
-        """Return whether the terminal has had no output or input since a client took its snapshot of the screen.
+        """Return whether the terminal has had no output or input since a client took a screen snapshot.
 
-        Pending output is read first, because it may be the echo of a key that the user pressed.
+        `revision` and `inputs` are that snapshot's screen revision and input count. Pending output is read first,
+        because it may be the echo of a key that the user pressed.
         """
         if self.should_read_output:
             self.read_output()
@@ -171,10 +172,10 @@ class AgentRun:
     # -- loop steps ----------------------------------------------------------------------------------------------------
 
     def read_output(self, *, unseen: bool = False) -> bool:
-        """Read the agent's output and queue it for the terminal emulator.
+        """Read the agent's output and queue it for the terminal emulator. Return True if it was deferred instead.
 
-        If nobody is viewing the terminal (`unseen`), output that only draws on the screen may be held back for later.
-        Returns True in that case.
+        Output can be deferred only if nobody is viewing the terminal (`unseen`) and it does nothing but draw on the
+        screen.
         """
         data = self.child.read(once=unseen)
         now = self.clock.monotonic()
@@ -244,7 +245,7 @@ class AgentRun:
                 self._run_writer.save_screen(self.screen())
 
     def next_deadline(self) -> float | None:
-        """Return the monotonic time at which `tick` next has work, or None if only an event can create work."""
+        """Return the monotonic time at which to call `run_due_work` next, or None if nothing is scheduled."""
         if self.emulation.has_queued_output:
             return self.clock.monotonic()
         deadlines = [
