@@ -32,7 +32,10 @@ INTERPRETERS = _SHELLS | {"bun", "node", "perl", "python", "ruby"}
 
 
 def get_agent_definition(key: str) -> AgentDefinition:
-    """Return an agent's built-in definition, ignoring user overrides. Custom agents get the shell's definition."""
+    """Return the built-in definition for an agent key, ignoring the user's overrides.
+
+    For any other key, such as a custom agent's, return the definition of a plain shell.
+    """
     return BUILT_IN.get(key, SHELL)
 
 

@@ -63,9 +63,9 @@ def update_terminal_status(previous: TerminalStatus, source: str, text: str, now
 
 
 def terminal_status_from_json(data: Any) -> TerminalStatus:
-    """Decode a terminal status that the terminal's host process (capsule) sent as a JSON list.
+    """Rebuild a `TerminalStatus` from the JSON list sent by the process that hosts the terminal.
 
-    Raises TypeError or LookupError if it is malformed.
+    Raises TypeError or LookupError if the list is malformed.
     """
     return TerminalStatus(report.status_report_from_json(data[0]), *data[1 : len(TerminalStatus._fields)])
 
@@ -81,7 +81,7 @@ def derive_report_from_terminal_status(signs: TerminalStatus, table: AgentDefini
 
 
 def terminal_status_from_screen(status: str, title: str = "") -> TerminalStatus:
-    """Build a `TerminalStatus` from the OSC 7501 status payload and window title that came with a terminal's screen.
+    """Build a `TerminalStatus` from a terminal's window title and its latest status report (an OSC 7501 payload).
 
     The result has no background tasks or timestamps, and is marked as already viewed by the user.
     """

@@ -56,7 +56,7 @@ def find_last_conversation(
 
 
 def _read_first_log_records(pattern: str) -> Iterator[tuple[list[dict[str, Any]], float]]:
-    """Yield the first records of each matching log, and when it was last written."""
+    """Yield (first few records, modification time) for each log file that matches the glob `pattern`."""
     for path in filter(os.path.isfile, glob(pattern)):
         with suppress(OSError), open(path, "rb") as file:
             lines = islice(iter(lambda: file.readline(READ_BYTES), b""), _FIRST_RECORDS)

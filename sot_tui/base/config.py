@@ -343,7 +343,10 @@ def normalize_key_spelling(table: Mapping[str, Any], known: Sequence[str]) -> di
 
 
 def format_toml_key_line_number(path: str, disk: Disk | None, *keys: str) -> str:
-    """Return ` (line N)` for a key in a TOML file; empty if not found. `keys` is the table names, then the key."""
+    """Return ` (line N)`, where N is the line that sets a key in a TOML file, or "" if the key is not found.
+
+    `keys` is the key's full path: the names of its enclosing tables, then its own name.
+    """
     try:
         lines = (
             text_encoding.decode_text((disk or Disk()).read_up_to(path, MAX_FILE_BYTES))

@@ -104,7 +104,7 @@ class JsonFile(NamedTuple):
 
 
 def expect_type(expected_type: type[T], value: object) -> T:
-    """Check a value's type inside a `parse` function."""
+    """Return `value`, or raise TypeError if it is not an `expected_type`. For validating the fields of a `JsonFile`."""
     if not isinstance(value, expected_type):
         raise TypeError(expected_type)
     return value

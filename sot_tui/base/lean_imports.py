@@ -20,9 +20,9 @@ if TYPE_CHECKING:
 
 
 def import_terminal_libraries() -> None:
-    """Import pyte and ptyprocess without their 2 MB of dependencies.
+    """Import pyte and ptyprocess, replacing their dependencies with lazy stubs to save 2 MB of memory.
 
-    Those are replaced by stubs. The `shutil` stub needs no `which`, because ptyprocess has a fallback for it.
+    The `shutil` stub leaves out `which`, because ptyprocess has its own fallback for it.
     """
     _import_with_lazy_module_stubs(("pyte", "ptyprocess"), {"wcwidth": "wcwidth", "copy": "copy", "shutil": "copy"})
 
@@ -38,10 +38,10 @@ def import_dashboard_libraries() -> None:
 
 
 def _import_with_lazy_module_stubs(libraries: Iterable[str], used: Mapping[str, str]) -> None:
-    """Import `libraries` while the modules in `used` are replaced by lazy stubs.
+    """Import `libraries`, replacing some of their dependencies with stubs that load the real module on first call.
 
-    `used` maps a module to the space-separated names that its stub must provide. If there are none, importing that
-    module raises ImportError instead.
+    `used` maps each module to replace to the space-separated names that its stub must provide. A module mapped to ""
+    gets no stub, and importing it raises ImportError.
     """
     stubbed = {module: names.split() for module, names in used.items() if module not in sys.modules}
     for module, names in stubbed.items():

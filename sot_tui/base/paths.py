@@ -123,7 +123,7 @@ def row_config_folder(environ: Mapping[str, str], host: str) -> str:
 
 
 def row_folder(environ: Mapping[str, str], row_id: str) -> str:
-    """Return the state folder of one agent terminal (row), which keeps data from every time that it was started."""
+    """Return the state folder of one agent terminal (row). Its contents are kept when the terminal restarts."""
     return f"{daemon_state_folder(environ)}/workspaces/{row_id}"
 
 
@@ -134,8 +134,8 @@ def capsule_socket_path(folder: str) -> str:
 def answer_socket_path(folder: str) -> str:
     """Return the path of the socket through which agents' permission requests and questions are answered.
 
-    `folder` is the engine's state folder. For an agent's private server, it is the state folder of the agent's
-    terminal.
+    Pass the engine's state folder for the engine's socket. Pass a terminal's state folder for the socket of the private
+    server that the agent in that terminal uses.
     """
     return _socket_path(folder, "door", f"{folder}/door")
 

@@ -43,18 +43,21 @@ class ProcessInfoProvider(Protocol):
     def host_name(self) -> str: ...
 
     def machine_id(self) -> str:
-        """Return the machine's id (Linux /etc/machine-id, macOS the host UUID), or `-`."""
+        """Return the machine's id (/etc/machine-id on Linux, the host UUID on macOS), or `-` if it is unreadable."""
 
     def boot_id(self) -> str:
         """Return the id of the current boot, or `-`."""
 
     def pid_namespace(self) -> str:
-        """Return the pid namespace's inode number (macOS: `darwin`), or `-`."""
+        """Return the inode number of this process's pid namespace, `darwin` on macOS, or `-` if it is unreadable."""
 
     def pid(self) -> int: ...
 
     def start_time(self, pid: int) -> str | None:
-        """Return a process's start time (Linux: stat field 22), `-` if unreadable, or None if the process is gone."""
+        """Return a process's start time, `-` if it is unreadable, or None if the process has exited.
+
+        On Linux the value is field 22 of the process's `stat` file.
+        """
 
     def next_temp_file_number(self) -> int:
         """Return a number that is unique within this process, for temp file names."""
@@ -135,7 +138,7 @@ class ProcessRecord(NamedTuple):
 
     @property
     def has_all_identity_fields(self) -> bool:
-        """Whether machine, boot, namespace and start time are all known, so that the record identifies one process."""
+        """Whether the machine id, boot id, pid namespace and start time are all known. Only then is the record unique."""
         return UNREADABLE_FIELD not in {self.machine, self.boot, self.namespace, self.start}
 
     @property
@@ -226,9 +229,9 @@ def is_current_process(record: ProcessRecord, me: ProcessRecord) -> bool:
 def check_process_liveness(
     record: ProcessRecord, me: ProcessRecord, get_start_time: Callable[[int], str | None]
 ) -> LivenessVerdict:
-    """Decide whether the process in `record` is provably dead, as seen from the process `me`.
+    """Check whether the process in `record` can be proved dead. `me` identifies the process that is checking.
 
-    `get_start_time` is called only for a pid in the same boot and pid namespace as `me`.
+    `get_start_time` is called only if both processes are in the same boot and pid namespace.
     """
     machines_differ = UNREADABLE_FIELD not in {record.machine, me.machine} and record.machine != me.machine
     if not machines_differ and _are_fields_known_and_equal(record.boot, me.boot):
@@ -334,7 +337,7 @@ def _read_start_time(pid: int, proc: str = procfs.ROOT) -> str | None:
 
 
 def _read_macos_uuid(*, of_boot: bool) -> str:
-    """Return the UUID of the current boot, or else of the machine."""
+    """Return the UUID of the current boot if `of_boot` is set, else the machine's UUID; `-` if it is unreadable."""
     from sot_tui.base import darwin  # noqa: PLC0415  (as above)
 
     try:

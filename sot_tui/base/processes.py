@@ -163,7 +163,10 @@ def read_stdin_terminal(pid: int) -> str:
 
 
 def read_controlling_terminal(pid: int) -> str:
-    """Return the terminal of a process's session, if known. Redirecting its input does not change that."""
+    """Return the name of a process's controlling terminal, or "" if it has none or it is unknown.
+
+    Unlike stdin, the controlling terminal is not affected by redirection.
+    """
     return _query_process_backend(pid, lambda backend: backend.read_controlling_terminal(pid), "") or ""
 
 

@@ -74,7 +74,10 @@ def format_temporary_install_warning(environ: Mapping[str, str]) -> str:
 
 
 def require_permanent_install(environ: Mapping[str, str]) -> None:
-    """Raise RefusedError if this executable is in a cache, whose path must not be written to settings files."""
+    """Raise RefusedError if sot-tui runs from a temporary cache, as it does under `uvx` or `pipx run`.
+
+    Such a path may disappear, so it must not be written to settings files.
+    """
     if reason := format_temporary_install_warning(environ):
         raise RefusedError(f"{reason}, so nothing was written; first {INSTALL_ADVICE}")
 

@@ -98,7 +98,10 @@ def _replace_unsafe_chars(text: str) -> str:
 
 
 def _looks_like_message_header(line: str) -> bool:
-    """Return whether a line starts with `[…] [`, ignoring spaces and non-ASCII characters, which may be invisible."""
+    """Return whether a line starts like the header of a printed message: `[…] [`.
+
+    Spaces and non-ASCII characters are ignored, because they may be invisible.
+    """
     before, _, rest = line.partition("[")
     between, second, _ = rest.partition("]")[2].partition("[")
     return bool(second) and not any("!" <= char <= "~" for char in before + between)

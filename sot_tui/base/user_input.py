@@ -25,9 +25,9 @@ _TILDE = r"^~[\w.-]*(?=/|\Z)"
 
 
 class RemoteEnvironment(dict[str, str]):
-    """The known environment variables of another machine.
+    """Environment variables that belong to another machine.
 
-    Passing this type as `environ` tells this module's parsers not to consult the local disk or user accounts.
+    When a parser in this module gets this type as `environ`, it does not look at this machine's files or user accounts.
     """
 
 
@@ -45,7 +45,7 @@ def parse_bool(value: object) -> bool | None:
 
 
 def is_truthy(text: str) -> bool:
-    """Return whether an environment variable's value is non-empty and does not mean false."""
+    """Return whether an environment variable's value turns something on: anything but empty, false, no, off or 0."""
     return bool(strip_whitespace_and_quotes(text)) and parse_bool(text) is not False
 
 

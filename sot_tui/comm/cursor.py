@@ -34,7 +34,7 @@ class ReadPosition(NamedTuple):
 
 
 def compute_read_position(cursor: bytes, inbox: bytes) -> ReadPosition:
-    """Return how many lines of `inbox` have been shown according to `cursor`, ignoring an unterminated last line."""
+    """Return how many lines of `inbox` the read cursor marks as read. An unfinished last line is ignored."""
     total = inbox.count(b"\n")
     if is_timestamp(cursor):
         before = _count_lines_until_time(_strip_nuls_and_newlines(cursor).partition(b" ")[0], inbox)
@@ -55,10 +55,10 @@ def parse_cursor_line_count(cursor: bytes) -> int:
 
 
 def read_position_from_line_count(cursor: bytes, total: int, line: bytes) -> ReadPosition:
-    """Return where to resume reading an inbox of `total` lines, given a cursor that holds a line count.
+    """Return the line at which to resume reading an inbox of `total` lines, for a cursor that holds a line count.
 
-    `line` is the inbox line at that count, without its newline, and is checked against the cursor's checksum. It is
-    ignored if the count is 0 or past the end.
+    Pass the last line that the cursor marks as read as `line`, without its newline. If it does not match the cursor's
+    checksum, reading resumes one line earlier. `line` is ignored if the count is 0 or past the end.
     """
     count = parse_cursor_line_count(cursor)
     stored_hash = _strip_nuls_and_newlines(cursor).partition(b" ")[2]
@@ -82,12 +82,12 @@ def _strip_nuls_and_newlines(cursor: bytes) -> bytes:
 
 
 def format_cursor(count: int, line: bytes) -> str:
-    """Return the cursor text for `count` lines shown, the last of which is `line`."""
+    """Return the text of a read cursor which records that `count` lines were read. `line` is the last of them."""
     return f"{count} {compute_line_checksum(line)}"
 
 
 def compute_line_checksum(line: bytes) -> str:
-    """Return `<crc>-<len>` of a line, without its newline and NUL bytes."""
+    """Return a line's checksum and length as `<crc>-<len>`. Its newline and any NUL bytes are not counted."""
     content = line.removesuffix(b"\n").replace(b"\0", b"")
     return f"{posix_cksum(content)}-{len(content)}"
 

@@ -1,8 +1,8 @@
-"""An agent's work state, and how each `sot-tui status` subcommand (verb) changes its registry entry.
+"""Computes an agent's work state, and applies each `sot-tui status` subcommand to the agent's registry entry.
 
-Every write derives the entry's `state` and `summary` again, by priority, from six fields called facts: `floor`,
-`dialog`, `question`, `waiting`, `done`, `note` (WRK-02, WRK-03). The functions are pure and leave unrelated keys
-unchanged. The caller checks whether a process is allowed to send a verb.
+An entry has six status fields, called facts: `floor` (who started the running turn), `dialog`, `question`, `waiting`,
+`done` and `note`. Every write derives the entry's `state` and `summary` from them again, by priority (WRK-02, WRK-03).
+The functions are pure and leave unrelated keys unchanged. The caller checks whether a process may use a subcommand.
 """
 
 from __future__ import annotations

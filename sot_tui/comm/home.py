@@ -41,7 +41,10 @@ _PRIVATE_PREFIXES = (
 
 
 class CommHome(NamedTuple):
-    """The paths in the shared messaging folder (comm home), with injectable disk, clock and process access."""
+    """The shared messaging folder (comm home): its file paths, and the disk, clock and process lookups to use.
+
+    Tests replace those three with fakes.
+    """
 
     path: str
     """Absolute path of the folder."""

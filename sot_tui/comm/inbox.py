@@ -118,7 +118,10 @@ def _append_while_locked(home: CommHome, path: str, lines: bytes) -> MessagesApp
 
 
 def _write_and_flush(home: CommHome, descriptor: int, lines: bytes, length: int) -> str:
-    """Append and flush `lines`. On failure, truncate the file to `length` and return the reason; otherwise ""."""
+    """Append `lines` to the inbox and flush them. Return "" on success, or the reason for the failure.
+
+    After a failure the file is truncated back to `length`.
+    """
     disk = home.disk
     try:
         disk.write(descriptor, lines)
@@ -351,7 +354,10 @@ class _InboxScan(NamedTuple):
 def _scan_inbox(
     home: CommHome, handle: str, manager: str | None, wait_s: float | None, *, batch: bool, use_cache: bool = False
 ) -> _InboxScan | InboxBusy | InboxReadFailed | None:
-    """Locate the unread lines of an inbox, under the shared lock if one applies. Return None if there is no inbox."""
+    """Find the byte range of an inbox's unread lines. Return None if the inbox does not exist.
+
+    Takes the shared inbox lock if this machine is allowed to append to inboxes.
+    """
     timeout = inbox_lock.timeout_from_env(inbox_lock.READ_TIMEOUT_VARIABLE) if wait_s is None else wait_s
     path = home.inbox_path(handle)
     held: HeldInboxLock | None = None

@@ -144,7 +144,7 @@ def _acquire_by_polling(home: CommHome, handle: str, mode: LockMode, deadline: f
 
 
 class _LockWaiterThread:
-    """A thread that blocks on an inbox lock with its own descriptor, and releases it if granted after the deadline."""
+    """A thread that waits for an inbox lock. If it gets the lock only after the deadline, it releases it again."""
 
     abandoned: ClassVar[set[_LockWaiterThread]] = set()
     """Threads of this process that are still blocked after their deadline."""

@@ -135,10 +135,10 @@ def search_inbox_backwards(
 def _count_lines_marked_read(
     cursor_data: bytes, full_inbox: bytes, lines_before: int, part: bytes, lines_after: int
 ) -> int:
-    """Return the number of inbox lines that the cursor marks as read, when only `part` of the inbox is loaded.
+    """Return how many inbox lines the read cursor marks as read, when only `part` of the inbox is loaded.
 
-    A timestamp cursor is compared with every line, so it needs `full_inbox`. Any other cursor checks the content of at
-    most one line, so blank lines stand in for those outside `part`.
+    The lines that are not loaded are treated as blank, because a normal cursor checks the content of at most one line.
+    An old timestamp cursor is compared with every line, so for it the caller must pass `full_inbox`.
     """
     return cursor.compute_read_position(
         cursor_data, full_inbox or b"\n" * lines_before + part + b"\n" * lines_after
@@ -162,7 +162,10 @@ def _read_tail(home: CommHome, descriptor: int, newest: int, max_bytes: int) -> 
 def _read_last_lines_in_range(
     home: CommHome, descriptor: int, start: int, end: int, max_bytes: int
 ) -> tuple[int, bytes]:
-    """Read the last complete lines of a byte range, at least one. Return their offset and bytes."""
+    """Read about `max_bytes` of whole lines from the end of a byte range, and always at least one line.
+
+    Returns the offset of the first line read, and the bytes.
+    """
     blocks: list[bytes] = []
     offset, newlines = end, 0
     while offset > start and (end - offset < max_bytes or newlines < 2):

@@ -199,9 +199,10 @@ _identity_cache: dict[CommHome, LockHolderIdentity] = {}
 
 
 def get_own_lock_holder_identity(home: CommHome) -> LockHolderIdentity:
-    """Return this process's identity as a holder of the registry lock in `home`.
+    """Return the identity that this process writes into the registry lock file when it takes the lock.
 
-    The identity depends on how `home` is mounted, which can change, so it is cached for only a second.
+    The identity depends on how the message folder `home` is mounted. Mounts can change, so it is cached for only a
+    second.
     """
     now = home.clock.monotonic()
     cached = _identity_cache.get(home)

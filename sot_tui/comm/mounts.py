@@ -254,7 +254,10 @@ def format_no_machine_id_error(home: CommHome) -> str:
 
 
 def format_foreign_lock_manager_error(home: CommHome, record: LockManagerRecord, own_manager: str) -> str:
-    """Return the error for a hub that cannot deliver messages because another machine wrote `inbox-lock-manager`."""
+    """Return the error for a main machine (hub) that finds an `inbox-lock-manager` file written by another machine.
+
+    It cannot deliver messages until this is fixed.
+    """
     writer = f"machine {record.writer}" if record.writer else "an unknown machine"
     return (
         f"the inbox lock record names {record.manager}, written by {writer}, a different lock manager from this "
@@ -278,9 +281,9 @@ def format_lock_manager_mismatch(home: CommHome, record: LockManagerRecord | Non
 
 
 def _ensure_lock_manager_file(home: CommHome, own_manager: str) -> str:
-    """Make `inbox-lock-manager` name this machine's locking system, unless another machine wrote the file.
+    """Write this machine's file locking system to the `inbox-lock-manager` file, unless it is already named.
 
-    Returns an error that the user must fix, or "" on success.
+    A file that another machine wrote is never replaced. Returns "" on success, or an error message for the user.
     """
     for _ in range(2):  # retry once if another daemon creates the record between our read and our link
         record = read_lock_manager_record(home)

@@ -35,9 +35,10 @@ def fits_on_page(text: bytes, max_bytes: int = PAGE_BYTES) -> bool:
 
 
 def build_next_page(entries: Sequence[bytes], offset: int = 0, max_bytes: int = PAGE_BYTES) -> MessageOutputPage:
-    """Return the next page of messages, starting `offset` bytes into the first entry.
+    """Return as many of the formatted messages in `entries` as fit on one page of `sot-tui poll` output.
 
-    Each entry is a formatted message, or empty for an inbox line that is not a message.
+    An empty entry stands for an inbox line that is not a message. `offset` is how many bytes of the first message
+    earlier pages have already shown.
     """
     if offset:
         entries = [_CONTINUED + entries[0][offset:], *entries[1:]]

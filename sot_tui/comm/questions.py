@@ -101,9 +101,10 @@ def read_questions(home: CommHome, handle: str, *, recent: bool = False) -> dict
 
 
 def find_reply(home: CommHome, question: MailQuestion) -> QuestionReply | None:
-    """Return the first answer to a question, or else a notice that it went unanswered, or else None.
+    """Return the first answer to a question from the asker's inbox, or None if there is no reply yet.
 
-    The asker's inbox is searched, and only replies from the question's recipient count.
+    If there is no answer but there is a notice that the question went unanswered, return that notice. Only replies from
+    the question's recipient count.
     """
     by_kind = {}
     for entry in _search_inbox_newest_first(home, question.asker, question.id.encode()):
@@ -122,7 +123,10 @@ def reply_log_path(home: CommHome, handle: str) -> str:
 
 
 def read_replied_question_ids(home: CommHome, handle: str, kinds: Sequence[str] = (ANSWER,)) -> set[str]:
-    """Return the ids of the questions to which `handle` has sent a reply of one of `kinds`."""
+    """Return the ids of the questions that the address `handle` has replied to.
+
+    `kinds` selects which replies count: by default answers, but not notices that a question went unanswered.
+    """
     try:
         marks = home.disk.read(reply_log_path(home, handle)).decode(errors="replace")
     except FileNotFoundError:

@@ -126,7 +126,7 @@ def update_registry(
 def update_registry_while_locked(
     home: CommHome, lock: HeldRegistryLock, change: Callable[[Registry], bool]
 ) -> RegistryWritten | RegistryWriteFailed:
-    """Like `update`, for a caller that already holds the registry lock."""
+    """Like `update_registry`, for a caller that already holds the registry lock."""
     registry = read_registry(home)
     if isinstance(registry, RegistryReadFailed):
         return RegistryWriteFailed(NOT_WRITTEN)
@@ -224,7 +224,7 @@ def _entry_belongs_to_row(entry: dict[str, Any], name: str, row: str, handle: st
 
 
 def _find_local_entry_with_done_flag(registry: Registry, handle: str, own_host: str) -> dict[str, Any] | None:
-    """Return the address's entry if it belongs to this host and has the `done` flag."""
+    """Return an agent's registry entry if it is on `own_host` and has a finished turn (`done`), otherwise None."""
     entry = registry.entry(handle)
     if entry is None or "done" not in entry:
         return None
@@ -288,7 +288,10 @@ def _write_atomically(home: CommHome, lock: HeldRegistryLock, data: bytes) -> st
 
 
 def _registry_file_equals(home: CommHome, data: bytes) -> bool:
-    """Return whether the registry file equals `data`. NFS can report an error for a rename that succeeded."""
+    """Return whether the registry file contains exactly `data`.
+
+    Used after a failed rename, because NFS can report an error for a rename that succeeded.
+    """
     result = _read_registry_once(home)
     return isinstance(result, bytes) and result == data
 

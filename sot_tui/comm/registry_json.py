@@ -124,7 +124,10 @@ class Registry(NamedTuple):
         return self.document.get("protocol_version")
 
     def unparsed_entries(self) -> dict[str, str]:
-        """Return the source text of each entry that has not been accessed. Equal text means an unchanged entry."""
+        """Return the JSON text of each agent's entry that has not been parsed yet, by address.
+
+        Comparing this text between two reads shows whether an entry changed, without parsing it.
+        """
         agents = self.agents
         return agents.unparsed_entries() if isinstance(agents, RegistryEntries) else {}
 
@@ -199,10 +202,10 @@ def serialize_registry(registry: Registry) -> bytes:
 
 
 def _split_registry_json(data: bytes, known: Mapping[str, str]) -> tuple[_RegistryJsonParts, dict[str, Any]]:
-    """Split the registry's JSON into the source text of each top-level value and each agent's entry.
+    """Split the registry's JSON into the source text of each top-level value and of each agent's entry.
 
-    `known` maps each address to its entry's text from an earlier read. The second result has the parsed values of the
-    entries that are new or changed. Raises ValueError if `data` is not a valid registry.
+    Returns those texts, and the parsed values of the entries that differ from `known`. `known` has each entry's text
+    from an earlier read, by address. Raises ValueError if `data` is not a valid registry.
     """
     text = data.decode("utf-8", "strict")
     members: dict[str, str] = {}
@@ -231,17 +234,18 @@ def _split_registry_json(data: bytes, known: Mapping[str, str]) -> tuple[_Regist
 
 
 def _select_top_level_scalars(document: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the top-level values that are immutable and can therefore be shared between callers."""
+    """Return a document's top-level strings, numbers, booleans and nulls. Being immutable, they are safe to share."""
     return {key: value for key, value in document.items() if isinstance(value, str | int | float | None)}
 
 
 def _parse_object_members(
     text: str, offset: int, known: Mapping[str, str]
 ) -> tuple[dict[str, str], dict[str, Any], int]:
-    """Parse the JSON object whose members start at `offset`. Return their source text, values and the end offset.
+    """Parse a JSON object from its first member at `offset`. Return the members' texts, their values and the end.
 
-    `known` has each member's text from an earlier read. An unchanged member is not parsed again, and its value is
-    omitted. That shortcut needs text that ends in a quote or bracket, since a number could have gained digits.
+    `known` has each member's text from an earlier read. A member with the same text is not parsed again, and is left
+    out of the values. This applies only to text that ends in a quote or bracket, since a number could have gained
+    digits.
     """
     members: dict[str, str] = {}
     values: dict[str, Any] = {}

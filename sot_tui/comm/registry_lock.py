@@ -77,7 +77,7 @@ MAX_MARKER_RETRIES = 3
 
 
 class HeldRegistryLock(NamedTuple):
-    """An acquired registry lock. The caller also holds this process's thread mutex until `release`."""
+    """An acquired registry lock. Other threads of this process are locked out too, until `release_registry_lock`."""
 
     record: ProcessRecord
     """The holder record in the lock file."""
@@ -196,10 +196,10 @@ def is_lock_in_use_by_this_process() -> bool:
 
 
 def is_lock_still_held(home: CommHome, held: HeldRegistryLock) -> bool:
-    """Return whether the lock file is still the one that this process acquired. True if the file is unreadable.
+    """Return whether this process still holds the registry lock. Returns True if the lock file is unreadable.
 
-    The inode is compared, and also the mtime because inodes are reused quickly. If either differs, the result is
-    whether the file still names this process as its holder.
+    The lock is held if the file has the same inode and mtime as when it was acquired (inodes alone are reused too
+    quickly). Otherwise the file is read, to see whether it still names this process.
     """
     try:
         status = home.disk.stat(home.lock_path)
@@ -262,7 +262,7 @@ class _LockAcquirer:
         return self._build_failure(blocked)
 
     def _reclaim_and_acquire(self) -> HeldRegistryLock | LockFailure:
-        """Reclaim a dead holder's lock and, as part of the same attempt, acquire it immediately."""
+        """Remove the registry lock if its holder is dead, and then try at once to acquire it."""
         result = self.remove_lock_if_stale()
         if isinstance(result, LockFailure):
             return result
@@ -278,7 +278,7 @@ class _LockAcquirer:
         return LockFailure(LockFailureKind.FAULT, link.error)
 
     def remove_lock_if_stale(self) -> _LockRemoved | LockFailure:
-        """Remove the lock if its holder is proved dead or is this process.
+        """Remove the registry lock if its holder is proved dead, or if this process itself left it behind.
 
         A reclaim marker file is created first, to claim the right to remove it.
         """
@@ -387,7 +387,11 @@ class _LockAcquirer:
 
 
 class _ReclaimMarkerChain(NamedTuple):
-    """A chain of reclaim markers whose last marker names this process, which may therefore remove the lock."""
+    """Proof that this process has won the right to remove a dead process's registry lock.
+
+    That right is claimed by creating a marker file. If the claimant dies too, the next one adds a marker, forming a
+    chain. This process created the last marker.
+    """
 
     records: list[ProcessRecord]
     """The lock's holder, followed by each dead reclaimer in the chain."""

@@ -17,7 +17,10 @@ _MAX_ENTRIES = 4096
 
 
 class CachedUnreadCount(NamedTuple):
-    """An inbox's unread count up to byte `end`. The fields after `end` mean the same as in `inbox.UnreadCount`."""
+    """The cached result of counting the unread messages in the first `end` bytes of an inbox.
+
+    `total`, `unread`, `oldest` and `newest` mean the same as in `inbox.UnreadCount`.
+    """
 
     fingerprint: tuple[object, ...] = ()
     end: int = 0
@@ -42,7 +45,7 @@ def compute_fingerprint(home: CommHome, descriptor: int, cursor: bytes, end: int
 
 
 def load_cached_count(home: CommHome, handle: str, descriptor: int, cursor: bytes) -> CachedUnreadCount:
-    """Return the cached count of an open inbox if it is still valid, otherwise an empty one."""
+    """Return an inbox's cached unread count, or an empty count if none is cached or the cached one is out of date."""
     count = _cache.get(home.inbox_path(handle), CachedUnreadCount())
     return (
         count if count.fingerprint == compute_fingerprint(home, descriptor, cursor, count.end) else CachedUnreadCount()

@@ -70,12 +70,15 @@ def build_deny_decision(event: Mapping[str, Any]) -> dict[str, object]:
 
 
 def is_last_option_refusal(labels: Sequence[str]) -> bool:
-    """Return whether a dialog's last option is a refusal. If it is not, the dialog may be only partly drawn."""
+    """Return whether a dialog's last option is a refusal, as it is once the dialog is fully drawn."""
     return bool(labels and _REFUSING_LABEL.match(labels[-1]))
 
 
 def build_permission_choices(event: Mapping[str, Any], dialog: PermissionDialogContext) -> list[PermissionChoice]:
-    """Return the options for a permission request, or [] if a hook's output cannot select every one of them."""
+    """Return the options of a Claude Code permission dialog, each with the hook output that selects it.
+
+    Returns [] if the dialog has an option that no hook output can select.
+    """
     labels = dialog.labels or _predict_dialog_options(event, dialog)
     options = [choice for label in labels if (choice := _build_choice_from_label(label, event, dialog))]
     is_exact = len({choice.label for choice in options}) == len(labels)
@@ -121,9 +124,10 @@ def _build_choice_from_label(
 
 
 def _extract_command_prefix_rule(label: str, event: Mapping[str, Any]) -> list[Any]:
-    """Extract the allowed command prefix (`python3 *`) from the label of a permission option.
+    """Return the rule that allows the command prefix (such as `python3 *`) named in a permission option's label.
 
-    The prefix in the label may allow more commands than the rule suggested in the hook's input.
+    The result is a list of one rule, or [] if the label names no prefix of the requested command. The label is used
+    because it may allow more commands than the rule suggested in the hook's input.
     """
     match = _PREFIX_LABEL.fullmatch(label)
     if not match or not f"{string_or_empty(get_nested_value(event, 'tool_input', 'command'))} ".startswith(

@@ -81,7 +81,7 @@ def _read_file_fingerprint(disk: Disk, path: str) -> str:
 
 
 def preview_edit_as_diff(tool: str, tool_input: Mapping[str, Any], file: FileSnapshot) -> list[str]:
-    """Return a tool's change as a unified diff. Raises NoDiffError."""
+    """Return the edit that a tool call would make as a unified diff. Raises NoDiffError if it cannot be shown."""
     if file.problem:
         raise NoDiffError(file.problem)
     old, name = file.text or "", file.path

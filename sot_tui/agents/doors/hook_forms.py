@@ -44,9 +44,10 @@ _NO_DIALOG = PermissionDialogContext()
 def form_from_hook_request(
     agent: str, event: Mapping[str, Any], dialog: PermissionDialogContext = _NO_DIALOG, file: FileSnapshot | None = None
 ) -> RequestForm | None:
-    """Build the form that shows a hook's request to the user, or return None if the input is not recognised.
+    """Build the form that shows an agent's permission request or question, from the input of the agent's hook.
 
-    For an edit, `file` is a snapshot of the file named by `get_edited_file_path`.
+    Returns None if the input is not recognised. For a request to edit a file, pass that file's current contents as
+    `file`. `get_edited_file_path` gives its path.
     """
     if event.get("hook_event_name") == MCP_FORM_EVENT:
         return _build_mcp_input_form(event)

@@ -40,9 +40,9 @@ class MailSignalFile(NamedTuple):
         return os.path.exists(self.path)
 
     def create(self, agent_pid: int) -> str:
-        """Create the signal file, and record that the process `agent_pid` now runs this session. Raises OSError.
+        """Create the file that notifies this session of mail, and record that `agent_pid` now runs the session.
 
-        Returns the session id that was recorded for that process before, or "" if there was none.
+        Returns the id of the session that the process ran before, or "" if none was recorded. Raises OSError.
         """
         (directory, session), disk, previous = os.path.split(self.path), self.home.disk, b""
         paths.make_folder(disk, directory)
@@ -60,7 +60,10 @@ class MailSignalFile(NamedTuple):
         return os.path.exists(f"{self.path}.{mark}")
 
     def set_flag(self, mark: str) -> None:
-        """Create an empty flag file next to the mail signal file, but only if the signal file exists."""
+        """Record a yes/no fact about the session as the empty file `<signal file>.<mark>`.
+
+        Does nothing if the session's mail signal file does not exist.
+        """
         if self.exists:
             with suppress(OSError):
                 self._create_empty_file(f"{self.path}.{mark}")
@@ -82,7 +85,10 @@ def get_mail_signal_file(home: CommHome, environ: Mapping[str, str], session: st
 def remove_ended_session_files(
     home: CommHome, environ: Mapping[str, str], open_sessions: Collection[str], directory: str = ""
 ) -> None:
-    """Delete old files of ended sessions from the given folder, by default the folder of mail signal files."""
+    """Delete the files of sessions that have ended, once they are older than `RETENTION_SECS`.
+
+    `directory` defaults to the folder of the files that notify sessions of new mail.
+    """
     directory = directory or mail_signal_folder(environ)
     with suppress(OSError):
         for name in home.disk.listdir(directory):

@@ -69,7 +69,10 @@ class RequestForm(NamedTuple):
         return bool(self.options or self.words)
 
     def as_read_only(self) -> RequestForm:
-        """Return a read-only copy of the form, with its options as text, truncated to `MAX_CHARS`."""
+        """Return a copy of the form that cannot be answered.
+
+        Its options become plain text, and it is cut to `MAX_CHARS`.
+        """
         options = (f"- {option}" for option in self.options if self.kind == QUESTION)
         lines = (*self.lines, *options)
         form = self._replace(lines=lines, options=(), effects=(), words="", several=False)
@@ -86,10 +89,10 @@ def build_permission_form(
     options: Mapping[str, Mapping[str, object]],
     refusal: Callable[[str], FormReply],
 ) -> RequestForm:
-    """Build the form for a permission request.
+    """Build the form that asks the user to allow or refuse an agent's action.
 
-    `options` maps each option's label to the reply that it sends. `refusal` builds the reply that refuses the request,
-    given the user's reason. If the user presses 0, the reason is empty.
+    `options` maps each option's label to the reply that it sends to the agent. `refusal` builds a refusing reply from
+    the reason that the user typed. The reason is empty if the user refuses with the 0 key.
     """
     replies = list(options.values())
     first = next((value for value in fields.values() if isinstance(value, str) and value), "")

@@ -66,7 +66,7 @@ def is_request_to_run_poll_command(params: Mapping[str, Any], environ: Mapping[s
 
 
 class _CodexHelperClient:
-    """The helper's connection to the Codex server. Methods raise OSError if the server is gone."""
+    """This helper process's connection to a Codex server. Methods raise OSError if the server is gone."""
 
     def __init__(self, socket: str) -> None:
         self._server, self._last_id = WebSocket(SystemClock()), 0

@@ -169,7 +169,7 @@ def _build_file_edit_form(fields: Mapping[str, Any], changes: Sequence[Any], fol
 
 
 def get_created_or_overwritten_path(change: object) -> str:
-    """Return the file that a change creates or overwrites, or "" for an in-place edit."""
+    """Return the path that a Codex file change adds a file at, or moves a file to. Return "" for any other change."""
     return string_or_empty(
         get_nested_value(change, "path")
         if get_nested_value(change, "kind", "type") == "add"

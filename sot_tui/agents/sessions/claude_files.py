@@ -131,7 +131,10 @@ def _find_transcript(files: CachedFileReader, folder: str, session: Session) -> 
 
 
 def _add_usage_to_session(files: CachedFileReader, session: Session, usage_dir: str, started_at: float) -> Session:
-    """Add the stored usage figures to a session, unless they predate its process."""
+    """Return `session` with the model, context and plan usage that sot-tui's status line command saved for it.
+
+    Usage saved before the session's process started (`started_at`) is ignored.
+    """
     session_id, usage = files.read(f"{usage_dir}/{session.id}", _parse_usage_figures) or ("", NO_USAGE)
     written = files.get_cached_mtime(f"{usage_dir}/{session.id}")
     if session_id != session.id or written < int(started_at):
@@ -160,7 +163,10 @@ def _apply_transcript_summary(session: Session, summary: ConversationSummary, st
 def _was_dialog_opened_by_user(
     files: CachedFileReader, folder: str, session: Session, summary: ConversationSummary | None, started_at: float
 ) -> bool:
-    """Return whether the user opened the current dialog, with a slash command or a key pressed between turns."""
+    """Return whether the dialog that Claude Code shows was opened by the user, and is not a request from the agent.
+
+    That is assumed if it opened right after a slash command, or while no turn was running.
+    """
     opened = session.report.since
     typed = files.read(f"{folder}/history.jsonl", _parse_last_slash_command_times, end=True).get(session.id, 0.0)
     if abs(opened - typed) < _MENU_SECS and typed and not (summary and summary.since > typed):

@@ -22,9 +22,9 @@ if TYPE_CHECKING:
 
 
 def has_requested_tool_call_finished(files: CachedFileReader, event: Mapping[str, Any], since: float) -> bool:
-    """Return whether the tool call that a sub-agent asked permission for finished at or after the time `since`.
+    """Return whether a tool call for which a sub-agent asked permission has finished; False if that is unknown.
 
-    Returns False if that is unknown.
+    A call that finished before the time `since` does not count.
     """
     transcript, agent = (
         get_nested_text(event, "transcript_path").removesuffix(".jsonl"),

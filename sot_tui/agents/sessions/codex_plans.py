@@ -59,7 +59,7 @@ class PlanFinder:
 
 
 def parse_last_plan(log: bytes) -> tuple[str]:
-    """Return a one-item tuple with the plan from a log's last turn. The item is "" if that turn has no plan.
+    """Return `(plan,)` for the plan proposed in the last turn of a Codex log, or `("",)` if that turn has none.
 
     The tuple keeps the result truthy. `CachedFileReader` would take a bare "" for a half-written file, and return the
     previous plan.

@@ -43,7 +43,7 @@ def fetch_latest_turns(server: CodexClient, thread: str) -> list[CodexTurn] | No
 
 
 def start_turn(server: CodexClient, thread: str, text: str, message_id: str) -> bool:
-    """Start a turn with a prompt or slash command. Returns False instead of interrupting a running turn."""
+    """Send a prompt or slash command to a Codex thread. If a turn is running, send nothing and return False."""
     if _is_thread_active(get_nested_value(server.call_method("thread/read", threadId=thread), "thread")):
         return False
     match parse_slash_command(text):

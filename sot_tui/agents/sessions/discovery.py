@@ -108,11 +108,11 @@ class SessionScanner:
         return is_new or bool(self._unannounced)  # such an agent's log appears only with its first prompt
 
     def _list_agent_processes(self) -> tuple[list[int], list[tuple[str, str]]]:
-        """Return the pids of the agent processes found so far, and the config folders as (agent key, path)."""
+        """Return the pids of the agents found so far, and a list of (agent key, config folder path) pairs."""
         return [pid for pid, identity in self._running.items() if identity], self._folders
 
     def scan_sessions(self) -> list[Session]:
-        """Return all current sessions, except those that another session started for its own use."""
+        """Return this machine's agent sessions, except helper sessions that another agent session started."""
         if self._home.clock.monotonic() >= self._scan_at:
             self._scan_processes()
         self._files.evict_files_unused_in_last_scan()
@@ -346,8 +346,8 @@ class SessionScanner:
     def _identify_agent(self, pid: int) -> tuple[str, str] | None:
         """Return the agent key and config folder of a process, or None if it is not an agent.
 
-        An agent without session files (Gemini CLI, pi, opencode) also gives None, but its process is remembered so that
-        its session can be inferred.
+        Gemini CLI, pi and opencode write no session files, so they also give None. Their processes are remembered, and
+        their sessions are inferred later.
         """
         program = catalog.program_name_from_argv(processes.read_cmdline(pid))
         self._unannounced.pop(pid, None)
@@ -389,9 +389,9 @@ def _are_all_clients_on_same_thread(clients: list[int], thread: str) -> bool:
 
 
 def _add_details_from_codex_log(served: Session, logged: Session | None) -> Session:
-    """Complete a session reported by a Codex server with the usage, title and status text from its log.
+    """Add usage, title and status text from the session's log to a session that a Codex server reported.
 
-    The server reports no text. The log's status text is only used if it describes the same state.
+    The server reports a state but no status text. The log's text is used only if the log shows the same state.
     """
     report = served.report
     if logged is None:

@@ -140,7 +140,7 @@ class InferredSessionReader:
         self._databases: dict[tuple[str, str], tuple[object, list[StoredConversation]]] = {}
 
     def read_sessions(self, running: Iterable[InteractiveAgentProcess]) -> Iterator[Session]:
-        """Yield a session for each process that can be matched to a non-empty conversation."""
+        """Yield a session for each running agent process whose conversation is found on disk and is not empty."""
         groups: dict[tuple[str, str, str], list[InteractiveAgentProcess]] = {}
         for agent_process in running:
             if processes.read_process_status(agent_process.pid) is not None:

@@ -93,7 +93,7 @@ class CachedFileReader:
         self._previous: dict[tuple[str, bool], tuple[tuple[int, int, int], Any]] = {}
 
     def evict_files_unused_in_last_scan(self) -> None:
-        """Begin a new pass over the agents' files, evicting the cached files that the previous pass did not read."""
+        """Drop the cached files that were not read since the last call. Call this at the start of each scan."""
         self._previous, self._current = self._current, {}
 
     def list_folder(self, folder: str) -> list[str]:
@@ -123,10 +123,9 @@ class CachedFileReader:
         return value
 
     def get_cached_mtime(self, path: str) -> float:
-        """Return a file's modification time from the cache.
+        """Return the modification time that a file had when `read` last read it from its start, or 0.
 
-        Returns 0 unless `read` was called for the file, without `end`, since the last
-        `evict_files_unused_in_last_scan`.
+        Only reads since the last call of `evict_files_unused_in_last_scan` count.
         """
         cached = self._current.get((path, False))
         return parse_timestamp(cached[0][2], 10**9) if cached else 0.0

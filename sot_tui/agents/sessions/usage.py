@@ -21,7 +21,7 @@ class RateLimitWindow(NamedTuple):
     """When the agent reported this figure."""
 
     def is_current(self, now: float) -> bool:
-        """Return whether the figure still applies, that is, the window has not reset since it was reported."""
+        """Return whether this usage figure is still valid: the rate limit has not reset since it was reported."""
         return now < (self.resets or self.at + 60 * (self.minutes or FIVE_HOURS))
 
 

@@ -31,7 +31,7 @@ class ChangeTotals(NamedTuple):
 
 
 class PredictedConflict(NamedTuple):
-    """A merge conflict that a checkout's work would have with another branch."""
+    """A conflict that would occur if the changes in a checkout were merged with another branch."""
 
     branch: str
     is_base: bool

@@ -19,7 +19,10 @@ if TYPE_CHECKING:
 
 @command_handler(needs.AnswerAgentRequest, log=EventTopic.ANSWER)
 async def _answer_agent_request(context: CommandContext, command: needs.AnswerAgentRequest) -> CommandOutcome:
-    """Answer an agent's request by id. Search pending requests, then mailed questions, then on-screen dialogs."""
+    """Deliver the user's answer to the agent's request that has the given id.
+
+    The id is looked up among pending requests first, then questions sent by mail, then dialogs on agents' screens.
+    """
     core = context.core
     return (
         await context.running.requests.answer(command)

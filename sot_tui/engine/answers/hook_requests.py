@@ -76,7 +76,10 @@ class HookRequestHandler:
     async def serve(
         self, message: HookInput, pid: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
     ) -> None:
-        """List the request that the hook process `pid` has sent, until it is answered or its dialog closes."""
+        """Show a hook's request on the dashboard until the user answers it or the agent's dialog closes.
+
+        `pid` is the hook process that sent the request.
+        """
         agent, event = catalog.get_agent_definition(message.get_str("agent")).key, message.get_object("event")
         form = hook_forms.form_from_hook_request(agent, event.fields)
         is_claude, is_hidden = agent == claude.TABLE.key, message.is_true("hidden")
@@ -139,7 +142,10 @@ class HookRequestHandler:
 
 
 class _HookRequest:
-    """One hook's request. Its id is a hash of the displayed content, so an answer cannot apply to a changed request."""
+    """A permission request or question that an agent sent through a hook, and that waits for the user's answer.
+
+    Its id is a hash of what the user is shown, so an answer cannot apply to a request that has since changed.
+    """
 
     _pending: PendingRequest
 
@@ -203,7 +209,7 @@ class _HookRequest:
             await cancel_and_wait(listening)
 
     async def publish_until_dialog_closes(self, writer: asyncio.StreamWriter) -> None:
-        """Let the hook exit, and list the request as unanswerable while its dialog is open in the terminal."""
+        """Let the hook exit, and show the request read-only on the dashboard while the agent's own dialog is open."""
         writer.write(b"\n")
         clock, offered = self._core.home.clock, self._pending
         deadline = clock.monotonic() + APPEAR_SECS

@@ -58,7 +58,10 @@ async def answer_mail_question(
 
 
 def parse_quoted_answer(fleet: Fleet, message: SendMessage) -> AnswerAgentRequest | None:
-    """Convert an outgoing message into an answer if it quotes an open question from its recipient."""
+    """If the user's message quotes an open question from its recipient, return the command that answers it.
+
+    The rest of the message is the answer. Returns None for any other message.
+    """
     quote = re.search(rf"(?m)^(?:@\S+ wrote.*:\n)?> \[question ({questions.ID_PATTERN}).*(?:\n>.*)*", message.text)
     reply_text = message.text.replace(quote[0], "", 1).strip() if quote else ""
     for question in fleet.get_mail(fleet.operator).questions:

@@ -89,7 +89,7 @@ class PhoneButtonService:
         self._remove_at = 0.0
 
     async def run(self, mark_healthy: Callable[[], None]) -> None:
-        """Push requests and listen for taps until the phone setup changes."""
+        """Send agents' requests to the phone and handle button taps, until the phone settings change."""
         with suppress(FileNotFoundError, DamagedFileError):
             saved = await self._core.run_in_thread("desk", lambda: JsonFile(self._home.disk, self._path).read(dict))
             self._offers = PushedButtonRegistry(saved if saved.get("switch") == self._setup.trial else {})
@@ -145,9 +145,10 @@ class PhoneButtonService:
         return waiting
 
     async def _read_dialogs_from_screens(self) -> None:
-        """Read from agents' screens the dialogs that only keystrokes can answer.
+        """Read the open dialogs that can only be answered by typing, so that they can be pushed to the phone.
 
-        Reading may resize the terminal, so each dialog is read only once, after it has been open for a while.
+        They are read from the agents' screens, which may resize the terminal. So each dialog is read only once, after
+        it has been open for a while.
         """
         fleet, now = self._core.fleet, self._home.clock.monotonic()
         shown: dict[tuple[object, ...], AgentRequest] = {}
@@ -247,7 +248,7 @@ class PhoneButtonService:
     def _build_push_content(
         self, need: AgentRequest, envelope: PushEnvelope, *, confirming: bool
     ) -> buttons.PushContent:
-        """Build a push's text and buttons from the current files and settings. Blocks on disk reads."""
+        """Build a phone notification's text and buttons. Blocks, because it reads files and settings from disk."""
         environ = self._core.environ
         user_allow_list = config.load_config(environ, self._home.disk).get_lines("phone_allow")
         assessment = risk.assess_risk(need.request, ProjectPathChecker(need.agent.root, environ), user_allow_list)
@@ -364,9 +365,9 @@ class PhoneButtonService:
         self._changed.set()
 
     async def _is_button_still_valid(self, need: AgentRequest, offer: PushedButtons, number: int) -> bool:
-        """Return whether a tapped button would still be offered now.
+        """Return whether a button tapped on the phone would still be offered if its notification were built now.
 
-        A symlink or the allow-list may have changed since the notification was sent.
+        It may not be if a symlink or the allow-list has changed since the notification was sent.
         """
         compose = partial(
             self._build_push_content, need, self._make_push_envelope(offer.title, offer.tag), confirming=offer.confirms
@@ -377,7 +378,10 @@ class PhoneButtonService:
 async def run_phone_button_service(
     core: EngineCore, run_command: EngineCommandRunner, pusher: PushService, mark_healthy: Callable[[], None]
 ) -> None:
-    """Run the phone button service until its setup changes. If it fails, pushes are sent without buttons."""
+    """Run the service that sends phone notifications with answer buttons, until the phone settings change.
+
+    If the service fails, notifications are sent without buttons until it recovers.
+    """
 
     def on_healthy() -> None:
         pusher.buttons_fail = False

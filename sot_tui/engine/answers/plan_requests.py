@@ -89,7 +89,7 @@ class CodexPlanRequests:
 
 
 def _strip_label_descriptions(menu: ParsedDialog) -> list[str]:
-    """Return the labels without their descriptions, which depend on the terminal's width."""
+    """Return a menu's option labels without the description after each, whose text depends on the terminal's width."""
     return [label.partition("  ")[0] for label in menu.labels]
 
 

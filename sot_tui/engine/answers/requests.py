@@ -98,7 +98,7 @@ class PendingRequests:
         self._publish_to_fleet()
 
     def replace(self, pending: PendingRequest, new_id: str, form: RequestForm, reason: str) -> None:
-        """Replace a pending request's id and question. An answer to the old id is refused with `reason`."""
+        """Give a pending request a new id and form. A later answer to the old id is refused with the message `reason`."""
         self._remember_settled_request(pending.id, reason)
         pending.former_ids = (*pending.former_ids, pending.id)[-MAX_RETIRED_IDS:]
         pending.id, pending.form = new_id, form

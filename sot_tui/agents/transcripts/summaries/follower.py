@@ -33,7 +33,7 @@ class TranscriptFollower:
         self._previous: dict[str, _ReadPosition] = {}
 
     def evict_logs_unused_in_last_scan(self) -> None:
-        """Begin a new pass over the transcripts, forgetting those that the previous pass did not request."""
+        """Drop the cached summaries that were not requested since the last call. Call this at the start of each scan."""
         self._previous, self._current = self._current, {}
 
     def read_summary(self, path: str, log: TranscriptSummaryRules) -> ConversationSummary | None:

@@ -106,7 +106,7 @@ class ConversationSummary(NamedTuple):
         return self.ensure_turn_started(now)._replace(answer=message, last_step=message) if message else self
 
     def with_tool_call(self, call_id: str, tool: str, arguments: object, now: float) -> ConversationSummary:
-        """Record that the agent has called a tool."""
+        """Return the summary with a new tool call added to the calls that have no result yet."""
         activity = wording.describe_tool_call(tool, arguments)
         subject = wording.to_one_line(wording.extract_shell_command(arguments) or activity.removeprefix("Using "))
         return self.with_pending_tool_call(
