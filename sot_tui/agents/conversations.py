@@ -55,9 +55,9 @@ def read_conversation_id(home: CommHome, row_folder: str, agent: str) -> str | N
 
 
 def store_conversation_id(home: CommHome, row_folder: str, agent: str, conversation: str) -> None:
-    """Store the conversation id of an agent terminal (row). Raises OSError.
+    """Store the id of the conversation that is open in an agent terminal (row). Raises OSError.
 
-    If the id has changed, the extra command-line arguments that the agent was started with are stored under it too.
+    For a new id, also save the agent's extra command-line arguments, so that they can be looked up by that id later.
     """
     if read_conversation_id(home, row_folder, agent) != conversation:
         _write_file_in_row_folder(home, row_folder, f"{FILE}.{agent}", f"{conversation}\n")
@@ -93,7 +93,10 @@ def read_last_extra_arguments(home: CommHome, rows_folder: str, agent: str, conv
 
 
 def read_config_folder(home: CommHome, row_folder: str, agent: str) -> str:
-    """Read the stored path of the config folder of a terminal's agent, or "" if there is none. Raises OSError."""
+    """Return the agent's config folder as recorded in a terminal's state folder, or "" if none is recorded.
+
+    Raises OSError.
+    """
     try:
         return os.fsdecode(home.disk.read_up_to(f"{row_folder}/{FILE}-folder.{agent}", 8192)).replace("\0", "")
     except FileNotFoundError:
@@ -151,10 +154,10 @@ def set_config_folder_variable(table: AgentDefinition, environ: dict[str, str], 
 
 
 def find_conversation_for_legacy_row(table: AgentDefinition, folder: str, root: str, created: float) -> str:
-    """Find the conversation of an agent terminal (row) saved in the old format 1, which recorded no id.
+    """Find the conversation of an agent terminal (row) whose saved state is in format 1, which stored no id.
 
-    The result is the newest conversation in the terminal's working directory that was written after the terminal was
-    created, and that began with the prompt that format 1 started agents with. Returns "" if there is none.
+    The result is the newest conversation that is in the terminal's working directory, was written after the terminal
+    was created, and begins with the start prompt that sot-tui sent back then. Returns "" if there is none.
     """
     cwd_fields = [f'"cwd":{jsonline.encode(path).rstrip()}'.encode() for path in (root, os.path.realpath(root))]
     candidates = []

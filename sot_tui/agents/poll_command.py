@@ -20,16 +20,16 @@ def build_absolute_poll_command(environ: Mapping[str, str]) -> str:
 
 
 def is_poll_command(line: str, environ: Mapping[str, str]) -> bool:
-    """Return whether a command line is exactly the mail poll command."""
+    """Return whether a command line is exactly `sot-tui poll`, the command with which an agent reads its mail."""
     line = line.strip(" \n")
     return line in BY_NAME or (line.endswith(" poll") and line == build_absolute_poll_command(environ))
 
 
 def list_auto_approvable_poll_commands(environ: Mapping[str, str], workspace: str) -> list[str]:
-    """Return the spellings of `sot-tui poll` that are safe to run without asking the user.
+    """Return the ways of writing the `sot-tui poll` command that an agent may run without asking the user.
 
-    A spelling is safe if an agent cannot make it run another program by writing to its workspace or a temp folder. Used
-    for agents that cannot be made to run `build_absolute_poll_command`.
+    A form is listed only if the agent cannot make it run another program by writing to its workspace or a temp folder.
+    Used for agents that cannot be told to run the command by its full path (`build_absolute_poll_command`).
     """
     writable = [os.path.realpath(folder) for folder in (workspace, "/tmp", environ.get("TMPDIR") or "/tmp")]  # noqa: S108
     own_path = program.stable_executable_path(environ)
@@ -49,7 +49,10 @@ def list_auto_approvable_poll_commands(environ: Mapping[str, str], workspace: st
 
 
 def _find_program_on_trusted_path(name: str, environ: Mapping[str, str], writable: list[str]) -> str:
-    """Search PATH for a program, stopping at the first folder that the agent can write to."""
+    """Return a program's path from PATH, or "" if it is not found before a folder that the agent can write to.
+
+    The agent could put its own program of that name in such a folder.
+    """
     for folder in environ.get("PATH", "").split(os.pathsep):
         if _is_writable_by_agent(f"{folder or '.'}/{name}", writable):
             break

@@ -58,7 +58,7 @@ def report_crash(environ: Mapping[str, str], error: BaseException) -> str:
 
 
 def log_warning(environ: Mapping[str, str], source: str, error: BaseException | None = None) -> None:
-    """Log a problem that is not fatal. `source` must not contain user data."""
+    """Append a non-fatal problem to the warnings log. `source` labels the entry and must not contain user data."""
     with suppress(OSError):
         _append_log_entry(
             warnings_log_path(environ), sanitize_line(source), format_error(environ, error) if error else ""

@@ -76,7 +76,7 @@ class JsonFile(NamedTuple):
         self.disk.replace(f"{self.path}.tmp.{os.getpid()}.{get_ident()}", self.path, data)
 
     def save(self, fields: Mapping[str, object]) -> None:
-        """Like `write`, but raises UnreadableError with the file name in the message."""
+        """Replace the file with `fields`. Unlike `write`, a failure raises UnreadableError, which names the file."""
         try:
             self.write(fields)
         except OSError as error:

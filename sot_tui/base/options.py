@@ -33,7 +33,7 @@ class ParsedArgs(NamedTuple):
 
     @property
     def error_for_options_only_command(self) -> str:
-        """The parse error, or else an error for the first positional argument. For commands that take only options."""
+        """The error to report for a command that takes no positional arguments, or "" if the command line is valid."""
         return self.error or (f"unknown argument {self.positionals[0]}" if self.positionals else "")
 
     def has_option(self, *names: str) -> bool:

@@ -46,7 +46,7 @@ class ProcessInfoProvider(Protocol):
         """Return the machine's id (/etc/machine-id on Linux, the host UUID on macOS), or `-` if it is unreadable."""
 
     def boot_id(self) -> str:
-        """Return the id of the current boot, or `-`."""
+        """Return the id that the system assigned to the current boot, or `-` if it is unreadable."""
 
     def pid_namespace(self) -> str:
         """Return the inode number of this process's pid namespace, `darwin` on macOS, or `-` if it is unreadable."""
@@ -138,12 +138,15 @@ class ProcessRecord(NamedTuple):
 
     @property
     def has_all_identity_fields(self) -> bool:
-        """Whether the machine id, boot id, pid namespace and start time are all known. Only then is the record unique."""
+        """Whether the machine id, boot id, pid namespace and start time are all known, making the record unique."""
         return UNREADABLE_FIELD not in {self.machine, self.boot, self.namespace, self.start}
 
     @property
     def has_no_identity_fields(self) -> bool:
-        """Whether machine, boot, namespace and start time are all unknown, so the process can never be proved dead."""
+        """Whether the machine id, boot id, pid namespace and start time are all unknown.
+
+        Such a process can never be proved dead.
+        """
         return {self.machine, self.boot, self.namespace, self.start} == {UNREADABLE_FIELD}
 
 
@@ -292,7 +295,7 @@ def _are_fields_known_and_equal(first: str, second: str) -> bool:
 
 
 def _sanitize_record_field(field: str) -> str:
-    """Return `field`, or the unreadable mark `-` if it is empty or contains a separator."""
+    """Return `field` for use in a lock file, or `-` (meaning unknown) if it is empty or contains a separator."""
     return field if field and not _FORBIDDEN_CHARS.search(field) else UNREADABLE_FIELD
 
 

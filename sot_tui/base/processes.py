@@ -34,7 +34,7 @@ _INIT_PID = 1
 
 
 class UnknownResult(Enum):
-    """The type of `UNKNOWN`, the answer to a question that the operating system refused or failed to answer."""
+    """The type of `UNKNOWN`, which a process lookup returns when the operating system refuses it or it fails."""
 
     UNKNOWN = "unknown"
 
@@ -248,7 +248,7 @@ def _is_system_service(pid: int) -> bool:
 
 
 def choose_connection_to_evict(holders: Sequence[int], newcomer: int) -> int | None:
-    """Choose a connection to evict from a full server. Returns its index in `holders`, or None to evict none.
+    """Choose which connection a full server should drop to admit a new one. Return its index, or None for none.
 
     `holders` has the client pid of each connection, and `newcomer` is the pid that wants to connect. The client with
     the most connections loses its last one, but only if it holds over an eighth of all connections and at least two
@@ -266,8 +266,8 @@ def choose_connection_to_evict(holders: Sequence[int], newcomer: int) -> int | N
 def iter_ancestors(pid: int) -> Iterator[int]:
     """Yield a process's ancestors, nearest first, as far as they can be read.
 
-    An agent terminal's host process (capsule) adopts the orphans below it. The walk ends at such an orphan, because the
-    host process did not start it.
+    The walk stops at an orphan that was adopted by the process hosting an agent terminal, because that new parent did
+    not start it.
     """
     status = read_process_status(pid)
     for _ in range(_MAX_ANCESTORS):
@@ -281,7 +281,7 @@ def iter_ancestors(pid: int) -> Iterator[int]:
 
 
 def is_orphan_adopted_by_capsule(name: str, child: int) -> bool:
-    """Return whether `child` is an orphan that an agent terminal's host process (capsule) has adopted.
+    """Return whether `child` is an orphan that was adopted by the process hosting an agent terminal (a capsule).
 
     `name` is the process name of the child's current parent.
     """
@@ -335,7 +335,7 @@ def has_uninspectable_ancestor(pid: int) -> bool:
 
 
 def may_have_detached_from_agent(pid: int) -> bool:
-    """Return whether a process could have started in an agent terminal, although no such terminal is its ancestor.
+    """Return whether a process outside every agent terminal might have started in one and then detached.
 
     Always False on Linux, where a terminal's host process adopts its orphans and so remains their ancestor. macOS gives
     orphans to launchd, so the result is True unless there is evidence that the process started elsewhere (decision
@@ -369,7 +369,10 @@ def _is_engine_process(pid: int) -> bool:
 
 
 def _is_older_than_all_capsules(pid: int) -> bool:
-    """Return whether a process is known to be older than every running agent terminal that has this process's HOME."""
+    """Return whether a process is known to have started before every running agent terminal.
+
+    Terminals of another account or with a different HOME are ignored.
+    """
     pids = list_all_pids()
     if pids is UNKNOWN:
         return False

@@ -120,7 +120,10 @@ def find_on_path(name: str, environ: Mapping[str, str]) -> str:
 
 
 def find_executable_for_scripts(environ: Mapping[str, str]) -> tuple[str, str]:
-    """Return the name or path by which the messaging scripts call `sot-tui`, and the file it resolves to (or "")."""
+    """Return (command, path): the command with which the messaging shell scripts run sot-tui, and its executable.
+
+    The path is "" if the command is not found.
+    """
     name = environ.get(BIN_VARIABLE, "") or NAME
     return name, find_on_path(name, environ)
 

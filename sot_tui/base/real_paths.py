@@ -24,9 +24,9 @@ def realpath_with_on_disk_case(path: str) -> str:
 
 
 def _is_current_directory(path: str) -> bool:
-    """Return whether `path` equals the working directory, and so is already spelled as it is on disk.
+    """Return whether `path` is exactly the current working directory.
 
-    This shortcut saves hooks from listing each folder in the path.
+    Such a path already has its on-disk letter case, so the caller need not list each of its folders to find that out.
     """
     try:
         return path == os.getcwd()

@@ -23,7 +23,7 @@ class NewerFormatError(OSError):
 
 
 def require_supported_format(fields: Mapping[str, object]) -> None:
-    """Raise NewerFormatError unless this version supports the format number in `fields`."""
+    """Raise NewerFormatError if a file's `fields` have a format number that this version of sot-tui cannot read."""
     number = fields.get(KEY, 1)
     if type(number) is not int or not 1 <= number <= FORMAT:
         raise NewerFormatError(errno.ENOTSUP, f"a newer sot-tui wrote it (format {number!a:.20}); upgrade this one")

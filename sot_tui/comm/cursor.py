@@ -106,10 +106,10 @@ def posix_cksum(data: bytes) -> int:
 
 
 def find_line_start(inbox: bytes, lines: int, total: int) -> int:
-    """Return the byte offset that follows the first `lines` lines of `inbox`, which has `total` lines.
+    """Return the byte offset just after the first `lines` lines of `inbox`, which has `total` lines.
 
-    An offset near the end, the common case, is found by scanning backwards. Others are found by binary search, in which
-    `bytes.count` reads each byte about once, however many lines there are.
+    An offset near the end, the common case, is found by scanning backwards. Others are found by a binary search that
+    reads each byte only about once.
     """
     if total - lines < _BACKWARD_SCAN_LINES:
         end = len(inbox)
@@ -143,7 +143,10 @@ def _count_lines_until_time(timestamp: bytes, inbox: bytes) -> int:
 
 
 def _is_after_timestamp(segment: bytes, timestamp: bytes) -> bool:
-    """Return whether a line's `ts` sorts after `timestamp` in jq's order, where arrays and objects come last."""
+    """Return whether an inbox line's `ts` field is later than `timestamp`.
+
+    Values are compared as jq does, so an array or object counts as later than any string.
+    """
     decoded = decode_leniently_like_jq(segment)
     if not isinstance(decoded, dict):
         return False

@@ -158,6 +158,6 @@ def _clear_status_fields(entry: dict[str, Any], *facts: str) -> None:
 
 
 def _is_status_field_set(entry: dict[str, Any], fact: str) -> bool:
-    """Return whether a status field of a registry entry is set. An empty string counts; null and false do not."""
+    """Return whether a registry entry's status field is set: present, and neither null nor false. "" counts as set."""
     value = entry.get(fact)
     return value is not None and value is not False

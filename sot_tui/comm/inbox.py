@@ -235,7 +235,7 @@ def read_unread_batch(
 
 
 class ReadPositionSaved(NamedTuple):
-    """The read cursor was saved, so the next poll starts after the batch."""
+    """The result of saving the read cursor successfully. The next poll starts after the messages just read."""
 
 
 class ReadPositionNotSaved(NamedTuple):

@@ -49,7 +49,7 @@ class LockMode(Enum):
 
 
 class HeldInboxLock(NamedTuple):
-    """An acquired inbox lock. Pass it to `release`."""
+    """An acquired inbox lock. Release it with `release_inbox_lock`."""
 
     descriptor: int
 

@@ -97,10 +97,10 @@ def peek_inbox(
 def search_inbox_backwards(
     home: CommHome, handle: str, end: int | None, max_bytes: int, predicate: Callable[[bytes], bool]
 ) -> InboxMatches | InboxReadFailed:
-    """Return the matching lines among about `max_bytes` of an inbox that end at byte `end` (None: the inbox's end).
+    """Search about `max_bytes` of an inbox, going backwards from byte `end`, or from the inbox's end if it is None.
 
-    The result also gives the offset at which to continue. A line longer than `max_bytes` is searched in full, so every
-    call makes progress towards the start.
+    Returns the matching lines and the offset at which to continue. A line longer than `max_bytes` is searched in full,
+    so every call makes progress towards the start.
     """
     disk = home.disk
     cursor_data = inbox.read_cursor(home, handle)
@@ -146,7 +146,10 @@ def _count_lines_marked_read(
 
 
 def _read_tail(home: CommHome, descriptor: int, newest: int, max_bytes: int) -> tuple[int, bytes]:
-    """Read at least an inbox's last `newest` lines, or fewer if they exceed `max_bytes`. Return (offset, bytes)."""
+    """Read the end of an inbox, enough to cover its last `newest` lines. Return the start offset and the bytes.
+
+    Reading stops early after about `max_bytes`.
+    """
     end = home.disk.size(descriptor)
     blocks: list[bytes] = []
     newlines = bytes_read = 0
@@ -178,7 +181,10 @@ def _read_last_lines_in_range(
 
 
 def _drop_partial_first_line(start: int, part: bytes) -> tuple[int, bytes]:
-    """Drop the leading bytes of `part` that may belong to an earlier line. Return the new offset and bytes."""
+    """Drop the first line of `part`, which may be incomplete. Return the file offset of the rest, and its bytes.
+
+    `start` is the file offset of `part`. If it is 0, the first line is complete and nothing is dropped.
+    """
     if not start:
         return 0, part
     skipped = part.index(b"\n") + 1

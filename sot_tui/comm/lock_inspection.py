@@ -60,7 +60,7 @@ class ReclaimMarker(NamedTuple):
 
 
 class ReclaimMarkers(NamedTuple):
-    """The reclaim markers of a message folder."""
+    """The marker files by which processes have claimed the right to remove a dead process's registry lock."""
 
     chain: tuple[ReclaimMarker, ...] = ()
     """The current lock's markers: the one for its holder, the one for that marker's creator, and so on."""
@@ -107,9 +107,10 @@ def inspect_lock(home: CommHome) -> LockSnapshot:
 
 
 def inspect_reclaim_markers(home: CommHome, holder: ProcessRecord | None) -> ReclaimMarkers:
-    """Return the chain of reclaim markers for the lock of `holder`, and a count of all other markers.
+    """Return the marker files that claim the right to remove the dead `holder`'s lock, and a count of all others.
 
-    A process creates a marker file before it removes a dead holder's lock. If it dies too, the next one adds another.
+    A process creates such a marker before it removes the lock. If it dies too, the next process adds another, so the
+    markers form a chain.
     """
     own_record = get_own_lock_holder_identity(home).record
     visited, chain = [], []

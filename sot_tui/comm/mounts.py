@@ -301,7 +301,10 @@ def _ensure_lock_manager_file(home: CommHome, own_manager: str) -> str:
 
 
 def _write_lock_manager_file(home: CommHome, own_manager: str, *, replace: bool) -> bool:
-    """Write and flush `inbox-lock-manager`. Return False if `replace` is off and another daemon created it first."""
+    """Write and flush the `inbox-lock-manager` file, and return whether it was written.
+
+    Unless `replace` is set, a file that another daemon created first is kept, and the result is False.
+    """
     disk = home.disk
     suffix = f"{home.procs.machine_id()}.{home.procs.pid()}.{home.procs.next_temp_file_number()}"
     temp_path = f"{home.path}/.inbox-lock-manager.{suffix}"

@@ -68,7 +68,10 @@ def get_configured_host_name(environ: Mapping[str, str], procs: ProcessInfoProvi
 
 
 def get_case_preserved_host_name(environ: Mapping[str, str], procs: ProcessInfoProvider) -> str:
-    """Return the machine's short name, case preserved, for addresses (handles) and legacy identity file names."""
+    """Return the machine's short name in its original letter case.
+
+    It is used in agents' addresses, and in the names of old-style session identity files.
+    """
     return environ.get("SOT_COMM_TEST_HOST", "") or machine_name.get_stable_machine_name(environ, procs)
 
 

@@ -61,7 +61,7 @@ class MailQuestion(NamedTuple):
         return f"[question {self.id}{choices}] {self.text}{_ANSWER_HINT}{self.command})"
 
     def parse_answer(self, text: str) -> QuestionReply:
-        """Turn the typed `text` into an answer: the matching choice if it is a choice's number, otherwise free text."""
+        """Convert what the user typed into an answer. A choice's number selects that choice; the rest is free text."""
         numbered = {str(number): QuestionReply(ANSWER, choice, number) for number, choice in enumerate(self.choices, 1)}
         return numbered.get(text.strip(), QuestionReply(ANSWER, text))
 
@@ -118,7 +118,7 @@ def find_reply(home: CommHome, question: MailQuestion) -> QuestionReply | None:
 
 
 def reply_log_path(home: CommHome, handle: str) -> str:
-    """Return the path of the file that has a `KIND ID` line for each reply that `handle` has sent."""
+    """Return the path of the log of questions that the address `handle` has replied to, one `KIND ID` per line."""
     return f"{home.state_folder}/answered-{handle}.txt"
 
 

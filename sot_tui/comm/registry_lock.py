@@ -164,9 +164,10 @@ def acquire_registry_lock(home: CommHome, wait: RegistryLockTimeout) -> HeldRegi
 
 
 def pop_reclaimed_dead_holders(thread: int = 0) -> list[ProcessRecord]:
-    """Return and forget the dead processes whose registry locks `thread` has removed (0: any thread of this process).
+    """Return the dead processes whose registry locks were removed by `thread`, and clear that list.
 
-    A registry update removes a dead holder's lock automatically. Callers use this list to tell the user that it did.
+    If `thread` is 0, all threads of this process count. A registry update removes a dead holder's lock automatically,
+    and callers use this list to tell the user about it.
     """
     entries = [entry for entry in tuple(_unreported_reclaims) if thread in {0, entry[0]}]
     for entry in entries:
@@ -227,7 +228,7 @@ def clear_stale_lock(home: CommHome) -> StaleLockCleared | LockAlreadyFree | Loc
 
 
 class _LockAcquirer:
-    """The state of one call that acquires or reclaims the registry lock: our identity and the deadline."""
+    """Acquires the registry lock for one caller before a deadline, removing a dead holder's lock if necessary."""
 
     def __init__(self, home: CommHome, deadline: float) -> None:
         self.home = home
@@ -369,7 +370,10 @@ class _LockAcquirer:
         return self.home.clock.monotonic() >= self.deadline
 
     def _build_failure(self, blocked: LockFailure) -> LockNotAcquired:
-        """Build the failure result from the last attempt, rereading the lock in case its holder has changed."""
+        """Build the error for a registry lock that could not be acquired. `blocked` is why the last attempt failed.
+
+        The lock file is read again, so that the message names its current holder.
+        """
         home = self.home
         if blocked.kind is LockFailureKind.FAULT:
             return LockNotAcquired(f"registry lock {home.lock_path} was not taken: {blocked.why}")
@@ -444,5 +448,5 @@ def _clear_stale_lock_under_mutex(home: CommHome) -> StaleLockCleared | LockAlre
 
 
 def _has_reclaim_marker(home: CommHome, record: ProcessRecord) -> bool:
-    """Return whether a reclaim marker file exists for this lock holder, meaning that some process proved it dead."""
+    """Return whether some process has proved this lock holder dead and created a marker file to remove its lock."""
     return read_file_fingerprint(home, reclaim_marker_path(home, record)) is not None

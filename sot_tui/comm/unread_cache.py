@@ -53,7 +53,7 @@ def load_cached_count(home: CommHome, handle: str, descriptor: int, cursor: byte
 
 
 def store_cached_count(home: CommHome, handle: str, count: CachedUnreadCount) -> None:
-    """Cache an inbox's unread count. A count without a fingerprint (that of a small inbox) is not cached."""
+    """Cache an inbox's unread count. Does nothing for a small inbox, whose count has an empty fingerprint."""
     if len(_cache) >= _MAX_ENTRIES:
         _cache.clear()
     if count.fingerprint:

@@ -1,8 +1,8 @@
 """Maps each option of a Claude Code permission dialog to the hook output (decision) that selects it. No I/O.
 
 The options keep the dialog's order. A hook's input does not list them, so they are read from the screen if possible,
-and predicted otherwise. A prediction offers "Yes" at a position only if every variant of the dialog has a "Yes" at that
-position (decision 0062).
+and predicted otherwise. The dialog has several variants, so a predicted option 2 (say) is a "Yes" only if option 2 is a
+"Yes" in all of them (decision 0062).
 """
 
 from __future__ import annotations

@@ -25,7 +25,7 @@ DIFFED_FIELDS = frozenset({"content", "old_string", "new_string", "edits", "new_
 
 
 class FileSnapshot(NamedTuple):
-    """A snapshot of a file to be edited. Two snapshots are equal only if the preview would be the same."""
+    """The state of a file that an agent wants to edit. Snapshots are compared to detect an outdated diff preview."""
 
     path: str
     real_path: str

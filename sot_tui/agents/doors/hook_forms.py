@@ -99,8 +99,8 @@ def _build_permission_choices(
 ) -> list[PermissionChoice]:
     """Return the options that the user can pick for an agent's permission request.
 
-    Codex and Copilot show no dialog while a hook waits, so their options cannot be read from the screen. Their own
-    dialogs always start with "Yes", but the later options vary. So the list for them has one "Yes", then only refusals.
+    For Codex and Copilot these are one "Yes" followed only by refusals. Those agents show no dialog while a hook waits,
+    so their options cannot be read from the screen, and only the first ("Yes") is always the same.
     """
     if agent == claude.TABLE.key:
         return claude_choices.build_permission_choices(event, dialog)

@@ -78,7 +78,7 @@ class MailSignalFile(NamedTuple):
 
 
 def get_mail_signal_file(home: CommHome, environ: Mapping[str, str], session: str) -> MailSignalFile:
-    """Return a session's mail signal file. Its path is empty if the session id is invalid."""
+    """Return the file that is touched to notify a session of mail. Its path is "" if the session id is invalid."""
     return MailSignalFile(home, f"{mail_signal_folder(environ)}/{session}" if is_valid_conversation_id(session) else "")
 
 

@@ -69,9 +69,9 @@ class RequestForm(NamedTuple):
         return bool(self.options or self.words)
 
     def as_read_only(self) -> RequestForm:
-        """Return a copy of the form that cannot be answered.
+        """Return a copy of the form that cannot be answered, with its text cut to `MAX_CHARS`.
 
-        Its options become plain text, and it is cut to `MAX_CHARS`.
+        A question's options are kept as plain text.
         """
         options = (f"- {option}" for option in self.options if self.kind == QUESTION)
         lines = (*self.lines, *options)
@@ -114,10 +114,10 @@ def build_question_form(
     answers: Sequence[list[str]] = (),
     refusal: FormReply | None = None,
 ) -> RequestForm:
-    """Build the form for the next unanswered question. The agent gets one reply, after the last question.
+    """Build the form for the next question in a series that an agent asked at once.
 
-    If the user declines by pressing 0, the reply `refusal` is sent. If `refusal` is None, the agent is told that the
-    remaining questions were declined.
+    The agent gets one reply, after the last question. If the user declines with the 0 key, the reply `refusal` is sent.
+    If `refusal` is None, the agent is told that the remaining questions were declined.
     """
     current = all_questions[len(answers)]
     offered, question = (

@@ -105,7 +105,7 @@ def read_sessions(
 def _read_running_sessions(
     files: CachedFileReader, procs: ProcessInfoProvider, folder: str
 ) -> Iterator[tuple[Session, float]]:
-    """Yield each running session as its file describes it, with its process's start time."""
+    """Yield (session, process start time) for each Claude Code session file whose process may still be running."""
     is_ours = cache(partial(_is_same_pid_namespace, procs=procs))
     for name in files.list_folder(f"{folder}/{FOLDER}"):
         pid = parse_pid(name.removesuffix(".json"))
@@ -175,7 +175,7 @@ def _was_dialog_opened_by_user(
 
 
 def _parse_last_slash_command_times(data: bytes) -> dict[str, float]:
-    """Parse Claude Code's input history into the time of each session's latest input, by session id.
+    """Return the time at which each session's latest input was typed, by session id, from Claude Code's history.
 
     The time is 0 if that input was not a slash command.
     """
@@ -205,9 +205,9 @@ def _parse_usage_figures(data: bytes) -> tuple[str, SessionUsage] | None:
 
 
 def add_command_to_approve_to_report(report: StatusReport, screen: str) -> StatusReport:
-    """Return `report` with its text naming the command that a dialog on `screen` asks the user to approve.
+    """If `screen` shows a dialog that asks to approve a command, return `report` with that command in its text.
 
-    The report is unchanged if the screen shows no such dialog.
+    Otherwise return `report` unchanged.
     """
     match = _COMMAND_DIALOG.search(screen)
     if match is None:

@@ -65,9 +65,9 @@ def start_turn(server: CodexClient, thread: str, text: str, message_id: str) -> 
 
 
 def was_message_delivered(server: CodexClient, thread: str, message_id: str) -> bool | None:
-    """Return whether the message with this id started one of the thread's recent turns.
+    """Return whether the message with this id started one of a Codex thread's recent turns.
 
-    Returns None instead of False while a turn is running, because the message may still be delivered.
+    Returns None (unknown) if it has not but a turn is running, because the message may still be delivered.
     """
     state = get_nested_value(server.call_method("thread/read", threadId=thread), "thread")
     if any(turn.message_id == message_id for turn in _fetch_turns(server, state)):

@@ -256,10 +256,10 @@ class SessionScanner:
         return sessions
 
     def _has_more_threads_than_terminals(self, key: tuple[str, str | int], threads: list[str], terminals: int) -> bool:
-        """Return whether a folder or process has more open Codex threads than terminals, and the mismatch is recent.
+        """Return whether Codex has more open conversations (threads) than terminals, and may soon close the extra ones.
 
-        Recent means that the threads or the number of terminals changed within the last `THREAD_CLOSE_SECS`. During
-        that time Codex may be about to close the extra threads.
+        That is assumed for `THREAD_CLOSE_SECS` after the threads or the number of terminals last changed. `key` names
+        the folder or process to which they belong.
         """
         now, signature = self._home.clock.monotonic(), (frozenset(threads), terminals)
         if self._doubts.get(key, (None,))[0] != signature:
@@ -381,9 +381,9 @@ def _find_private_codex_servers(pids: Iterable[int]) -> dict[str, int]:
 
 
 def _are_all_clients_on_same_thread(clients: list[int], thread: str) -> bool:
-    """Return whether these Codex clients all show the same thread.
+    """Return whether these Codex client processes all appear to show the conversation `thread`.
 
-    Each client must have the thread's id on its command line, except for one, which may have created the thread.
+    They do if at most one lacks the thread's id on its command line. That one may have created the thread.
     """
     return sum(thread not in processes.read_cmdline(pid) for pid in clients) <= 1
 

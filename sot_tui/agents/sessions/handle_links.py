@@ -59,9 +59,9 @@ def link_handle_to_session(
 ) -> None:
     """Record that a mail address (handle) is used by the agent that started this process.
 
-    If `asked` or `worktree` is None, the stored value is kept. An address that another running agent uses is taken over
-    only if `joins` is set. Terminals outside sot-tui share one file that names their address, so several agents can
-    believe that the same address is theirs.
+    If another running agent has the address, nothing is recorded unless `joins` is set. That can happen because
+    terminals outside sot-tui all read their address from one shared file. Passing None for `asked` or `worktree` keeps
+    the stored value.
     """
     if not joins and is_handle_used_by_other_agent(home, environ, handle):
         return
@@ -119,7 +119,10 @@ def is_handle_used_by_this_session(home: CommHome, environ: Mapping[str, str], h
 
 
 def is_handle_used_by_other_codex_thread(home: CommHome, environ: Mapping[str, str], handle: str) -> bool:
-    """Return whether an address (handle) belongs to another open thread of the Codex server that runs this process."""
+    """Return whether a mail address belongs to a different open conversation on this process's Codex server.
+
+    Codex's shared server runs several conversations (threads) in one process, so the pid cannot tell them apart.
+    """
     pid, variable = find_ancestor_agent(home.procs.pid())
     link = _read_link_file(home, f"{handle_links_folder(environ)}/{handle}.json")
     if not pid or link.get("pid") != pid or codex.SHARED not in processes.read_cmdline(pid):

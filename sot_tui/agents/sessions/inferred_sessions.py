@@ -172,9 +172,9 @@ class InferredSessionReader:
     def _is_old_unresumed_conversation(
         self, conversation: StoredConversation, running: Sequence[InteractiveAgentProcess]
     ) -> bool:
-        """Return whether a conversation is older than the running agents and none of them has resumed it.
+        """Return whether a conversation predates all running agent processes, and none of them has resumed it.
 
-        The log's modification time cannot tell, because Gemini CLI adds notes to old logs at startup.
+        The log's modification time is not used, because Gemini CLI also writes to old logs at startup.
         """
         began = min(agent_process.started_at for agent_process in running)
         if conversation.created >= began or any(

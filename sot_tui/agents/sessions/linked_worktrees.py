@@ -25,7 +25,10 @@ def is_claude_worktree_of(checkout: str, project: str) -> bool:
 
 
 def _read_shared_git_folder(top: str) -> str:
-    """Return the repository's git folder if `top` is a linked worktree. A submodule has no `commondir` file."""
+    """Return the main repository's git folder if `top` is the root of a linked worktree, otherwise "".
+
+    A submodule also gives "", because it has no `commondir` file.
+    """
     try:
         git_folder = os.path.join(top, _read_single_line_file(f"{top}/.git").removeprefix("gitdir: "))
         return os.path.realpath(os.path.join(git_folder, _read_single_line_file(f"{git_folder}/commondir")))

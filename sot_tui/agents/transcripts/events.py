@@ -62,9 +62,9 @@ def extract_message_texts(content: object) -> list[str]:
 
 
 def event_from_prompt(parts: list[str]) -> Event:
-    """Return a USER event with the parts of a prompt that the user typed.
+    """Return a USER event that holds the parts of a prompt that the user typed.
 
-    If software inserted every part, as with a mail notification, return a WOKEN event with no text.
+    If the whole prompt came from software, such as a mail notification, return a WOKEN event with no text.
     """
     typed = "\n".join([part for part in parts if not _NOT_TYPED.match(part)])
     return (USER if typed else WOKEN), typed

@@ -30,9 +30,9 @@ def _find_term(text: str, term: str) -> int:
 
 
 def clip_around_match(text: str, terms: tuple[str, ...], chars: int, lead: int) -> str:
-    """Return `chars` characters of `text`, starting at most `lead` before the first search term.
+    """Return an excerpt of `chars` characters that starts at most `lead` characters before the first search term.
 
-    Ellipses mark the cuts.
+    An ellipsis marks each end at which `text` was cut.
     """
     position = _find_term(text.lower(), terms[0]) if terms else 0
     start = 0 if position <= lead else text.find(" ", position - lead, position) + 1 or position - lead

@@ -6,9 +6,9 @@ import re
 
 
 def split_worktree_path(folder: str) -> tuple[str, str]:
-    """Return the top folder of the worktree that contains `folder` and its repository's folder, or two empty strings.
+    """Return (worktree root, repository folder) for a `folder` inside a worktree, or ("", "") for any other.
 
-    Both are inferred from where sot-tui and Claude Code create worktrees. The disk is not read.
+    The disk is not read. Both paths are inferred from where sot-tui and Claude Code create worktrees.
     """
     match = re.match(r"(/.*)/\.claude/worktrees/[^/]+|(.*)/worktrees(/[^/]+?)-wt-[^/]+", folder)
     return (match[0], "".join(match.groups(""))) if match else ("", "")

@@ -49,7 +49,7 @@ if TYPE_CHECKING:
         def read_cwd(self, pid: int) -> str: ...
 
         def read_controlling_terminal(self, pid: int) -> str:
-            """Return the device's path below /dev; empty if the process has no terminal."""
+            """Return a process's controlling terminal as a path below /dev, such as `pts/3`; "" if it has none."""
 
         def read_stdin_terminal(self, pid: int) -> str: ...
 

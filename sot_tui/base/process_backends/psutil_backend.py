@@ -80,7 +80,7 @@ def read_controlling_terminal(pid: int) -> str:
 
 
 def read_stdin_terminal(pid: int) -> str:
-    """Return a process's controlling terminal in place of its stdin, because psutil does not list open devices."""
+    """Return the process's controlling terminal as an approximation, since psutil cannot tell what stdin is."""
     return read_controlling_terminal(pid)
 
 

@@ -17,14 +17,14 @@ BACK_MESSAGE = "you are back: every agent shows its dialogs in its terminal"
 
 
 async def load_away_mode(core: EngineCore) -> None:
-    """Load the stored away mode into the state of all agents (the fleet)."""
+    """Set away mode in the engine's in-memory state, according to whether its marker file exists."""
     core.update_fleet(
         away=await core.run_in_thread("desk", lambda: os.path.exists(paths.away_marker_path(core.environ)))
     )
 
 
 async def set_away(core: EngineCore, *, away: bool) -> CommandOutcome:
-    """Turn away mode on or off, on disk and in the state of all agents (the fleet)."""
+    """Turn away mode on or off: create or remove its marker file, then update the engine's in-memory state."""
 
     def write_or_remove_away_marker() -> None:
         paths.make_tui_state_folder(core.home.disk, core.environ)

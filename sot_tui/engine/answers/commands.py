@@ -67,9 +67,10 @@ async def _set_away_mode(context: CommandContext, command: needs.SetAway) -> Com
 
 @command_handler(needs.MarkTurnSeen, log=EventTopic.DONE)
 async def _mark_turn_seen(context: CommandContext, command: needs.MarkTurnSeen) -> CommandOutcome:
-    """Mark an agent's finished turn as seen.
+    """Record that the user has seen an agent's finished turn.
 
-    For a remote agent, its own machine records this. For a local one, it goes to the seen-turns file or the registry.
+    For a remote agent, the command is forwarded to its machine. For a local agent, this updates `tui/seen.json` or the
+    agent's registry entry.
     """
     core, key = context.core, command.handle
     fleet, rows = core.fleet, context.running.rows()
@@ -128,7 +129,10 @@ async def _snooze_waiting_agent(context: CommandContext, command: needs.SnoozeWa
 
 
 def _should_keep_snooze(fleet: Fleet, handle: str) -> bool:
-    """Return whether an agent's snooze may still apply. Until its unread mail is counted, assume that it does."""
+    """Return whether to keep an agent's snooze, which is the case while the agent is still snoozed.
+
+    It is also kept while the agent's unread mail has not been counted yet, since the count could change the result.
+    """
     agent = rules.find_agent(fleet, handle)
     if agent is None:
         return False

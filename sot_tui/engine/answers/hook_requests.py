@@ -119,7 +119,7 @@ class HookRequestHandler:
         return claude_choices.PermissionDialogContext(labels, folder, bool(managed_in))
 
     async def _find_ancestor_session(self, pid: int, agent: str, session_id: str) -> Session | None:
-        """Return the session with this id if its agent is an ancestor of process `pid`, else None.
+        """Return the session with this id if the hook process `pid` descends from that session's agent, else None.
 
         If there is no match, sessions are scanned once more, because the session may have just started.
         """
@@ -177,7 +177,10 @@ class _HookRequest:
         )
 
     async def wait_for_answer(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> bool:
-        """Accept an answer for as long as the hook waits. Return whether the request is known to be resolved."""
+        """Wait for the user's answer and pass it to the hook, for as long as the hook keeps running.
+
+        Returns True if the request is known to be resolved, and False if its dialog may still be open.
+        """
         core, waiting = self._core, self._pending
 
         def should_let_hook_exit_unanswered() -> bool:

@@ -65,7 +65,10 @@ class AgentRequest(NamedTuple):
 
 
 class PhoneButtonService:
-    """The service that pushes requests with buttons and handles taps. It restarts when the phone setup changes."""
+    """Sends agents' requests to the user's phone as notifications with answer buttons, and handles the taps.
+
+    The service restarts when the phone settings change.
+    """
 
     def __init__(
         self, core: EngineCore, run_command: EngineCommandRunner, pusher: PushService, setup: switch.PhoneAnswerSettings
@@ -396,7 +399,10 @@ async def run_phone_button_service(
 
 
 async def _run_with_shutdown_grace(work: Coroutine[None, None, None]) -> None:
-    """Await `work`. If cancelled, give it `SHUTDOWN_SECS` to finish, so that its result is saved before a restart."""
+    """Await `work`. If this task is cancelled, let `work` run for up to `SHUTDOWN_SECS` more.
+
+    This lets it save its result before the service restarts.
+    """
     task = asyncio.create_task(work)
     try:
         await asyncio.shield(task)

@@ -91,14 +91,14 @@ class PendingRequests:
         self._publish_to_fleet()
 
     def remove(self, pending: PendingRequest) -> None:
-        """Remove a request, and remember its ids so that a late answer gets an explanation."""
+        """Remove a request. Its ids are remembered, so that a user who answers it too late can be told why."""
         self._pending.remove(pending)
         for old_id in (*pending.former_ids, pending.id):
             self._remember_settled_request(old_id, ALREADY_ANSWERED if pending.answered else TOO_LATE)
         self._publish_to_fleet()
 
     def replace(self, pending: PendingRequest, new_id: str, form: RequestForm, reason: str) -> None:
-        """Give a pending request a new id and form. A later answer to the old id is refused with the message `reason`."""
+        """Give a pending request a new id and form. A later answer to the old id is refused with `reason`."""
         self._remember_settled_request(pending.id, reason)
         pending.former_ids = (*pending.former_ids, pending.id)[-MAX_RETIRED_IDS:]
         pending.id, pending.form = new_id, form

@@ -111,9 +111,9 @@ class InMemoryTranscript(TranscriptReader):
 
 
 def prepare_entries_for_display(entries: Iterable[TranscriptEntry], position: int, at: float) -> list[TranscriptEntry]:
-    """Return one log record's entries ready for display, with long text truncated and empty messages dropped.
+    """Prepare the transcript entries of one log record for display: truncate long text and drop empty messages.
 
-    Each entry gets the time `at`, and a key made of the record's `position` and the entry's index.
+    Each entry gets the timestamp `at`, and a unique key made of the record's `position` and the entry's index.
     """
     return [
         entry._replace(
@@ -151,7 +151,10 @@ def build_tool_call_entry(call_id: str, tool: str, arguments: object) -> Transcr
 
 
 def mark_tool_call_outcome(call: TranscriptEntry, result: TranscriptEntry | None) -> TranscriptEntry:
-    """Change a tool call's verb to "Pending:" if it has no result yet, or to "Tried" if it failed or was refused."""
+    """Return a tool call's entry with its leading verb (such as "Ran") changed if the call has not succeeded.
+
+    The verb becomes "Pending:" if there is no result yet, and "Tried" if the call failed or was refused.
+    """
     if result is None:
         return call._replace(verb=PENDING) if call.id else call
     return call._replace(verb=TRIED) if result.failed else call

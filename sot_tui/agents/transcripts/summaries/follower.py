@@ -33,7 +33,7 @@ class TranscriptFollower:
         self._previous: dict[str, _ReadPosition] = {}
 
     def evict_logs_unused_in_last_scan(self) -> None:
-        """Drop the cached summaries that were not requested since the last call. Call this at the start of each scan."""
+        """Drop the cached summaries that were not requested since the last call. Call at the start of each scan."""
         self._previous, self._current = self._current, {}
 
     def read_summary(self, path: str, log: TranscriptSummaryRules) -> ConversationSummary | None:
@@ -80,7 +80,7 @@ class TranscriptFollower:
                 )
 
     def _read_complete_lines(self, descriptor: int, start: int, end: int) -> bytes:
-        """Read a byte range, dropping a last line that is still being written."""
+        """Read a byte range of a transcript, dropping a last line that is still being written."""
         data = self._disk.read_at(descriptor, end - start, start)
         last_line = data.rpartition(b"\n")[2]
         return data if parse_json_object(last_line) else data[: len(data) - len(last_line)]

@@ -61,13 +61,13 @@ class ConversationSummary(NamedTuple):
 
     @property
     def has_last_turn_outcome(self) -> bool:
-        """Whether the summary shows how the last turn ended."""
+        """Whether the last turn is known to have failed, been interrupted, or finished with an answer."""
         return self.turn in {ERROR, INTERRUPTED} or (self.turn == DONE and bool(self.answer))
 
     def apply_to_session(self, session: Session, started_at: float) -> Session:
         """Return `session` with the conversation's title, current activity and last answer filled in.
 
-        `started_at` is when the agent's process started. An earlier turn is not shown as running or as just finished.
+        A turn from before the agent's process started (`started_at`) is not shown as running or as just finished.
         """
         is_current = self.since >= int(started_at) or not self.since
         return session._replace(
@@ -95,7 +95,7 @@ class ConversationSummary(NamedTuple):
         return self if self.turn == WORKING else self.begin_turn(now)
 
     def with_prompt(self, prompt: str) -> ConversationSummary:
-        """Record the conversation's first prompt, which is the fallback title. Slash commands are ignored."""
+        """Store a prompt as the fallback title if it is the conversation's first. Slash commands are ignored."""
         if self.first_prompt or prompt.startswith(("/", "<")):
             return self
         return self._replace(first_prompt=wording.markdown_to_one_line(prompt, wording.TITLE_CHARS))
@@ -126,8 +126,8 @@ class ConversationSummary(NamedTuple):
     def to_status_report(self, *, hides_approvals: bool) -> StatusReport:
         """Derive the agent's status from the transcript alone.
 
-        Set `hides_approvals` if the log omits permission requests. A tool call without a result may then be awaiting
-        approval instead of running.
+        Set `hides_approvals` for an agent whose log does not record permission requests. For such an agent, a tool call
+        without a result may be awaiting approval instead of running.
         """
         if asking := next((call for call in self.calls if call.question or call.needs_approval), None):
             kind = "question" if asking.question else "permission"

@@ -56,7 +56,7 @@ def strip_shell_wrapper(command: str) -> str:
 
 
 def extract_error_message(error: str) -> str:
-    """Extract the message from the model provider's JSON that an error quotes. Other errors are returned unchanged."""
+    """If an error text contains the model provider's JSON response, return its message; otherwise the whole text."""
     quoted = parse_json_object(error[error.find("{") : error.rfind("}") + 1].encode())
     return get_nested_text(quoted, "error", "message") or error
 
