@@ -1,4 +1,4 @@
-"""Builds the title and body of the push for a hook's event. `engine_pushes` words the other pushes."""
+"""Builds the title and body of the push for a hook's event. Pushes from the engine are built in `engine_pushes`."""
 
 import os
 
@@ -29,7 +29,7 @@ class GeneratedPushText(NamedTuple):
 def build_notification(
     event: events.NotifyEvent, urgency: str, workspace: str, host: str, label: str = "", composed: str = ""
 ) -> PushNotification:
-    """Build the push notification for an event. `label` names the session; `composed` is a generated summary."""
+    """Build the push notification for a hook event. `label` names the session; `composed` is a generated summary."""
     location = host if event.notification_type == events.NEEDS_INPUT else workspace or host
     return PushNotification(
         f"{label or get_project_name_from_cwd(event.cwd)} · {location}", _build_body(event, composed), urgency

@@ -30,11 +30,17 @@ class RateLimitPause(NamedTuple):
     refusals: int = 0
 
     def seconds_left(self, now: float) -> float:
-        """Return the seconds left in the pause. Return 0 if the clock was set back by more than the longest pause."""
+        """Return the seconds left in the pause, or 0 if it is over.
+
+        A remaining time above the longest possible pause means that the clock was set back, and also gives 0.
+        """
         return self.until - now if 0 < self.until - now <= PAUSES[-1] else 0.0
 
     def extend_after_http_429(self, now: float, retry_after: str) -> RateLimitPause:
-        """Return the pause that follows an HTTP 429. Only a 429 outside a pause increases the backoff."""
+        """Return the new pause after the server has answered HTTP 429.
+
+        Each 429 makes the pause one step longer, unless it arrives during a pause that is still running.
+        """
         refusals = max(1, min(self.refusals + (not self.seconds_left(now)), len(PAUSES)))
         seconds = max(PAUSES[refusals - 1], _parse_retry_after(retry_after, now), self.seconds_left(now))
         return RateLimitPause(now + min(seconds, PAUSES[-1]), refusals)

@@ -53,7 +53,10 @@ class SenderProcess(NamedTuple):
 
 
 def resolve_engine_push_topic(home: CommHome, environ: Mapping[str, str], process_kind: str) -> PushTarget | None:
-    """Return the engine's push topic, and record its fingerprint if it has changed."""
+    """Return the ntfy topic that the engine should push to, or None if there is none.
+
+    Also save a hash of the topic, so that status reports can tell if this process uses an outdated one.
+    """
     target = settings.read_push_target(home, environ)
     with suppress(OSError):  # the record is only informational
         paths.make_tui_state_folder(home.disk, environ)
@@ -64,7 +67,7 @@ def resolve_engine_push_topic(home: CommHome, environ: Mapping[str, str], proces
 def record_notifyd_push_topic(
     home: CommHome, environ: Mapping[str, str], state_dir: str, target: PushTarget | None
 ) -> None:
-    """Record the fingerprint of the topic that this `notifyd` sends to."""
+    """Save a hash of the ntfy topic that this notify daemon pushes to, so that an outdated topic can be reported."""
     with suppress(OSError):  # the record is only informational
         paths.make_folder(home.disk, state_dir)
         _write_sender_record(home, f"{state_dir}/{_NOTIFYD_FILE}", environ, NOTIFYD, target)
@@ -103,7 +106,10 @@ def _write_sender_record(
 def _read_sender_record(
     home: CommHome, path: str, environ: Mapping[str, str], our_target: PushTarget | None
 ) -> SenderProcess | None:
-    """Read the file in which a push-sending process recorded its topic; None if it is invalid or the process exited."""
+    """Read the file in which an engine or notify daemon recorded its push topic, and describe that process.
+
+    Return None if the file is invalid or the process has exited.
+    """
     record = JsonFile(home.disk, path, _RECORD_BYTES).read_fields_or_empty()
     pid, texts = record.get("pid"), [record.get(name) for name in ("start", "what", "mark", "settings")]
     if type(pid) is not int or pid <= 0 or not all(isinstance(text, str) for text in texts):
@@ -130,7 +136,7 @@ def _compare_topics(theirs: str, ours: str) -> TopicComparison:
 
 
 def _hash_topic_and_token(target: PushTarget | None, pid: int, start: str) -> str:
-    """Return a hash of the topic and token, salted with the process's identity; empty if there is no topic."""
+    """Hash the ntfy topic and token, salted with the process's id and start time. Return "" without a topic."""
     if target is None:
         return ""
     from hashlib import sha256  # noqa: PLC0415  (only needed with a topic)

@@ -167,7 +167,7 @@ class _HttpRequestThread(Thread):
                 connection.sock.shutdown(2)
 
     def run(self) -> None:
-        """Make the request. `status` stays 0 on any error."""
+        """Send the HTTP request. If no response arrives, `status` stays 0."""
         try:
             self._send_request()
         except (OSError, ValueError, http.client.HTTPException) as error:

@@ -136,9 +136,9 @@ def is_socket_file_unchanged(home: CommHome, listening: NotifySocket) -> bool:
 
 
 def read_socket_owner(home: CommHome, path: str) -> NotifySocketOwner | None:
-    """Return the live process named in the socket's lock file, or None.
+    """Return the running process that is named in the notify socket's lock file, or None.
 
-    Only the lock file is read. Another implementation of the daemon that does not name itself in it is not found.
+    Only that file is read, so a third-party daemon that does not write its process id into it is not detected.
     """
     try:
         fields = home.disk.read_up_to(f"{path}.lock", _RECORD_BYTES).decode("utf-8", "replace").split()
@@ -226,7 +226,10 @@ class _IncomingRequest:
 
 
 class _AcceptedEvent(NamedTuple):
-    """An acknowledged event that has yet to be pushed, with its connection and its deduplication claim."""
+    """An event that the server has acknowledged but not pushed yet.
+
+    `key` and `token` reserve a finished turn, so that it is not pushed twice.
+    """
 
     since: float
     peer: socket.socket

@@ -1,8 +1,8 @@
 """Encodes and decodes the requests and acknowledgements on the notify socket.
 
 Each request is a single JSON object in UTF-8, ended by a newline (NFR-01). Its keys must be known, in the right case,
-unique and consistent (NFR-09). Every error has the same fixed message, which never includes the input. `encode` only
-writes frames that `decode` reads back unchanged.
+unique and consistent (NFR-09). Every error has the same fixed message, which never includes the input. A request is
+encoded only if decoding it gives back the same request.
 """
 
 from __future__ import annotations
@@ -84,7 +84,7 @@ def encode_ack(status: str) -> bytes:
 
 
 def decode_ack(line: bytes) -> str:
-    """Return the status in an acknowledgement line, including its newline. Raises InvalidAck."""
+    """Parse a newline-terminated acknowledgement from the notify daemon, and return its status. Raises InvalidAck."""
     fields = parse_json_line(line, ACK_BYTES)
     if fields is None or fields.keys() != {"version", "status"}:
         raise InvalidAck

@@ -1,9 +1,10 @@
 """Truncates notification text and strips its Markdown.
 
-The user's and the assistant's text share 8192 bytes: each is guaranteed 4096 and may use what the other leaves, and an
-oversized text keeps its end (NFR-17). The message of an agent that asks for input is reduced to plain text of at most
-160 bytes (NFR-18). Limits count UTF-8 bytes, and cuts never split a character. Every function terminates on any input,
-and `strip_markdown` is idempotent.
+The user's and the assistant's text share 8192 bytes. Each is guaranteed 4096 and may use what the other leaves. A text
+that is too long loses its start (NFR-17). An agent's request for input is reduced to plain text of at most 160 bytes
+(NFR-18). Limits count UTF-8 bytes, and cuts never split a character.
+
+Every function terminates on any input, and `strip_markdown` is idempotent.
 """
 
 from __future__ import annotations
@@ -110,7 +111,7 @@ def _keep_last_words(text: str, available: int) -> str:
 
 
 def normalize_input_message(text: str) -> str:
-    """Reduce the message of an agent that asks for input to plain text of at most 160 bytes. Idempotent."""
+    """Reduce an agent's request for input to plain text of at most 160 bytes. A second call changes nothing."""
     text = _cap_markdown_input_size(text)
     while True:
         stripped = truncate_end(_strip_markdown_once(text), MESSAGE_BYTES)

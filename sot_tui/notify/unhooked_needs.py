@@ -1,6 +1,6 @@
-"""Finds agents that need the user but whose hooks will not say so, for the engine to push once. No I/O.
+"""Builds pushes for agents that need the user in ways that their hooks do not report. No I/O.
 
-This covers:
+The engine sends each such push once. They cover:
 - crashes and failed turns;
 - dialogs and finished turns of agents whose hooks do not push or cannot reach the notifier;
 - finished turns whose push was held back for a background command that never ends.
@@ -47,8 +47,8 @@ def build_pushes_for_waiting_agents(
     returns whether the hook for an event sends pushes. If `dialogs` is false, dialogs that can be answered from the
     phone are skipped, because they get a push with buttons.
 
-    No dialog is pushed just after the engine's start time, `started`. The engine learns that an agent is blocked before
-    it receives the dialog's request, and only the request shows whether the dialog was already pushed.
+    Dialogs are also skipped for a moment after `started`, the engine's start time. Until their details arrive, the
+    engine cannot tell whether they were already pushed before it started.
     """
     for key in dict.fromkeys((*map(rules.terminal_list_key, fleet.rows), *fleet.sessions)):
         agent = rules.find_agent(fleet, key)
@@ -71,10 +71,10 @@ def build_pushes_for_waiting_agents(
 
 
 def iter_codex_dialog_dedup_keys(fleet: Fleet, now: float) -> Iterator[tuple[str, str, bool]]:
-    """Yield (push key, request key, whether the push is due) for each dialog that Codex's app server reports.
+    """Yield (push key, request key, whether a push is due) for each open dialog that Codex's app server reports.
 
-    Both keys prevent duplicate pushes. The push key depends on when the dialog opened. Codex does not report that time,
-    so the key changes when the engine restarts. The request key is built from the request's id, and does not change.
+    Both keys are used to avoid pushing a dialog twice. The push key includes the time at which the engine first saw the
+    dialog, so it changes when the engine restarts. The request key comes from the request's id, and survives a restart.
     """
     for key in dict.fromkeys((*map(rules.terminal_list_key, fleet.rows), *fleet.sessions)) if fleet.requests else ():
         agent = rules.find_agent(fleet, key)
@@ -110,7 +110,7 @@ def is_showing_dialog(fleet: Fleet, agent: Agent) -> bool:
 
 
 def list_sessions_answerable_by_phone(fleet: Fleet) -> list[str]:
-    """Return the ids of the sessions whose dialogs are pushed with buttons, if buttons are enabled."""
+    """Return the ids of the agent sessions whose questions could be answered with buttons on the phone."""
     agents = ((session.id, rules.find_agent(fleet, key)) for key, session in fleet.sessions.items())
     return [session_id for session_id, agent in agents if agent and _is_answerable_from_phone(fleet, agent)]
 
@@ -120,7 +120,7 @@ def _is_answerable_from_phone(fleet: Fleet, agent: Agent) -> bool:
 
 
 def find_dedup_keys_of_closed_dialogs(fleet: Fleet) -> set[str]:
-    """Return the push keys of the dialogs that are known to be closed."""
+    """Return the deduplication keys of pushes about agent dialogs that are now known to be closed."""
     inspected = (
         row
         for row in fleet.rows.values()

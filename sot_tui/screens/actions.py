@@ -29,10 +29,10 @@ def set_active_keymap(keymap: Keymap) -> None:
 def translate_rebound_key_to_default(
     event: Key, pressed: str, context: KeyContext, *, in_text_field: bool
 ) -> Key | None:
-    """Translate a key that the user has rebound into an event for its action's default key.
+    """Convert a key that the user has rebound into an event for the same action's default key.
 
-    Screens bind only the default keys. Return `event` itself if the key `pressed` needs no translation, or None if the
-    screen should not get it.
+    This is needed because screens bind only the default keys. Return `event` unchanged if `pressed` is not rebound, or
+    None if the key should be ignored.
     """
     key = (
         _keymap.translate_to_default_key(pressed, context, in_text_field=in_text_field) if _keymap.changes else pressed
@@ -50,7 +50,10 @@ def translate_rebound_key_to_default(
 
 
 def to_textual_action_string(action: UserAction) -> str:
-    """Return the Textual action string. Screen actions go through `action_act`, which may refuse them."""
+    """Return the string that makes Textual run an action, such as `act('merge')`.
+
+    Most actions are routed through `action_act`, which first checks that they are possible.
+    """
     if action.where in TYPING:
         return f"typed('{action.name}')"
     return action.name if action.where in _NEVER_REFUSED else f"act('{action.name}')"
@@ -89,9 +92,9 @@ def format_keys(action: UserAction) -> str:
 
 
 def format_main_and_other_keys(action: UserAction, max_cells: int) -> tuple[str, str]:
-    """Return an action's keys as two strings for the help: one for the key column, one for the description.
+    """Return an action's main keys and its other keys, as two strings for the help screen.
 
-    The second has the alternatives to keys that need Fn on a laptop, and any keys that do not fit in `max_cells`.
+    The other keys are those that do not fit in `max_cells`, and the substitutes for keys that need Fn on a laptop.
     """
     keys = _keymap.get_keys(action)
     if action.takes_key:
@@ -125,7 +128,10 @@ def find_action_name_for_character(character: str, context: KeyContext) -> str |
 
 
 def key_label_for(name: str, context: KeyContext = KeyContext.AGENTS) -> str:
-    """Return how to run an action, for a message: its first key or, if it has none, its entry in the palette."""
+    """Return the name of the key that runs an action, for use in a message such as "Press n".
+
+    If the action has no key, return the command palette's key followed by the action's name.
+    """
     keys = _keymap.get_keys(find_action(context, name))
     return format_key(keys[0]) if keys else f'{key_label_for("command_palette", KeyContext.EVERYWHERE)} "{name}"'
 

@@ -1,9 +1,10 @@
 """Alerts: a toast for each push notification, and a terminal notification when an agent needs the user.
 
-A "need" is a reason why an agent is waiting for the user. It is announced once, when it appears in the agent list. A
-need is not announced if it existed at startup, is snoozed, or only reappears after a failed read of the agents. Pushes
-are identified by time and text, so a window that switches engines does not repeat them. Notification text is untrusted:
-it is cut to one short line without control characters.
+Each reason for an agent to wait is announced once, when it appears in the agent list. It is not announced if it existed
+at startup, is snoozed, or only reappears after a failed read of the agents.
+
+A push is identified by its time and text, so it is not shown again when the dashboard connects to another engine.
+Notification text is untrusted: it is cut to one short line without control characters.
 """
 
 from __future__ import annotations
@@ -41,7 +42,7 @@ OFF = "off"
 
 
 class ToastNotification(Notification):
-    """A notification whose remaining time is always positive. Textual's timer spins forever on a negative one."""
+    """A toast whose remaining time is never negative, because a negative time makes Textual's timer spin forever."""
 
     @property
     def time_left(self) -> float:
@@ -74,12 +75,15 @@ class WaitingAgentDetector:
 
 
 def _alert_dedup_key(need: AttentionItem) -> tuple[str, AttentionReason]:
-    """Return a key that identifies why an agent needs the user. Agents stopped by one usage limit share a key."""
+    """Return the key that prevents repeated alerts: the agent's address and its reason for waiting.
+
+    All agents stopped by a usage limit share one key, so they cause a single alert.
+    """
     return "" if need.why is AttentionReason.LIMITED else need.handle, need.why
 
 
 class ShownPushTracker:
-    """Remembers which push notifications this window has shown, even across a change of engine."""
+    """Remembers which push notifications this dashboard has shown, so that reconnecting does not repeat them."""
 
     def __init__(self, opened_at: float) -> None:
         """`opened_at` is when the window opened. Earlier pushes are never shown."""
@@ -116,7 +120,7 @@ def format_notification(fleet: Fleet, need: AttentionItem, now: float, heading: 
 
 
 class MachineAlerts:
-    """Finds what is new on one machine: agents that have started to need the user, and pushes."""
+    """Detects what to alert the user about on one machine: newly waiting agents, and new push notifications."""
 
     def __init__(self, machine: WindowState) -> None:
         self.machine = machine
@@ -140,9 +144,9 @@ class MachineAlerts:
         return previous != self._event_count
 
     async def read_push_toasts_and_notice_flag(self) -> tuple[list[tuple[str, bool]], bool]:
-        """Return the toasts for new pushes, and whether the event log has a new event of the `NOTICE` topic.
+        """Return the toasts for new push notifications, and whether the engine has logged a new `NOTICE` event.
 
-        The caller needs the second value because such an event may mean that the engine has turned queued prompts into
+        After such an event the caller should reload the drafts, because the engine may have turned queued prompts into
         drafts.
         """
         events = (await self._event_reader.read_new_events()).lines
@@ -168,7 +172,7 @@ def wrap_escape_for_tmux_passthrough(escape: str, environ: Mapping[str, str]) ->
 
 
 def format_push_toasts(events: Iterable[EventLogEntry]) -> list[tuple[str, bool]]:
-    """Return a (text, succeeded) pair for each toast. Many push notifications are merged into one summary."""
+    """Return a (text, succeeded) toast for each push notification, or one summary if there are over `MAX_TOASTS`."""
     pushes = [(sanitize_line(event.text), event.good) for event in events]
     if len(pushes) <= MAX_TOASTS:
         return pushes

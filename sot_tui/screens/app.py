@@ -1,7 +1,7 @@
 """The Textual app: it holds the window's state, tells the screens when the agents change, and exits cleanly.
 
-`main` is the only place that makes a `Connection`. The engine and every screen but the list are loaded after the first
-frame. SIGTERM, SIGHUP and SIGINT restore the terminal and end the app. A crash is raised from `main`.
+Only `main` creates the connection to the engine. The engine and every screen but the agent list are loaded after the
+first frame. SIGTERM, SIGHUP and SIGINT restore the terminal and end the app. A crash is raised from `main`.
 """
 
 from __future__ import annotations
@@ -84,7 +84,7 @@ class FleetChanged(Message):
     """Posted when the engine has a newer snapshot of all agents (the fleet). The handler reads the latest one."""
 
     def can_replace(self, message: Message) -> bool:
-        """Merge with a pending message of the same type."""
+        """Return True for another `FleetChanged`, so that Textual merges queued ones into a single message."""
         return isinstance(message, FleetChanged)
 
 
@@ -161,7 +161,7 @@ class SotApp(App[None]):
         self.window_state.show_error(f"There is no theme {theme!r}, so {self.theme} is used. Press {key} to choose one")
 
     def apply_changed_settings(self, config: Config) -> None:
-        """Switch to the new theme and alerts, and redraw everything that names a key."""
+        """Apply changed theme and alert settings, and redraw the key hints in case keys were rebound."""
         self._osc, self._bell = config.get_str("osc"), config.get_bool("bell")
         self.reports_tab_status = config.get_bool("tab_status")
         self._update_window_title()
@@ -218,12 +218,18 @@ class SotApp(App[None]):
         super()._display(screen, renderable)
 
     def on_resize(self) -> None:
-        """Redraw everything, even at the old size: the terminal may have been smaller in between, and lost cells."""
+        """Redraw the whole screen, even if the size is unchanged.
+
+        The terminal may have shrunk and grown back since the last frame, which erases part of its content.
+        """
         if isinstance(self._driver, TerminalDriver):
             self._driver.redraw_every_cell()
 
     def _handle_exception(self, error: Exception) -> None:
-        """End the app, and keep the error for `main`. Textual's own report would print local variables."""
+        """Exit after an unhandled error, and store it for `main` to raise.
+
+        Textual's own crash report is suppressed, because it would print local variables.
+        """
         cause = error.error if isinstance(error, WorkerFailed) else error
         if self._exit and isinstance(cause, NoMatches):
             return  # a screen was opening as the app closed, and Textual no longer mounts its widgets
@@ -235,7 +241,7 @@ class SotApp(App[None]):
         self.panic()
 
     async def on_unmount(self) -> None:
-        """Stop listening to the engine, and save drafts and marks on agents."""
+        """Stop listening to the engine, and save the user's drafts and per-agent settings before exiting."""
         self.shown.set()  # saving needs the engine, so let it start even on an early exit
         if self._unsubscribe is not None:
             self._unsubscribe()
@@ -259,9 +265,9 @@ class SotApp(App[None]):
         self._fleet_update.request()
 
     def _should_delay_redraw_for_keys(self) -> bool:
-        """Return whether redrawing the agents should wait, because the list is long and a key is being handled.
+        """Return whether to postpone redrawing a long agent list, so that key presses are handled first.
 
-        Return False if that key is itself waiting for a task, such as a screen that is opening.
+        Return False while the next key is held up anyway, for example by a screen that is still opening.
         """
         return (
             (not self._keys.is_empty or monotonic() - self._key_delivered_at < _KEY_PRIORITY_SECS)
@@ -317,12 +323,15 @@ class SotApp(App[None]):
         clipboard.copy_to_mac_clipboard(self, text)
 
     def on_live_terminal_copied(self, event: LiveTerminal.Copied) -> None:
-        """Put text that a program copied on the clipboard, and tell the user: it must never change silently."""
+        """Put text that a program in an agent's terminal has copied on the user's clipboard.
+
+        A message tells the user, because the clipboard must never change unnoticed.
+        """
         self.copy_to_clipboard(event.text)
         self.window_state.show_success(show.format_clipboard_notice(show.pluralize(len(event.text), "character")))
 
     def on_fleet_changed(self) -> None:
-        """Update every open screen, including those visible below a dialog."""
+        """Update every open screen after the agents have changed, including screens that are visible below a dialog."""
         self._load_drafts()
         self._update_window_title()
         self._announce_waiting_agents()
@@ -332,7 +341,11 @@ class SotApp(App[None]):
             screen.update_status_lines()
 
     def _refresh_time_dependent_displays(self) -> None:
-        """Redraw what depends on time, once a second. State changes show at once; ages can wait (decision 0055)."""
+        """Redraw the ages and other time-dependent text. Called once a second.
+
+        While the dashboard is idle, most calls draw nothing: state changes show at once, but ages can wait (decision
+        0055).
+        """
         self._ticks += 1
         self._awake -= 1
         if self._fleet_update.is_pending:  # it redraws everything, as soon as the keys allow
@@ -353,7 +366,10 @@ class SotApp(App[None]):
             screen.update_status_lines()
 
     def _update_window_title(self) -> None:
-        """Show the agent counts and the most urgent state on the terminal's tab. A browser gets only the title."""
+        """Show the agent counts in the terminal's title, and the most urgent agent state on its tab.
+
+        When the dashboard runs in a browser, only the title is set.
+        """
         content = terminal_tab.build_tab_content(self.window_state)
         if isinstance(self._driver, TerminalDriver):
             self._driver.tab.show(content if self.reports_tab_status else terminal_tab.TabContent(content.title))
@@ -492,8 +508,8 @@ class SotApp(App[None]):
 def main(*, readonly: bool = False, on: str = "") -> int:
     """Run the dashboard, with the engine in this process, and return the exit code.
 
-    The environment selects the shared data directory (comm home). If `on` names another machine, only that machine's
-    agents are shown.
+    Environment variables choose the directory that holds the agents' shared data. If `on` names another machine, only
+    that machine's agents are shown.
     """
     for name in () if os.environ.get("TEXTUAL_DRIVER") else ("COLUMNS", "LINES"):
         # A size exported by the shell goes stale on resize, so ask the terminal instead.
@@ -593,7 +609,10 @@ async def _load_engine_and_screens(app: SotApp, connection: EngineConnection, ho
 
 
 async def _paint_agent_names_early(app: SotApp, connection: EngineConnection) -> None:
-    """Draw the agents' names early, before importing the engine slows the interpreter. Skipped if the disk is slow."""
+    """Draw the agents' names from a quick read of the registry, before the slow import of the engine starts.
+
+    Gives up if that takes longer than `_PREVIEW_SECS`.
+    """
     painted = asyncio.Event()
     with suppress(TimeoutError):
         async with asyncio.timeout(_PREVIEW_SECS):

@@ -132,7 +132,7 @@ class BaseScreen(Screen[T]):
         super()._extend_compose(widgets)
 
     def _screen_resized(self, size: Size) -> None:
-        """Skip the layout if the size is unchanged. The terminal also reports its size at startup."""
+        """Lay the screen out again only if its size has changed. At startup the terminal reports an unchanged size."""
         if size != self.outer_size:
             super()._screen_resized(size)
 
@@ -231,7 +231,7 @@ class BaseScreen(Screen[T]):
         return not self.explain_why_action_unavailable(name)
 
     def update_key_hint_line(self) -> None:
-        """Show the keys of the possible actions or, while the user types, the keys that end the input."""
+        """Update the line of key hints: the actions possible now, or the keys of the text field that has focus."""
         if not self.OFFERS or not self.is_open:
             return
         if line := self.query_one_optional(KeyHintLine):
@@ -268,7 +268,7 @@ class BaseScreen(Screen[T]):
         self.update_key_hint_line()
 
     def action_typed(self, name: str) -> None:
-        """Accept or clear the list filter after a click on a key hint."""
+        """Accept or clear the list filter when the user clicks the matching key hint. `name` is the hint's action."""
         for line in self.query(FilterLine):
             if line.display:
                 (line.focus_list if name == "accept" else line.clear)()

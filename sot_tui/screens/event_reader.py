@@ -1,8 +1,7 @@
-"""Reads the event log incrementally, and detects when it belongs to a different engine.
+"""Reads the engine's event log incrementally, and detects when the engine has been replaced.
 
-A window switches engines when its engine exits. The new engine has its own log, which may be longer or shorter, so a
-switch cannot be detected from the log's length. Instead the last event read is requested again, to see if it is still
-the same.
+When its engine exits, a dashboard connects to a new one, which has its own log. That log may be longer or shorter, so
+its length proves nothing. Instead, the last event read is requested again, to see if it is still the same.
 """
 
 from __future__ import annotations

@@ -30,7 +30,10 @@ _POSTPONE_POLL_SECS = 0.02
 
 
 class KeyQueue:
-    """Passes input events to `deliver` one at a time, first waiting for any tasks that `blockers` returns."""
+    """Passes input events to `deliver` one at a time, in order.
+
+    Before each event it waits for the tasks that `blockers` returns, such as a screen that is still opening.
+    """
 
     def __init__(
         self, app: App[None], deliver: Callable[[Event], Awaitable[None]], blockers: Callable[[], Iterable[object]]
@@ -82,9 +85,9 @@ class KeyQueue:
 
 
 class PostponableUpdate:
-    """Calls `update` on request, but postpones it briefly while `should_wait` returns True.
+    """Runs `update` on request, but postpones it briefly while `should_wait` returns True.
 
-    This lets keys through. The next key is delivered only when the app is idle, so back-to-back slow updates would hold
+    This keeps typing responsive. A key is delivered only when the app is idle, so back-to-back slow updates would hold
     it up indefinitely.
     """
 

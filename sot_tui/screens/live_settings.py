@@ -40,7 +40,7 @@ class LiveSettings:
     def __init__(
         self, file: SettingsFile, window_state: WindowState, on_change: Callable[[Config], None], *, readonly: bool
     ) -> None:
-        """Apply the settings now. `on_change` is called after each later change, so the app can apply its part."""
+        """Apply the current settings. `on_change` is called with the new settings whenever the file changes later."""
         self._file, self._window_state, self._on_change, self._readonly = file, window_state, on_change, readonly
         self._at_start = file.config
         self._apply_settings_to_window(file.config)

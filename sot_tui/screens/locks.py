@@ -1,8 +1,8 @@
-"""The locks screen: the holder, age and waiters of the registry and inbox locks, and proof of a dead holder.
+"""The locks screen. For the registry lock and each inbox lock, it shows the holder, the age and any waiters.
 
-Locks are only inspected, never acquired, so this screen blocks nobody. It says so when this machine cannot see some of
-that information. Only the registry lock can outlive its holder, so only it can be recovered; the kernel releases an
-inbox lock when its holder exits.
+It also shows any proof that a holder has died, and says which details this machine cannot see. Locks are only
+inspected, never acquired, so this screen blocks nobody. Only the registry lock can outlive its holder, so only it can
+be cleared here. The kernel releases an inbox lock when its holder exits.
 """
 
 from __future__ import annotations
@@ -183,7 +183,7 @@ class LocksScreen(BaseScreen[None]):
             self.action_clear_lock()
 
     def explain_why_action_unavailable(self, name: str) -> str:
-        """Return why an action is refused. Recovering is refused for an inbox lock: it applies only to the registry."""
+        """Return why an action is not possible now, or "". Only the registry lock can be cleared, not an inbox lock."""
         if name == "clear_lock" and (self.get_cached_child("locks", LineList).selected or _REGISTRY).startswith(_INBOX):
             return "An inbox lock needs no clearing: it is released when its holder ends"
         return super().explain_why_action_unavailable(name)
@@ -205,7 +205,10 @@ class LocksScreen(BaseScreen[None]):
 
 
 def _build_lock_list_entries(locks: AllLockStates, now: float) -> dict[str, LockListEntry]:
-    """Return the list entries by key: the registry lock, markers of attempts to clear it, and held inbox locks."""
+    """Return the entries of the locks screen, by list key.
+
+    They are the registry lock, the marker files left by attempts to clear it, and each inbox lock that is held.
+    """
     rows = {_REGISTRY: _build_registry_lock_entry(locks.registry, now)}
     for number, marker in enumerate(locks.markers.chain):
         rows[f"{_MARKER} {number}"] = _build_lock_marker_entry(marker)

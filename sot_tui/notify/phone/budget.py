@@ -39,7 +39,7 @@ class PushRateLimiter:
         self.needs_wait = False
 
     def try_acquire(self, *, need: bool, digest: bool = False) -> bool:
-        """Take a token for one push. Return False if the push may not be sent now."""
+        """Use up the allowance for one push, and return True. Return False if the rate limit allows none now."""
         with self._lock:
             now = self._clock.now()
             self._sent_today *= now // DAY_SECS == self._refilled_at // DAY_SECS

@@ -51,7 +51,10 @@ class _CommandChecker:
         )
 
     def _expand_wildcards(self, words: list[ShellWord], folder: str) -> list[str]:
-        """Expand wildcards as the shell will, since a matching file may be a symlink or be named like an option."""
+        """Expand wildcards as the shell would, so that the matching files can be checked.
+
+        A match could be a symlink, or have a name that looks like an option.
+        """
         expanded: list[str] = []
         for word in words:
             matches: list[str] = []

@@ -16,9 +16,9 @@ _FLAG, _PATH, _TEXT, _NUMBER = "", "=", ":", "#"
 
 
 class AllowedArguments(NamedTuple):
-    """The command-line arguments allowed for one program.
+    """The command-line arguments with which one program counts as harmless.
 
-    Positional arguments are treated as paths, unless the `first` or `operands` pattern is set.
+    Positional arguments are checked as paths, unless `first` or `operands` gives a regular expression for them.
     """
 
     options: str = ""

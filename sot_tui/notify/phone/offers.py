@@ -100,13 +100,14 @@ class PushedButtonRegistry:
             earlier.awaits_confirmation &= earlier is offer or earlier.need != offer.need
 
     def get_requests_awaiting_confirmation(self) -> set[str]:
-        """Return the keys of the agent requests whose next push asks the user to confirm an answer."""
+        """Return the keys of the agent requests whose tapped answer still needs a confirming tap."""
         return {offer.need for offer in self.all if offer.awaits_confirmation}
 
     def choose_number_to_show_on_push(self, need: str, waiting: Container[str]) -> int:
-        """Return the number (such as 7 for `#7`) to show on the next push about the request `need`, or 0 for none.
+        """Return the number that tells a request's next push apart from others, such as 7 for `#7`, or 0 for none.
 
-        A push is numbered if it asks for a confirmation, or if another unanswered request has buttons on the phone.
+        `need` is the request's key. A push is numbered if it asks for a confirmation, or if another unanswered request
+        has buttons on the phone.
         """
         others = [
             offer
@@ -121,7 +122,7 @@ class PushedButtonRegistry:
         return [offer for offer in self.all if offer.sequence and (offer.used or offer.need not in waiting)]
 
     def forget_oldest_pushes(self, waiting: Container[str]) -> None:
-        """Forget the oldest pushes, except active ones whose request is still unanswered."""
+        """Forget all but the newest `MAX_OFFERS` pushes. Keep older ones whose buttons can still be used."""
         self.all[:-MAX_OFFERS] = [offer for offer in self.all[:-MAX_OFFERS] if offer.stands and offer.need in waiting]
 
     def find_push_for_button_tap(self, message_id: str, code: str) -> PushedButtons | None:
@@ -150,7 +151,7 @@ class PushedButtonRegistry:
         return reason
 
     def finish_button_tap(self, offer: PushedButtons, note: str) -> None:
-        """Finish handling a tap, and queue `note` as feedback for the user unless it is empty."""
+        """Record that a button tap has been handled. A non-empty `note` is queued as feedback for the user's phone."""
         offer.under_way = False
         self.notes += [(offer.title, note)] if note else []
 

@@ -23,7 +23,7 @@ MAX_CHARS = 10_000
 
 
 class PhoneApprovalLevel(Enum):
-    """Whether allowing an agent's request from the phone takes one tap or two, or is not possible."""
+    """How an agent's request can be approved from the phone: with one tap, with two, or not at all."""
 
     ONE_TAP = "one tap"
     CONFIRM = "confirming push"
@@ -31,7 +31,7 @@ class PhoneApprovalLevel(Enum):
 
 
 class RiskAssessment(NamedTuple):
-    """The approval that a request needs, with the reason to show in its push."""
+    """How many taps it takes to approve an agent's request from the phone, if any can, and the reason to show."""
 
     approval: PhoneApprovalLevel
     reason: str = ""

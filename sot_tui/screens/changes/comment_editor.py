@@ -61,7 +61,10 @@ class CommentEditor:
             self.field.styles.width, self.field.styles.height = self._view.code_width, len(rows)
 
     def wrap_comment(self, key: str, width: int) -> list[str]:
-        """Return the wrapped rows of a comment. While it is being edited, return blank rows for the field to cover."""
+        """Return a comment's heading and text, wrapped to `width`.
+
+        While the comment is being edited, its text is replaced by blank rows, over which the text field is drawn.
+        """
         comment = self._comments.by_id.get(key, ReviewComment())
         lines = map(show.sanitize_long_line, comment.text.split("\n"))
         rows = [row for line in lines for row in show.wrap_text(line, width - 2)]

@@ -87,7 +87,11 @@ def highlight_syntax(path: str, lines: Sequence[str]) -> list[list[str]]:
 
 
 class DiffView(LineList):
-    """The diff widget. `load_lines(blob, start, count)` fetches a file's lines; `wrap_comment` wraps a comment."""
+    """The widget that shows the diffs of all changed files, with review comments under their lines.
+
+    `load_lines(blob, start, count)` fetches lines of a file. `wrap_comment(id, width)` returns a comment's wrapped
+    rows.
+    """
 
     COMPONENT_CLASSES: ClassVar[set[str]] = {
         f"lines--{name}"

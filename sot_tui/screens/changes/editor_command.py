@@ -22,7 +22,10 @@ _PAGERS = ("delta", "diff-so-fancy")
 def build_open_in_editor_command(
     editor: str, viewer: str, *, is_deleted: bool = False, **values: str
 ) -> list[str] | str:
-    """Return the arguments to run in the checkout's root folder, or an error message."""
+    """Return the command that opens a changed file in the editor or diff viewer, or an error message.
+
+    The command must be run in the checkout's root folder.
+    """
     argv = split_editor_command(viewer or editor)
     if isinstance(argv, str):
         return argv

@@ -41,9 +41,10 @@ class DiffLoader:
         """What the user had seen before this screen was opened."""
 
     async def load_diff(self, *, quick: bool = False, current: LoadedDiff | None = None) -> LoadedDiff:
-        """Load the selected diff. If `current` is still up to date, its lines are reused.
+        """Load the diff for the selected tab. If `current` is still up to date, its parsed lines are reused.
 
-        Raises UnreadableError if the engine does not answer. If only git fails, the result's note says so.
+        Raises UnreadableError if the engine does not answer. If git fails, return an empty diff with the error as its
+        note.
         """
         known_version = current.status.version if current and current.version.tree else ""
         result = await self._client.run_command(ReadDiff(self._folder, self.range, self.seen, quick, known_version))

@@ -51,7 +51,7 @@ _FIRST_PAINT_WAIT_SECS = 0.15
 
 
 class ChangesScreen(BaseScreen[None]):
-    """Shows an agent's diff for review. `key` identifies the agent in the list."""
+    """Shows an agent's diff for review. `key` is the agent's key in the agent list."""
 
     WHERE = KeyContext.CHANGES
     OFFERS = True
@@ -90,9 +90,10 @@ class ChangesScreen(BaseScreen[None]):
     # -- loading -------------------------------------------------------------------------------------------------------
 
     async def _load_initial_diff(self) -> LoadedDiff:
-        """Load the comments and the first diff.
+        """Load the review comments and the first diff.
 
-        In a large repository, start with the files already known to have changed. A full scan follows.
+        In a large repository this diff covers only the files already known to have changed. A later load finds the
+        rest.
         """
         await self._load_review()
         try:
@@ -104,7 +105,7 @@ class ChangesScreen(BaseScreen[None]):
             )
 
     async def _load_review(self) -> None:
-        """Load the stored comments and marks, keeping any that were made meanwhile."""
+        """Load the saved review comments and viewed-file marks, keeping any that the user added while they loaded."""
         review = await self.window_state.client.run_command(LoadReview(self._folder))
         self.comments.by_id = {comment.id: comment for comment in review.comments} | self.comments.by_id
         self.comments.viewed |= set(review.viewed)
@@ -477,7 +478,7 @@ class ChangesScreen(BaseScreen[None]):
             self._close_comment_editor("back")
 
     def action_typed(self, name: str) -> None:
-        """Run an action of the focused text field, whether by its key or by a click on its key hint."""
+        """Run the named action in the search field or the comment editor, whichever has focus."""
         if self.focused is self.search.field:
             if name == "back":
                 self.search.close()
@@ -489,7 +490,10 @@ class ChangesScreen(BaseScreen[None]):
             self._close_comment_editor(name)
 
     def _close_comment_editor(self, action: str) -> None:
-        """Close the comment editor, if it is open. If the `back` action closed it, a new comment stays a draft."""
+        """Close the comment editor, if it is open.
+
+        A new comment counts as finished, unless `action` is `back`, which leaves it as a draft.
+        """
         if self._editor.editing_id:
             self._editor.close(is_finished=action != "back")
             self.refresh_from_agent_snapshot()

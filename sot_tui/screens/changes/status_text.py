@@ -28,7 +28,7 @@ _COUNTS_OTHERS_FROM = 100
 
 
 def find_agent_folder(fleet: Fleet, line: AgentListEntry | None) -> str:
-    """Return the folder that a listed agent works in. Empty if the agent is not on the machine that `fleet` covers."""
+    """Return the folder that an agent works in, or "" if the agent is not on the machine of the snapshot `fleet`."""
     is_agent_here = line and line.state is not State.YOU and rules.is_local(fleet, line.agent)
     return get_agent_work_folder(fleet, line.agent) if line and is_agent_here else ""
 
@@ -45,7 +45,7 @@ def format_line_counts(added: int | None, removed: int | None) -> list[LineSpan]
 
 
 def format_file_stats(file: ChangedFile) -> list[LineSpan]:
-    """Return the spans shown after a file name: its line counts, or else its status."""
+    """Return the styled text after a file's name: its added and removed line counts, or else its git status."""
     sized = format_line_counts(file.added, file.removed) if file.note != "submodule" else []
     return sized or [LineSpan(f" {show.sanitize(file.note or file.status)}", "dim")]
 
@@ -91,7 +91,7 @@ def format_git_summary_for_pane(fleet: Fleet, line: AgentListEntry, now: float) 
 
 
 def format_git_details(fleet: Fleet, line: AgentListEntry, now: float) -> list[tuple[str, str]]:
-    """Return the labels and texts about git for the details dialog."""
+    """Return the (label, text) lines about an agent's git status, checks and conflicts, for the details dialog."""
     if (status := find_git_status(fleet, line)) is None:
         return []
     conflicts = [summary.describe_conflict(conflict) for conflict in _get_conflicts_unless_agent_is_busy(status, line)]
@@ -105,9 +105,10 @@ def format_git_details(fleet: Fleet, line: AgentListEntry, now: float) -> list[t
 
 
 def render_changes_panel(fleet: Fleet, line: AgentListEntry, width: int, messages: Callable[[int], Content]) -> Content:
-    """Render two columns: an agent's conflicting and most changed files, and its messages.
+    """Render a two-column panel: an agent's changed files on the left, its messages on the right.
 
-    `messages` renders the second column at a given width.
+    Conflicting files come first, then those with the most changes. `messages` renders the right column at a given
+    width.
     """
     status, cells = find_git_status(fleet, line), width * 2 // 5
     if status is None or not (status.totals and status.totals.files):

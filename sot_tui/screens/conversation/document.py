@@ -128,7 +128,7 @@ class ConversationDocument:
         self.go_to_next_match(-1)
 
     def go_to_next_match(self, direction: int) -> None:
-        """Go to the next match, or to the previous one for -1."""
+        """Scroll to the next search match if `direction` is 1, or to the previous one if it is -1."""
         if self._query and self._task is None:
             self._task, self._search_state = self._find_next_match(direction), "Searching …"
 
@@ -319,7 +319,11 @@ class ConversationDocument:
             return True
 
     def _resolve_scroll_position(self) -> tuple[int, int, list[tuple[ConversationBlock, int]]]:
-        """Return the first visible block's index, the line offset within it, and the loaded lines from there on."""
+        """Work out what is visible at the current scroll position.
+
+        Return the index of the top block, the number of its lines that are scrolled past, and a (block, line index)
+        pair for each visible line. One extra pair follows if there is more below.
+        """
         blocks = self._window.blocks
         index, offset = self._window.find_block_index_of_entry(self._key), self._offset
         while offset < 0 and index > 0:

@@ -55,7 +55,7 @@ class RemoteTranscriptReader(TranscriptReader):
         self._expired_at, self._seen_revision = monotonic(), client.fleet.revision
 
     def mark_cache_stale(self) -> None:
-        """Make the next read at the end of the log check for new messages, and try again after an error."""
+        """Make the next read at the end of the log fetch new messages, and retry a read that failed."""
         self._expired_at, self._seen_revision = monotonic(), self._client.fleet.revision
         with self._lock:
             self._may_have_grown = True
@@ -63,9 +63,9 @@ class RemoteTranscriptReader(TranscriptReader):
                 self._error = None
 
     def mark_cache_stale_if_engine_changed(self) -> None:
-        """Call `expire` if the remote engine's state has changed, or if `IDLE_CHECK_SECS` have passed.
+        """Mark the cache as stale if the remote engine's state has changed, or if `IDLE_CHECK_SECS` have passed.
 
-        This avoids constant requests over an idle connection.
+        Checking only then avoids constant requests over an idle connection.
         """
         if self._client.fleet.revision != self._seen_revision or monotonic() - self._expired_at > IDLE_CHECK_SECS:
             self.mark_cache_stale()

@@ -275,9 +275,9 @@ class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
         self._request_frame(lambda document: document.set_all_tool_calls_unfolded(unfolded=unfolded))
 
     def search(self, query: str) -> None:
-        """Go to the last match. An empty query ends the search."""
+        """Search the conversation for `query`, and scroll to its last match. An empty query ends the search."""
         self._request_frame(lambda document: document.search(query))
 
     def go_to_next_match(self, direction: int) -> None:
-        """Go to the next match, or to the previous one for -1."""
+        """Scroll to the next search match if `direction` is 1, or to the previous one if it is -1."""
         self._request_frame(lambda document: document.go_to_next_match(direction))

@@ -85,7 +85,10 @@ class LoadedConversationRange:
             self._rebuild_blocks()
 
     def unload_distant_entries(self, first: int, last: int) -> None:
-        """Unload entries far from the blocks `first` to `last`. Entries from the same log record stay together."""
+        """Free the entries that are far outside the visible blocks, which have the indices `first` to `last`.
+
+        Entries that come from the same log record are kept or freed together.
+        """
         before = len(self._entries)
         if first > 2 * MARGIN_BLOCKS:
             start = self._start = self.blocks[first - MARGIN_BLOCKS].entry.key[0]

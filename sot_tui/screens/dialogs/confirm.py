@@ -45,7 +45,10 @@ class ConfirmDialog(YesNoDialog[int]):
         *,
         focus_confirm: bool = False,
     ) -> None:
-        """`other_verb` labels an optional second button. `focus_confirm` lets Enter confirm a harmless action."""
+        """`verb` labels the main button and `other_verb` an optional second one.
+
+        Set `focus_confirm` for a harmless action: the main button then has focus, so Enter confirms.
+        """
         super().__init__(window_state)
         self._question, self._lines, self._verb, self._other_verb = question, lines, verb, other_verb
         self._focus_confirm = focus_confirm

@@ -112,7 +112,7 @@ def _format_entry(name: Content, description: str) -> Content:
 
 
 def _list_actions(context: KeyContext) -> list[UserAction]:
-    """Return a context's actions and the global ones, for the palette.
+    """Return the actions that the command palette offers: those of the screen's key context, and the global ones.
 
     Actions that need to know which key was pressed, such as answering by number, are left out.
     """

@@ -37,9 +37,10 @@ _UPDATE_OFFER = ("set_up_terminals", "to update the Claude Code plugin")
 
 
 async def offer_missing_setup(window_state: WindowState, home: CommHome) -> None:
-    """Suggest hook or push setup if it is missing and was never offered, unless another message is showing.
+    """Show a one-time hint about setting up hooks or push notifications, if either is missing.
 
-    An outdated plugin is reported at every start, because it may no longer deliver prompts.
+    Nothing is shown while another message is on screen. A hint about an outdated plugin is shown at every start,
+    because the plugin may no longer deliver prompts.
     """
     new = [name for name in _OFFERS if not window_state.marks.get_saved_preference(name)]
     missing = await to_thread(lambda: [name for name in new if _is_setup_step_missing(home, name)])
@@ -68,9 +69,9 @@ def _format_machine_name_suffix(window_state: WindowState, preposition: str) -> 
 
 
 def _show_setup_result(window_state: WindowState, outcome: CommandOutcome, completes: str = "") -> None:
-    """Show a setup result, naming the machine if it is a remote one.
+    """Show the result of a setup step, prefixed with the machine's name if that is remote.
 
-    If the setup succeeded on this machine, remove the hint that suggested it. `completes` is that hint's name.
+    After a success on the local machine, remove the setup hint named `completes`.
     """
     if window_state.machine and window_state.machine not in outcome.sentence.split(":")[0].split():
         outcome = CommandOutcome(outcome.good, f"{window_state.machine}: {outcome.sentence}")

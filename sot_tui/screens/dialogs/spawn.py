@@ -64,9 +64,9 @@ def _build_form_row(name: str, *widgets: Widget, label: bool = True) -> Horizont
 
 
 class StartAgentDialog(Dialog[str]):
-    """The form for starting an agent. Returns the id of its new terminal (row), or "" if cancelled.
+    """The form for starting an agent. Returns the id of the agent's new terminal, or "" if cancelled.
 
-    `window_state` belongs to the machine that is chosen in the form.
+    `window_state` is the state of the machine that is currently chosen in the form.
     """
 
     WHERE = KeyContext.NEW_AGENT
@@ -387,7 +387,8 @@ class StartAgentDialog(Dialog[str]):
     async def _load_folders_and_start(self, where: str) -> None:
         """Load the project's default agent and arguments, then start the agent.
 
-        `where` is the location choice (such as a new worktree) that the form showed when the user pressed the key.
+        `where` says whether it works in the folder itself or in a new worktree, as shown when the user submitted the
+        form.
         """
         typed, machine = self._form.folder, self.window_state
         await self._suggestions.load_folders(typed)

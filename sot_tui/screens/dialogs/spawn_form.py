@@ -116,9 +116,10 @@ class StartAgentForm:
             self.visited_location = self.keeps_worktree = False
 
     def change_folder(self, folder: str) -> None:
-        """Set the folder.
+        """Change the folder that the agent will start in.
 
-        If the form was showing "new worktree" and the user has already filled in other fields, that choice is kept.
+        If the form was proposing a new worktree and the user has already filled in other fields, it keeps proposing one
+        for the new folder.
         """
         has_accepted = self.visited_location or bool(self.task.strip() or self.name or self.branch or self.base)
         self.keeps_worktree |= has_accepted and self.shown_location == WORKTREE
@@ -127,19 +128,22 @@ class StartAgentForm:
     def choose_folder_or_worktree(self, *, is_in_git: bool | None, is_in_use: bool) -> str:
         """Return where the agent will work: `HERE` (in the folder itself) or `WORKTREE`.
 
-        The user's choice wins. Otherwise a worktree is proposed if the folder is in use, or if an earlier proposal was
-        kept, unless the folder is known to be outside git. `is_in_git` is None if unknown.
+        An explicit choice by the user wins. Otherwise the result is `WORKTREE` if another agent uses the folder or
+        `keeps_worktree` is set, but never for a folder outside git. `is_in_git` is None if that is not known yet.
         """
         wants_worktree = is_in_git is not False and (is_in_use or self.keeps_worktree)
         self.shown_location = self.where or (WORKTREE if wants_worktree else HERE)
         return self.shown_location
 
     def get_parent_repo(self, project: str) -> str:
-        """Return the repository that gets the new worktree, if one is chosen and `project` is a worktree; else ""."""
+        """Return the main repository of `project`, if `project` is a worktree and the agent is to get a new one.
+
+        Otherwise return "".
+        """
         return split_worktree_path(project)[1] if self.shown_location == WORKTREE else ""
 
     def format_title(self, project: str) -> Content:
-        """Return the form's title, which names the project. If its root is not known, the typed folder is used."""
+        """Return the form's title, such as "Start an agent in shop". An empty `project` means the typed folder."""
         name = os.path.basename((self.get_parent_repo(project) or project or self.folder.strip()).rstrip("/"))
         place = f"{name}@{self.machine}" if name and self.machine else name
         title = Content.styled("Start an agent" + " in " * bool(place), "b")

@@ -105,7 +105,10 @@ class StartFormSuggestions:
         self._start_worker(partial(self.load_folders, typed), "folders", exclusive=True)
 
     async def load_folders(self, typed: str) -> None:
-        """Fetch the completions and project defaults for a path. They are dropped if the form has changed meanwhile."""
+        """Fetch the folder completions and project defaults for a typed path.
+
+        The result is discarded if the user has changed the folder or the machine in the meantime.
+        """
         machine = self._dialog.window_state
         folders = await machine.client.run_command(
             ListFolders(to_absolute_path(typed, get_known_env_vars_of_machine(machine)))
@@ -192,7 +195,10 @@ class StartFormSuggestions:
         return suggestion
 
     def accept_or_advance_in_background(self) -> None:
-        """Accept the selected suggestion, waiting for the list to load. With no suggestion, move to the next field."""
+        """Start a worker that accepts the selected suggestion once the suggestions have loaded.
+
+        If there is no suggestion, it moves focus to the next field.
+        """
         self._start_worker(self._accept_or_focus_next_field, OPENING)
 
     async def _accept_or_focus_next_field(self) -> None:

@@ -93,7 +93,10 @@ class YesNoDialog(Dialog[T]):
                 self._stray_text_at = event.time
 
     async def action_act(self, name: str, key: str = "") -> None:
-        """Run an action. If a letter key confirms but may be part of typed text, wait briefly or ask for it again."""
+        """Run an action, guarding against a `y` that was typed as part of a word.
+
+        Such a key confirms only after a short pause with no further typing, or when it is pressed again.
+        """
         state = self.window_state
         if name != "confirm" or state.typed_at != self._letter_at or self.explain_why_action_unavailable(name):
             await super().action_act(name, key)

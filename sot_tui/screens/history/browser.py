@@ -62,7 +62,7 @@ class HistoryBrowser(BaseScreen[None]):
         self._is_starting = False
 
     def compose(self) -> ComposeResult:
-        """Use the same widget ids as the message screens, to share their style sheet."""
+        """Build the screen's widgets. They have the same ids as in the message screens, to share their style sheet."""
         yield show.SafeText(id="mail-title")
         field = TextField(self._initial_query, id="search-words", placeholder=self.HINT, compact=True, max_length=200)
         field.intercepted_keys, field.key_handler = frozenset({"enter", "down"}), self._move_focus_to_result_list
@@ -86,7 +86,7 @@ class HistoryBrowser(BaseScreen[None]):
         raise NotImplementedError
 
     def paint_result(self, key: str, width: int, selected: bool) -> tuple[LineSpan, ...]:
-        """Return the spans of one entry in the result list."""
+        """Return the styled pieces of text for one entry in the result list."""
         raise NotImplementedError
 
     # -- display -------------------------------------------------------------------------------------------------------

@@ -87,10 +87,10 @@ async def _start_agent(
 
 
 async def _choose_resume_folder(screen: BaseScreen[None], request: CreateRow, repository: str) -> CreateRow | None:
-    """Choose a folder for the resumed agent that exists and is not in use.
+    """Find a folder to resume a conversation in that exists and is not in use, asking the user if needed.
 
-    `repository` is set if the conversation's worktree was removed.
-    Return the updated request, or None if there is no such folder or the user cancels.
+    If the conversation's worktree was removed, `repository` is the folder to offer instead. Return `request` with the
+    chosen folder, or None if there is none or the user cancels.
     """
     window_state = screen.window_state
     if repository:
@@ -131,7 +131,10 @@ async def _choose_resume_folder(screen: BaseScreen[None], request: CreateRow, re
 
 
 async def _offer_to_create_resume_folder(screen: BaseScreen[None], old_folder: str, folder: str) -> str:
-    """Offer to create a dedicated folder for the conversation. Return its path, or "" if declined or it fails."""
+    """Offer to resume a conversation in a new folder, because its old one holds sot-tui's own files.
+
+    Return the new folder's path, or "" if the user declines or it cannot be created.
+    """
     lines = (
         ("Was in", f"{_abbreviate_home(screen, old_folder)}, which holds sot-tui's own files"),
         ("Continue in", _abbreviate_home(screen, folder)),
@@ -150,7 +153,10 @@ def _abbreviate_home(screen: BaseScreen[None], folder: str) -> str:
 
 
 async def _ask_how_to_start_in_busy_folder(screen: BaseScreen[None], row: RowSnapshot, *, can_branch: bool) -> int:
-    """Ask how to start in a folder that is in use. Return 1 for a new worktree, 2 to replace its agent, 0 to cancel."""
+    """Ask the user how to resume a conversation in a folder where another agent is running.
+
+    Return 1 to use a new worktree, 2 to replace the running agent, or 0 to cancel.
+    """
     name = line.name if (line := screen.window_state.find_entry(rules.terminal_list_key(row.id))) else row.label
     options = (
         ("Worktree", "Continues in a new worktree, without the changes that are not committed."),

@@ -127,7 +127,7 @@ class AgentList(LineList):
         return any(line.sort_key != self._sort_keys[key] for key, line in self._lines.items())
 
     def allow_immediate_reordering(self) -> None:
-        """Let entries that were kept in place move to their sorted positions, when the user asks for a reorder."""
+        """Let the list re-sort at once. Normally, entries stay in place briefly while the user may be picking one."""
         self._stepped_at = self._pointed_at = self._marking_at = float("-inf")
 
     # -- rows ----------------------------------------------------------------------------------------------------------
@@ -155,9 +155,9 @@ class AgentList(LineList):
         return {key: height for key, line in self._lines.items() if (height := self._entry_height(line))}
 
     def _entry_height(self, line: AgentListEntry) -> EntryHeight | None:
-        """Return an entry's height, or None for one row.
+        """Return how many rows an entry's heading and summary need, or None if it fits in one row.
 
-        Only an agent that needs the user gets rows for its summary, because other summaries change too often.
+        Only an agent that needs the user gets extra rows for its summary, because other summaries change too often.
         """
         label, room = line.label, self.size.width - 4
         if not label.title and not line.why:
@@ -238,7 +238,10 @@ class AgentList(LineList):
     def _render_single_row(
         self, line: AgentListEntry, heading: ListEntryHeading, room: int, width: int
     ) -> list[LineSpan]:
-        """Render an entry's heading, summary and location side by side in `room` cells. `width` is the whole row's."""
+        """Render an entry's heading, summary and location side by side.
+
+        `room` is the number of cells available for these three, and `width` is the width of the whole row.
+        """
         summary, location, narrow = self._format_entry_summary(line), "", self.size.width < layout.BELOW_FROM
         column = columns.compute_shared_heading_width(self._longest, width, titled=self._any_title)
         if not narrow:

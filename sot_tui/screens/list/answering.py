@@ -50,7 +50,10 @@ class QuestionAnswerer:
         self._advanced_at = 0.0
 
     def record_question_shown_in_pane(self) -> None:
-        """Record the question that the pane shows now. The screen calls this after each update of the pane."""
+        """Record the question now shown for the selected agent, so that a new or replaced question is noticed.
+
+        The screen calls this after each update of the agent's pane.
+        """
         line, current = self._selection.entry, self._pane.shown_question
         identity, previous, was_blocked = self._shown
         self._shown = (self._selection.identity, current, line is not None and line.state is State.BLOCKED)
@@ -141,7 +144,10 @@ class QuestionAnswerer:
     # -- answering -----------------------------------------------------------------------------------------------------
 
     def handle_answer_key(self, key: str) -> None:
-        """Handle an answer key. If it would approve a partly hidden question, show the whole question instead."""
+        """Answer the selected agent's question with the option that `key` stands for.
+
+        If that would approve a question that is not fully visible, show it full screen instead.
+        """
         window_state, (question, in_sight) = self._window_state, self._pane.shown_question
         answer = question and question.answer_for_key(key)
         approves_nothing = answer is not None and answer.effect in {DENY, FREE_TEXT, TICK}
@@ -171,7 +177,7 @@ class QuestionAnswerer:
         self._screen.run_worker(self._choose_and_send_answer(line, question, key), group="answer", exit_on_error=False)
 
     async def _choose_and_send_answer(self, line: AgentListEntry, question: AgentQuestion | None, key: str) -> None:
-        """Send the answer for `key`. Without a key, open the question on the full screen for the user to choose."""
+        """Send the answer that `key` stands for. If `key` is empty, first show the question full screen to get one."""
         try:
             if question is None or (question.dialog and question.dialog.cut and key != NO_KEY):
                 question = await self._read_question_from_terminal(line, whole=key != NO_KEY)

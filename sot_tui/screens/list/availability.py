@@ -123,7 +123,7 @@ class ActionAvailability:
         return ""
 
     def explain_why_agent_cannot_be_ended(self, line: AgentListEntry) -> str:
-        """Return why an agent can be neither ended nor removed, naming the agent. Empty if it can."""
+        """Return a sentence that says why this agent can be neither ended nor removed, or "" if it can."""
         machine = self._selection.machine_state.local.machine_state_for_entry(line)
         fleet, agent = machine.fleet, line.agent
         if machine.outage:

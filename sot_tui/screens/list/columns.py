@@ -34,7 +34,10 @@ class ListEntryHeading(NamedTuple):
         return show.cell_width(self.name) + (len(SEPARATOR) + show.cell_width(self.title) if self.title else 0)
 
     def fit_to_width(self, cells: int) -> tuple[str, str]:
-        """Return the name and the title, together exactly `cells` wide. Drop the title if too little fits."""
+        """Return the name and the title, padded or shortened to `cells` in total.
+
+        The title is "" if too little would fit.
+        """
         rest = cells - show.cell_width(self.name)
         if not self.title or (self.width > cells and rest < len(SEPARATOR) + _MIN_TITLE_CELLS):
             return _shorten_name_keeping_machine_suffix(self.name, cells), ""
@@ -100,10 +103,10 @@ def compute_shared_heading_width(longest: int, width: int, *, titled: bool) -> i
 
 
 def choose_heading_width(heading: ListEntryHeading, summary: str, column: int, room: int, *, narrow: bool) -> int:
-    """Return the width for an agent's heading.
+    """Return the width in cells for an agent's heading in a list row.
 
-    This is normally the shared width `column`. A long heading may take space that the summary leaves free, and a long
-    summary may take space that the heading leaves free.
+    This is normally `column`, the width shared by all rows. It grows if a long heading fits beside a short summary, and
+    shrinks if a long summary fits beside a short heading.
     """
     free = room - show.cell_width(summary) - 2
     if heading.width >= column:

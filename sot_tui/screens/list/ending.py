@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
 
 class _AgentToEnd(NamedTuple):
-    """An agent as it was when the confirmation opened."""
+    """An agent that is about to be ended, with its state from when the confirmation dialog opened."""
 
     machine: WindowState
     entry: AgentListEntry

@@ -20,7 +20,10 @@ if TYPE_CHECKING:
 
 
 class _LeaveTerminalKeyPress(NamedTuple):
-    """Records which key left an agent's terminal. A quick second press returns and sends that key to the agent."""
+    """The key press with which the user left an agent's terminal.
+
+    Pressing the same key again quickly goes back into the terminal and sends that key to the agent.
+    """
 
     key: KeyPress
     at: float
@@ -30,7 +33,7 @@ class _LeaveTerminalKeyPress(NamedTuple):
 
 
 class KeyRouter:
-    """Sends a key to the focused terminal, acts on it, drops it, or leaves it to the screen."""
+    """Decides where each key goes: to the focused agent terminal, to a dashboard action, to the screen, or nowhere."""
 
     def __init__(self, screen: BaseScreen[None], focus: TerminalFocus, cockpit: MainLayout) -> None:
         self._screen, self._window_state, self._focus = screen, screen.window_state, focus

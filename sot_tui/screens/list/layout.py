@@ -47,12 +47,15 @@ class WindowSplit(NamedTuple):
     """Whether the pane is large enough to type in. If not, typing uses the full screen."""
 
     def with_room_for_prompt_box(self) -> WindowSplit:
-        """Return the layout to use while the prompt box is open: in a short window the list yields rows to the pane."""
+        """Return the layout to use while the user writes a prompt.
+
+        In a short window, the agent list shrinks to make room.
+        """
         is_low = self.kind == "below" and not self.has_typing_room
         return self._replace(list_cells=min(self.list_cells, _SCROLLED_ROWS)) if is_low else self
 
     def terminal_size(self, width: int, height: int) -> tuple[int, int]:
-        """Return the size of a terminal being typed into, given the combined size of list and pane."""
+        """Return the (columns, rows) of a focused agent terminal, given the area that it shares with the list."""
         if self.kind == "beside":
             width, height = width - self.list_cells - 2, height - PANEL_ROWS * self.panel
         elif self.kind == "below" and self.has_typing_room:

@@ -20,9 +20,10 @@ if TYPE_CHECKING:
 
 
 async def continue_stopped_agents(screen: BaseScreen[None], line: AgentListEntry | None, identity: str) -> None:
-    """Tell the selected agent to continue if it was interrupted. Otherwise tell all stopped agents that can continue.
+    """Tell agents that were interrupted, or stopped by a usage limit, to continue.
 
-    Continuing all of them needs confirmation if any was interrupted, or if no usage limit has reset yet.
+    If the selected agent was interrupted, only it is told. Otherwise all agents that can continue are told. The user
+    must confirm that if any was interrupted, or if no usage limit has reset yet.
     """
     window_state = screen.window_state.machine_state_for_entry(line)
     now = window_state.now()

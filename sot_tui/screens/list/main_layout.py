@@ -36,7 +36,10 @@ class MainLayout:
         self._selected_folder = ("", "")
 
     def compose(self) -> show.NonPaintingContainer:
-        """Return the widgets with their layout classes already set, because setting them later restyles them all."""
+        """Build the main screen's widgets.
+
+        Their CSS classes are set up front, because a later change restyles them all.
+        """
         shape = self.window_split
         self.pane.set_class(shape.kind == "beside", "beside", update=False)
         side = show.NonPaintingContainer(self.pane, self.prompt_bar, id="side")
@@ -57,7 +60,7 @@ class MainLayout:
         return shape.with_room_for_prompt_box() if self.prompt_bar.draft else shape
 
     def terminal_size(self, *, filtered: bool = False) -> tuple[int, int]:
-        """Return the size that a terminal has while focused. `filtered` subtracts a row for the filter line."""
+        """Return the (columns, rows) of a focused agent terminal. `filtered` leaves a row for the list filter."""
         width, height = self._screen.app.size
         banners = self._screen.get_cached_child("banners", Vertical).outer_size.height
         return self.window_split.terminal_size(width, height - 3 - filtered - banners)

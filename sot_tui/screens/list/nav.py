@@ -187,7 +187,7 @@ class NavScreen(BaseScreen[None]):
         return self.answerer.key_hints()
 
     def update_key_hint_line(self) -> None:
-        """While keys go to an agent, show only the keys that return to the dashboard."""
+        """Update the key hints. While the user types into an agent's terminal, show only the keys that leave it."""
         if not self.pane.view.is_typing or not self.is_open:
             super().update_key_hint_line()
             return
@@ -368,7 +368,7 @@ class NavScreen(BaseScreen[None]):
         self.pane.open_search()
 
     def action_copy_text(self) -> None:
-        """Copy from the focused terminal or conversation. Textual also runs an action of this name for Ctrl+C."""
+        """Copy text from the focused terminal or conversation. Overrides Textual's own Ctrl+C action."""
         if not self.terminal.agent:
             super().action_copy_text()
         elif self.pane.shows_conversation:
@@ -436,7 +436,10 @@ class NavScreen(BaseScreen[None]):
         self.answerer.handle_answer_key(key)
 
     async def key_enter(self, event: Key) -> None:
-        """Submit a question's ticked options. Only Enter does this, not a double click or the palette's "open"."""
+        """On Enter, submit the ticked options of a multiple-choice question.
+
+        Other ways of opening the agent, such as a double click, do not submit them.
+        """
         if self.focused is self.selection.lines and self.answerer.has_ticked_options:
             event.stop()
             await self.action_act("answer", SUBMIT_KEY)

@@ -30,7 +30,7 @@ class _CachedOverview(NamedTuple):
 
 
 def _strip_fields_unused_by_overview(fleet: Fleet) -> Fleet:
-    """Return a copy of the agents' snapshot without the fields that change often and do not affect the overview."""
+    """Return a copy of the snapshot of all agents, without fast-changing fields that the agent list does not use."""
     return fleet._replace(registry=fleet.registry._replace(read_at=None), lock=_FREE_LOCK, git={}, revision=0, events=0)
 
 

@@ -18,7 +18,10 @@ if TYPE_CHECKING:
 def get_recipients_for_prompt(
     window_state: WindowState, selection: AgentSelection, *, accepts_free_text: bool
 ) -> tuple[str, ...]:
-    """Return the agents that the reply key (`r`) sends a prompt to. Empty if it writes a message or an answer."""
+    """Return the agents to which the reply key (`r`) would send a prompt.
+
+    The result is empty if the key would instead write a message or answer a question.
+    """
     if marked := selection.marked_entries:
         recipients = tuple(
             sorted(recipient_for_agent(window_state.machine_state_for_entry(line).fleet, line) for line in marked)
@@ -32,7 +35,10 @@ def get_recipients_for_prompt(
 
 
 def make_message_dialog(window_state: WindowState, selection: AgentSelection) -> ComposeScreen:
-    """Return the dialog for writing to agents that get a message instead of a prompt."""
+    """Return the dialog for writing a message to the marked agents, or else to the selected one.
+
+    Used for agents that cannot be sent a prompt, and for a question that a message can answer.
+    """
     from sot_tui.screens.messages import compose  # noqa: PLC0415  (not in the first frame)
 
     if handles := tuple(sorted(line.key for line in selection.marked_entries)):

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 class SeenWorkTracker:
-    """Remembers the agents that this window has marked as seen."""
+    """Marks agents' finished work as seen by the user, and remembers these marks so that they can be undone."""
 
     def __init__(self, screen: BaseScreen[None]) -> None:
         self._screen, self._window_state = screen, screen.window_state
@@ -28,19 +28,19 @@ class SeenWorkTracker:
 
     @property
     def can_undo(self) -> bool:
-        """Whether the agent most recently marked as seen is still listed."""
+        """Whether the last "seen" mark can be undone, which requires its agent to still be in the list."""
         return bool(self._history and self._window_state.find_entry(self._history[-1]))
 
     @property
     def is_last_status_about_marking_seen(self) -> bool:
-        """Whether the latest status message is the one that reported marking an agent as seen."""
+        """Whether the latest status message is still the one that said an agent was marked as seen."""
         return self._window_state.last_outcome is self._last_message
 
     def mark_seen(self, line: AgentListEntry | None, *, explicit: bool = True) -> None:
         """Mark an agent's finished work as seen.
 
-        `explicit` means that the user asked for it. Otherwise the agent is skipped unless its machine's engine may
-        write the registry and the agent runs on that machine.
+        `explicit` is false for automatic marking, as when the user opens the agent's terminal. That is skipped if the
+        engine is read-only, or if the agent runs on a different machine from that engine.
         """
         machine = self._window_state.machine_state_for_entry(line)
         fleet = machine.fleet
@@ -72,9 +72,9 @@ class SeenWorkTracker:
         self._screen.update_key_hint_line()
 
     def undo(self) -> str:
-        """Undo the last "seen" mark, and return the agent's id in the list (its identity).
+        """Undo the last "seen" mark, and return the id of the agent that it was on.
 
-        The work is shown as unseen again, but the agent's state in the registry is not set back to `done`.
+        The list shows the work as unseen again, but the agent's state in the registry is not set back to `done`.
         """
         identity = self._history.pop()
         self._window_state.update_agent_marks(identity, unseen=True)

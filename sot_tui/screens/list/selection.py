@@ -26,9 +26,10 @@ _FOLLOW_TOP_SECS = 3.0
 
 
 class AgentSelection:
-    """Tracks the selected agent. `on_move` is called when the user selects another one.
+    """Tracks which agent is selected in the list.
 
-    `in_use` returns the agent that the user is typing to or reading, which no filter may hide.
+    `on_move` is called when the user selects another agent. `in_use` returns the agent whose terminal the user is
+    typing into or reading; the list filter never hides that agent.
     """
 
     def __init__(
@@ -178,7 +179,7 @@ class AgentSelection:
             self._on_move()
 
     def select(self, key: str) -> None:
-        """Select an entry by its key or identity, and clear a filter that hides it."""
+        """Select the agent with this list key or stable id. If the list filter hides it, clear the filter."""
         if line := self._window_state.find_entry(key):
             self.stop_auto_selecting_top_entry()
             self.refresh()
@@ -204,12 +205,12 @@ class AgentSelection:
         return self._choose_next_waiting_agent(shown_only=shown_only, after_this=after_this).key
 
     def advance_to_waiting_agent(self, *, shown_only: bool, after_this: bool = True) -> str:
-        """Return the same key as `find_next_waiting_agent`, and remember that the selected agent was skipped."""
+        """Return the list key of the next agent that needs the user, and record the selected agent as skipped."""
         self._last_step = self._choose_next_waiting_agent(shown_only=shown_only, after_this=after_this)
         return self._last_step.key
 
     def select_next_after_answer(self) -> None:
-        """Select the next agent that needs the user. Any open question comes first, even one that was skipped."""
+        """After an answer, select the next agent that needs the user. Questions come first, even skipped ones."""
         chosen, self._last_step = self.last_chosen, NextAgentChoice()
         self.select(self.find_next_waiting_agent(shown_only=True))
         self.by_user, self.last_chosen = False, chosen

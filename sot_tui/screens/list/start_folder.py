@@ -22,9 +22,10 @@ if TYPE_CHECKING:
 def choose_start_folder(
     window_state: WindowState, selection: AgentSelection, machine: WindowState | None = None
 ) -> tuple[WindowState, str]:
-    """Return the machine and folder of the agent that the user last chose. An empty folder means the form's default.
+    """Return the machine and folder to propose for a new agent: those of the agent that the user last chose.
 
-    With `machine`, an agent on any other machine is disregarded.
+    An empty folder means that the form should use its default. If `machine` is given, that machine is always returned,
+    and the folder is empty unless the chosen agent runs on it.
     """
     entry = selection.last_chosen
     if entry is None or entry.machine not in window_state.machines:
@@ -41,10 +42,10 @@ def choose_start_folder(
 
 
 def _may_replace_working_folder(window_state: WindowState, entry: AgentListEntry | None) -> bool:
-    """Return whether the form may propose this agent's folder instead of the dashboard's working folder.
+    """Return whether the start form may propose this agent's folder rather than the dashboard's working directory.
 
-    It may if the working folder contains the agent's folder, as the home folder usually does, or if the dashboard shows
-    only another machine.
+    This is true if the agent's folder is inside the working directory, or if the dashboard is showing a single remote
+    machine.
     """
     if entry is None or entry.machine:
         return bool(window_state.only_machine)

@@ -25,10 +25,10 @@ PAUSE_SECS = 0.7
 
 
 class TerminalLeaveDestination(NamedTuple):
-    """Where to go when the user leaves a terminal.
+    """Where to return when the user leaves a terminal.
 
-    `line` is the list entry that a shell was opened from. `wall` lists the terminals of the side-by-side view that the
-    user came from.
+    If the terminal is a shell, `line` is the list entry that it was opened from. If the user came from the grid of
+    terminals, `wall` lists the terminals in that grid.
     """
 
     line: str = ""
@@ -36,7 +36,10 @@ class TerminalLeaveDestination(NamedTuple):
 
 
 class TerminalFocus:
-    """Tracks which terminal has the focus. `redraw` updates the pane."""
+    """Moves keyboard focus between the agent list and an agent's terminal, and tracks which terminal has it.
+
+    The `redraw` callback repaints the pane that shows the terminal.
+    """
 
     def __init__(
         self,
@@ -60,16 +63,17 @@ class TerminalFocus:
         return self._pane.view.is_typing and self._screen.is_active
 
     def ignore_keys_until_typing_stops(self) -> None:
-        """Ignore keys until the user stops typing.
+        """Ignore keys until the user pauses typing.
 
-        Used when a terminal has closed, because the list would run keys meant for the terminal as commands.
+        Used when a terminal closes while the user types into it. Otherwise the agent list would run the remaining keys
+        as commands.
         """
         self.ignores_keys_until = monotonic() + PAUSE_SECS
 
     def enter_terminal(
         self, *, types: bool = True, full_screen: bool = False, origin: TerminalLeaveDestination | None = None
     ) -> None:
-        """Focus the selected terminal. If it cannot be typed into, focus it for reading."""
+        """Give the selected agent's terminal keyboard focus. If it accepts no input, the user can only read it."""
         cockpit, pane, view = self._cockpit, self._pane, self._pane.view
         cockpit.prompt_bar.run_box_action("back")
         self._selection.stop_auto_selecting_top_entry()
@@ -106,7 +110,7 @@ class TerminalFocus:
             self._screen.update_status_lines()
 
     def leave_terminal(self) -> None:
-        """Leave the terminal, and return to the list entry or terminal grid (wall) that the user came from."""
+        """Move focus out of the terminal, back to the list entry or the grid of terminals that the user came from."""
         origin = self.origin
         self.focus_list()
         self._selection.select(origin.line)

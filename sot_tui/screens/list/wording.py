@@ -202,7 +202,10 @@ def explain_how_to_end_external_agent(fleet: Fleet, line: AgentListEntry) -> str
 
 
 def format_note_below_terminal(fleet: Fleet, line: AgentListEntry, now: float) -> Content:
-    """Return the note below a terminal: how the agent ended, a failure, or a question sent as a message."""
+    """Return the note below an agent's terminal, or empty content if there is nothing to say.
+
+    The note shows a question that is not visible in the terminal, a usage limit, a failure, or how the agent ended.
+    """
     verdict = rules.get_state_with_source(fleet, line.agent, now)
     if line.state is State.BLOCKED and (verdict.fact or verdict.source == REGISTRY):
         return _LINES.join(

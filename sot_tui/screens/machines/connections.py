@@ -41,7 +41,7 @@ class MachineConnections:
         readonly: bool = False,
         why_not_user: Callable[[CommHome, int], str] | None = None,
     ) -> None:
-        """Tests pass `why_not_user` to replace the check that this process belongs to the user."""
+        """`why_not_user` lets tests replace the check that the user, and not an agent, started this process."""
         self._window_state, self.home, self.environ, self._changed = window_state, home, environ, changed
         self._readonly, self._why_not_user = readonly, why_not_user
         self.clients: dict[str, RemoteEngineClient] = {}
@@ -62,7 +62,10 @@ class MachineConnections:
         self._window_state.only_machine, self.is_loaded = machine.name, True
 
     async def keep_in_sync_with_machine_list(self, after: asyncio.Event) -> None:
-        """Wait for the event `after`, then keep the connections in step with the machine list until cancelled."""
+        """Wait for the event `after`, then poll the user's list of machines and connect or disconnect to match it.
+
+        Runs until cancelled, and then closes all connections.
+        """
         try:
             await after.wait()
             while True:

@@ -56,5 +56,5 @@ def describe_machines_of_unknown_state(window_state: WindowState) -> list[str]:
 
 
 def format_no_waiting_agents_text(window_state: WindowState) -> str:
-    """Return the text for when no agent needs the user: "No known needs" if some machine's agents cannot be seen."""
+    """Return the text shown when no agent needs the user. It is "No known needs" if a machine cannot be checked."""
     return "No known needs" if describe_machines_of_unknown_state(window_state) else overview.format_need_you_count(0)

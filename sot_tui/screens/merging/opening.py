@@ -1,4 +1,4 @@
-"""Decides which dialog `M` opens for the selected or marked agents."""
+"""Decides which dialog the merge key (`M`) opens for the selected or marked agents."""
 
 from __future__ import annotations
 

@@ -22,7 +22,7 @@ _LINES = Content("\n")
 
 
 class PlannedMerge(NamedTuple):
-    """One agent's plan under the current choices."""
+    """The planned merge of one agent's branch, with the options currently chosen in the merge dialog."""
 
     preview: MergePreview
     shown: ConfirmedMergeDetails
@@ -35,7 +35,7 @@ class PlannedMerge(NamedTuple):
 
 @dataclass
 class MergeProposal:
-    """The plans for one or several agents, and the choices that apply to all of them."""
+    """The merge plans for one or more agents, plus the options chosen for all of them, such as the merge method."""
 
     previews: tuple[MergePreview, ...] = ()
     method: str = ""
@@ -46,7 +46,7 @@ class MergeProposal:
     """The message for each agent's uncommitted work, by the agent's key."""
 
     def set_previews(self, previews: tuple[MergePreview, ...]) -> None:
-        """Replace the plans, keeping the user's choices. The first plans received set the default choices."""
+        """Replace the merge plans, keeping the options that the user has chosen. The first call sets their defaults."""
         self.previews = previews
         for preview in previews:
             self.commit_messages.setdefault(preview.agent, preview.commit_message)
@@ -200,7 +200,7 @@ class MergeProposal:
     def _list_labelled_plan_details(self, merge: PlannedMerge) -> list[tuple[str, str]]:
         """Return the (label, text) lines that describe a planned merge.
 
-        If the merge queue predicts a conflict, its warning replaces the conflicts found for the branch alone.
+        If the merge queue predicts a conflict, that warning replaces the usual "Conflicts" line.
         """
         facts = list(merge.description.facts)
         if warning := self._get_queued_conflict_warning(merge.preview):

@@ -54,7 +54,10 @@ class _ListedMerge(NamedTuple):
 
 
 def _describe_finished_merge(item: _ListedMerge, output: MergeOutput) -> str:
-    """Return a finished merge's result, with the end of its output first: that is where the error usually is."""
+    """Return the text for a finished merge: its status, the last lines of its output, then all of it.
+
+    The last lines come first because they usually contain the error.
+    """
     parts = ["\n".join((item.status, *output.lines[-_LAST_LINES:]))]
     if output.fix_prompt and item.merge.state is MergeState.FAILED:
         parts += [f"{key_label_for('reply', KeyContext.MERGE_QUEUE)} sends this prompt:", output.fix_prompt]
@@ -197,7 +200,10 @@ class MergeQueueDialog(Dialog[None]):
     # -- actions -------------------------------------------------------------------------------------------------------
 
     async def action_act(self, name: str, key: str = "") -> None:
-        """Keep the cursor on a merge that the user acts on, so that the next key does not go to another one."""
+        """Run an action, and stop the cursor from following the running merge.
+
+        The user's next key then applies to the same merge as this one.
+        """
         if name not in {"back", "help"} and not self.explain_why_action_unavailable(name):
             self._followed = None
         await super().action_act(name, key)

@@ -24,7 +24,10 @@ if TYPE_CHECKING:
 
 
 class TargetPicker(Dialog[str]):
-    """Returns the chosen branch, or the typed name if no listed branch matches it; an empty string if cancelled."""
+    """A dialog for choosing the branch to merge into.
+
+    It returns the selected branch, the typed name if no branch matches it, or "" if cancelled.
+    """
 
     WHERE = KeyContext.PICK_TARGET
     AUTO_FOCUS = "#branch-filter"

@@ -1,11 +1,12 @@
 """Unsent messages and prompts: those being written, and those that failed to send.
 
 The engine stores each draft on disk until its message is in the recipient's inbox, so a failed send, a closed dialog or
-quitting never loses text. There is one draft per slot (a recipient, or a message being replied to), and writing to that
-slot again resumes it. Dashboard windows share drafts. Each window stores its edits under its own name, so none
-overwrites another's, and a draft sent from one window disappears from the others.
+quitting never loses text. There is one draft for each recipient or message being replied to (its "slot"). Writing to
+the same one again reopens that draft.
 
-Drafts for agents on other machines are stored locally, so that losing the connection loses no text.
+All open dashboards share the drafts. Each saves its edits under its own name, so none overwrites another's, and a draft
+sent from one disappears from the others. Drafts for agents on other machines are stored locally, so that losing the
+connection loses no text.
 """
 
 from __future__ import annotations
@@ -46,7 +47,7 @@ BROADCAST_SLOT = "all"
 
 
 def make_draft_key_for_recipient(handle: str) -> str:
-    """Return the key (slot) under which the draft to an address is stored. It is "" if there is no recipient yet."""
+    """Return the key under which the draft to an address is stored, or "" if the address is empty."""
     return f"to:{handle}" if handle else ""
 
 
@@ -170,8 +171,8 @@ class DraftStore:
     def get_or_create_prompt_draft(self, recipients: tuple[str, ...], refresh: Callable[[str], str] = str) -> Draft:
         """Return the newest unsent prompt for exactly these recipients, or else a new, empty one.
 
-        `refresh` maps each recipient in a stored draft to its current value, which may differ if the agent was
-        restarted.
+        An agent's recipient id can change when it restarts, so `refresh` converts each stored id to the current one
+        before they are compared.
         """
         for draft in self.list_unsent():
             is_pending_edit = draft.slot.startswith(_EDIT) and not draft.send_error
@@ -180,11 +181,14 @@ class DraftStore:
         return self._create_prompt_draft(recipients)
 
     def get_or_create_queued_prompt_edit(self, prompt_id: str, recipient: str, text: str) -> Draft:
-        """Return the unfinished edit of a queued prompt, else a new one that starts with its text."""
+        """Return the draft for editing an agent's queued prompt. If there is none, create it from `text`."""
         return self.get_or_add_draft(Draft(f"{_EDIT}{prompt_id}", text=text, prefill=text, recipients=(recipient,)))
 
     async def convert_to_prompt(self, draft: Draft, recipient: str) -> Draft:
-        """Turn any draft into a prompt for one recipient. The old one is removed once the new one is on disk."""
+        """Return a prompt draft for `recipient` with this draft's text.
+
+        The old draft is deleted once the new one is saved.
+        """
         if draft.is_prompt and draft.recipients == (recipient,):
             return draft
         prompt = self._create_prompt_draft((recipient,))
@@ -209,9 +213,9 @@ class DraftStore:
     # -- storage -------------------------------------------------------------------------------------------------------
 
     async def load(self, *, reload: bool = False, machine: str = "") -> None:
-        """Load the drafts that any window has stored. With `reload`, also drop those sent or deleted elsewhere.
+        """Load the drafts saved by any dashboard. With `reload`, also drop those that another one has sent or deleted.
 
-        From another machine, only the prompts that its engine could not deliver are loaded.
+        If `machine` names a remote machine, load only the prompts that its engine failed to deliver.
         """
 
         def list_drafts_stored_on_machine() -> list[Draft]:
@@ -331,7 +335,7 @@ class DraftStore:
     async def was_sent_or_deleted_elsewhere(self, draft: Draft) -> bool:
         """Return whether another dashboard window has already sent or deleted the draft.
 
-        If so, set the draft's send error and mark it as not stored. This check then passes next time, so the user can
+        If so, set the draft's send error and mark it as unsaved. The next call then returns False, so the user can
         still send the draft by trying again.
         """
         if draft.stored is None:

@@ -1,11 +1,11 @@
-"""The inbox screen: all messages to one address (handle), with a reading pane.
+"""The inbox screen: all messages to one address, with a reading pane.
 
-Viewing the user's own inbox marks it as read. All new messages are listed first. Then the read cursor (the stored
-position up to which the inbox is read) moves past exactly the bytes that were read (docs/reference/protocol.md).
-Viewing any other inbox does not move its read cursor, and the title says so.
+Viewing the user's own inbox marks it as read. The new messages are listed first, and only then is the inbox's stored
+read position (its cursor) moved past exactly those bytes (docs/reference/protocol.md). Viewing any other inbox marks
+nothing as read, and the title says so.
 
-The list has an entry for every inbox line, but at first only the newest messages are loaded. Older ones load when they
-scroll into view, so an inbox of 100,000 messages opens as fast as one of ten.
+The list has an entry for every message, but at first only the newest are loaded. Older ones load when they scroll into
+view, so an inbox of 100,000 messages opens as fast as one of ten.
 """
 
 from __future__ import annotations
