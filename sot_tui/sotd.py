@@ -104,9 +104,10 @@ Any other VERB is passed on to another sotd on PATH, such as the protocol's refe
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the command line and return its exit code.
+    """Run `sotd` with the arguments `argv`, and return its exit code.
 
-    Without `argv` it uses `sys.argv`, and every command but `run` ends with `os._exit`, as in `cli.main`.
+    If `argv` is None, it uses `sys.argv`. In that case every command except `run` exits through `os._exit` instead of
+    returning, as `cli.main` does.
     """
     if argv is not None:
         return _dispatch_and_report_errors(argv)

@@ -300,7 +300,7 @@ class Buttons(SafeText):
         self.set_content(Content(" " * gap).join(content for content, _ in parts))
 
     async def on_click(self, event: Click) -> None:
-        """Run the action of the clicked part."""
+        """Run the action of the button under the pointer."""
         event.stop()
         if action := next((action for end, action in self._ends if event.x - self.gutter.left < end), ""):
             self.app.call_later(self.app.run_action, action, self.screen)

@@ -95,7 +95,7 @@ class TerminalOutput:
         self._last_stall = (0.0, 0.0)
 
     def display_lag_seconds(self, at: float) -> float:
-        """Return how many seconds the display was behind when a key arrived at the monotonic time `at`."""
+        """Return how many seconds the screen lagged behind the dashboard's output at the monotonic time `at`."""
         since, (stall_start, stall_end) = self._writing_since, self._last_stall
         if stall_start < at < stall_end + _STALL_S:
             return at - stall_start
@@ -161,7 +161,7 @@ class KeyParser(XTermParser):
 
     @property
     def input_timeout(self) -> float | None:
-        """Seconds to wait for more input before the parser's timeout must be checked. None if nothing is pending."""
+        """How many seconds to wait for the rest of an unfinished escape sequence; None if there is none."""
         if self._timeout_time is None:
             return None
         if not self.exact:
@@ -170,7 +170,10 @@ class KeyParser(XTermParser):
 
 
 def _cursor_report_to_key(message: Message) -> Message:
-    """Turn a cursor position report into Shift+F3 while the user types to an agent. Both have the same bytes."""
+    """Return the F3 key press (such as Shift+F3) that Textual mistook for a cursor position report.
+
+    A terminal sends the same bytes for both. Any other message is returned unchanged.
+    """
     if isinstance(message, events.CursorPosition) and message.y == 0 and message.x > 0:
         key = key_values.parse_key_sequence(f"\x1b[1;{message.x + 1}R")
         if key is not None:
@@ -179,7 +182,7 @@ def _cursor_report_to_key(message: Message) -> Message:
 
 
 class _SelectableStopEvent(threading.Event):
-    """Textual's stop event for the input thread, plus a pipe, so that the thread can block in `select`."""
+    """An event that stops the input thread. Setting it also writes to a pipe, which wakes the thread from `select`."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -302,7 +305,10 @@ class TerminalDriver(LinuxDriver):
         self._app.refresh()
 
     def _should_skip_frame(self) -> bool:
-        """Return whether the terminal is too far behind for another frame. If so, a full repaint will follow."""
+        """Return whether to drop a frame because too much output is still waiting to be written.
+
+        Once the terminal has caught up, the whole screen is repainted.
+        """
         if self._writer_thread is None:
             return True
         queue = self._writer_thread._queue  # noqa: SLF001  (Textual is pinned)
@@ -359,7 +365,7 @@ class TerminalDriver(LinuxDriver):
                 parser = self._dispatch_parsed_input(parser, parser.tick())
 
     def _dispatch_parsed_input(self, parser: KeyParser, messages: Iterable[Message]) -> KeyParser:
-        """Dispatch parsed input messages, and return the parser to use next: a new one if this one raised.
+        """Send parsed input messages to the app. Return `parser`, or a new parser if it raised an exception.
 
         The parser raises on a key code beyond Unicode, or on a key with the event type that some terminals append.
         """

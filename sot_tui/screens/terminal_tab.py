@@ -29,7 +29,7 @@ _PUSH_TITLES, _POP_TITLES = "\x1b[22;0t", "\x1b[23;0t"
 
 
 class ProgramStatus(NamedTuple):
-    """The state and message of one OSC 7501 report."""
+    """A status for the terminal to show on its tab, sent with the escape sequence OSC 7501."""
 
     state: str
     message: str = ""
@@ -119,7 +119,7 @@ class TerminalTab:
         self._sent = content
 
     def take_over_title_and_status(self) -> None:
-        """Save the terminal's own title, and show the dashboard's title and status."""
+        """Save the terminal tab's current title for later, and replace it with the dashboard's title and status."""
         if self._sent is None:
             self._write(_PUSH_TITLES)
             self._sent = TabContent()

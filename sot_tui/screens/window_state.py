@@ -61,7 +61,10 @@ _SERVICE_ADVICE = {
 
 
 class _PerMachineState:
-    """The `WindowState` attributes that differ between machines. The rest are in one shared `__dict__`."""
+    """The attributes of `WindowState` that each machine has its own copy of.
+
+    All other attributes are stored in one `__dict__`, which the states of all machines share.
+    """
 
     __slots__ = ("__dict__", "_overview_cache", "answered", "client", "machine", "open", "outage")
 
@@ -159,10 +162,10 @@ class WindowState(_PerMachineState):
         return self.machines.get(name) or self._removed_machines[name]
 
     def resolve_machine_and_key(self, key: str) -> tuple[WindowState | None, str]:
-        """Split an agent list key into its machine's `WindowState` and the key without the machine prefix.
+        """Return the `WindowState` of the machine that an agent list key belongs to, and the key without that prefix.
 
-        The state is None if that machine has been removed. When called on a remote machine's state, it resolves every
-        key to that machine: the key may have come from that machine, which is not trusted to refer to others.
+        The state is None if that machine has been removed. The state of a remote machine always returns itself, because
+        a key that came from a remote machine is not trusted to refer to other machines.
         """
         machine, own_key = split_machine_and_key(key)
         if self.machine:
@@ -202,7 +205,7 @@ class WindowState(_PerMachineState):
 
     @property
     def overview(self) -> Overview:
-        """This machine's agents in list order, under keys without a machine prefix."""
+        """The agent list of this machine alone, in display order. Its keys do not start with the machine's name."""
         return self._overview_cache.get(self.fleet, self.marks, self.now())
 
     @property
@@ -223,7 +226,7 @@ class WindowState(_PerMachineState):
 
     @property
     def has_no_agents(self) -> bool:
-        """Whether the list has no entry other than the user's own."""
+        """Whether the agent list is empty, apart from the entry for the user's own inbox."""
         return all(key == self.fleet.operator and not entry.why for key, entry in self.all_agents.entries.items())
 
     @property
@@ -314,7 +317,10 @@ class WindowState(_PerMachineState):
                 self.on_answered(state.prefix_key_with_machine(handle))
 
     def answered_at(self, handle: str) -> float | None:
-        """Return when the user answered an agent, or None if they have not or the agent's status has changed since."""
+        """Return the time at which the user answered a blocked agent.
+
+        None if the user has not answered it, or if its status has changed since the answer.
+        """
         answer, agent = self.answered.get(handle), self.fleet.agents.get(handle)
         return (
             answer[1]
@@ -344,7 +350,10 @@ class WindowState(_PerMachineState):
         return await self.wait_until(lambda: row in self.fleet.rows)
 
     async def wait_until(self, condition: Callable[[], bool]) -> bool:
-        """Wait briefly for a command's effect to appear in the agents' snapshot, and return whether it did."""
+        """Poll briefly until `condition` is true, and return whether it became true.
+
+        Used to wait until a command's effect shows in the agent list.
+        """
         for _ in range(_WAIT_POLLS):
             if condition():
                 return True

@@ -49,7 +49,10 @@ class AncestorChain(NamedTuple):
 
 
 class CapsuleCheckResult(Enum):
-    """Whether a process runs in the expected agent terminal (row). The values match the golden test table."""
+    """The result of checking that a process runs in the agent terminal that it claims.
+
+    The values are the strings that the table of expected results in the tests uses.
+    """
 
     OK = "ok"
     UNREAD = "cannot be read in full"
@@ -65,7 +68,10 @@ class AncestryAnalysis(NamedTuple):
     verdict: CapsuleCheckResult
 
     def identity_refusal_reason(self, row: str) -> str | None:
-        """Return why the process may not use an address, or None. `row` is the terminal that it claims, or empty."""
+        """Return why this process may not use an address for messages, or None if it may.
+
+        `row` is the id of the agent terminal that the process claims to run in, or empty.
+        """
         if self.verdict is CapsuleCheckResult.UNREAD:
             return (
                 "this process's ancestors cannot be read in full, so it has no comm identity; "
@@ -86,7 +92,10 @@ class AncestryAnalysis(NamedTuple):
 
 
 def analyze_ancestry(walk: AncestorChain, row: str) -> AncestryAnalysis:
-    """List the agents among the ancestors, and check that the process runs in the terminal `row` (if not empty)."""
+    """Return the agents among a process's ancestors, and whether the process runs in the agent terminal `row`.
+
+    If `row` is empty, no particular terminal is required.
+    """
     agents: list[str] = []
     child: AncestorProcess | None = None
     last_agent = AncestorProcess(())
@@ -123,7 +132,7 @@ def _is_capsule(process: AncestorProcess) -> bool:
 
 
 def _is_same_codex_instance(server: AncestorProcess, terminal: AncestorProcess, *, is_parent: bool) -> bool:
-    """Return whether two processes are one Codex instance: its UI and a server that it started or connects to."""
+    """Return whether two processes belong to one Codex session: its UI, and the server that the UI uses."""
     if codex.SERVER not in server.args or codex.SERVER in terminal.args:
         return False
     socket = codex.socket_path_from_argv(server.args)
@@ -180,10 +189,10 @@ def _is_capsule_of_row(args: Sequence[str], row: str) -> bool:
 
 
 def read_ancestors(home: CommHome, pid: int) -> AncestorChain:
-    """Read the ancestors of `pid` for an identity check.
+    """Return the ancestors of `pid`, as far up as is needed to decide which address it may use.
 
-    Stops early at a process whose command line is `!end`, which the protocol treats as the root of the tree. Also stops
-    at a terminal's host process (`sot-capsule`) that adopted an orphan (ROW-06).
+    The walk stops at a process whose command line is `!end`, which the protocol treats as the root of the tree. It also
+    stops at the process that hosts an agent terminal (`sot-capsule`), if that process adopted an orphan (ROW-06).
     """
     return _walk_ancestors(home, pid)
 

@@ -40,7 +40,10 @@ def count_unread_if_notice_is_due(home: CommHome, handle: str, session: str) -> 
 
 
 def claim_right_to_send_notice(home: CommHome, session: str, count: inbox.UnreadCount) -> bool:
-    """Mark the unread mail as announced. Returns True if no other process did so first: the caller then notifies."""
+    """Mark the unread mail as announced, and return whether the caller should now notify the session.
+
+    False if another process marked it first.
+    """
     try:
         paths.make_folder(home.disk, home.state_folder)
         descriptor = home.disk.open(f"{home.state_folder}/{notice_file_name(session)}", os.O_RDWR | os.O_CREAT)
@@ -56,7 +59,7 @@ def claim_right_to_send_notice(home: CommHome, session: str, count: inbox.Unread
 
 
 def copy_last_notice_record(home: CommHome, previous_session: str, session: str) -> None:
-    """Copy the record of announced mail from a previous session to its successor."""
+    """Copy the record of which mail was announced from an old session id to the session that replaces it."""
     if announced := scratch.read(home, notice_file_name(previous_session)):
         scratch.write(home, notice_file_name(session), announced)
 

@@ -45,7 +45,10 @@ def nearest_agent_argv(pid: int) -> list[str]:
 def set_thread_identity_in_env(
     home: CommHome, environ: MutableMapping[str, str], thread: str, *, joins: bool = False
 ) -> None:
-    """On Codex's shared server, point the environment at this thread's identity instead of the inherited one."""
+    """If this process runs under Codex's shared server, change `environ` to use the identity of the Codex `thread`.
+
+    The variables inherited from the server are removed, since they may belong to another session.
+    """
     if codex.SHARED not in nearest_agent_argv(home.procs.pid()):
         return
     for name in (*_INHERITED_VARIABLES, catalog.DEFAULT.session_variable):
@@ -67,7 +70,11 @@ def _is_shared_self_file_taken(home: CommHome, environ: Mapping[str, str]) -> bo
 
 
 def prepare_subcommand_environment(home: CommHome, environ: MutableMapping[str, str], verb: str) -> None:
-    """Set up `environ` for a sot-tui subcommand (verb) that Codex runs."""
+    """Adjust `environ` for the sot-tui subcommand `verb` when Codex runs it.
+
+    This selects the Codex thread's identity. If the subcommand may run outside the sandbox, it is also barred from
+    starting programs.
+    """
     set_thread_identity_in_env(
         home, environ, environ[codex.TABLE.session_variable], joins=verb in {"join", "session-start"}
     )

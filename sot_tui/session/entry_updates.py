@@ -1,7 +1,7 @@
-"""Writes a session's status, and the markers that its hooks store, to its own registry entry under the lock.
+"""Writes a session's status, and other fields that its hooks set, to its entry in the agent registry.
 
-All updates go through one writer (WRI-01), which only merges (WRK-05). A process may update only its own entry.
-Ownership is checked again under the lock, so an entry that was removed or taken by another terminal is not written.
+All updates go through one writer (WRI-01), which only merges fields (WRK-05). A process may update only its own entry.
+This is checked again under the registry lock, so an entry that was removed or taken by another terminal is not written.
 """
 
 from __future__ import annotations
@@ -57,10 +57,10 @@ def get_own_registry_entry(context: SessionIdentity) -> dict[str, Any] | None:
 def apply_status_updates(
     home: CommHome, handle: str, row: str | None, updates: Sequence[StatusUpdate], wait: RegistryLockTimeout
 ) -> EntryUpdated | UpdateDiscarded | RegistryWriteFailed:
-    """Apply status updates to the registry entry of `handle` in a single write.
+    """Apply status updates to the registry entry of the address `handle`, in a single write.
 
-    `row` is the terminal that this process is verified to run in, or empty outside any. The daemon passes None, which
-    skips the ownership check.
+    The updates are discarded if the entry belongs to an agent terminal other than `row`. `row` is the terminal that
+    this process is verified to run in, or empty outside any. The daemon passes None to skip this check.
     """
 
     def apply_updates_to_entry(entry: dict[str, Any], now: Timestamp) -> dict[str, Any]:

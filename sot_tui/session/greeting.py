@@ -64,7 +64,10 @@ def join_and_build_instructions(
 def _start_session_with_retries(
     home: CommHome, context: SessionIdentity, environ: Mapping[str, str], cwd: str
 ) -> session_start.SessionStartResult:
-    """Start the session. While the registry is locked, retry as long as another full lock timeout fits in the time."""
+    """Register a starting session, and retry while the registry is locked.
+
+    A retry is made only if it can finish within `START_SECS` of the first attempt.
+    """
     # Written first, because the agent may kill this hook while it waits.
     scratch.write(home, scratch.pending_join_marker_name(context.row), environ.get("SOT_COMM_NAME", ""))
     last_attempt_at = home.clock.monotonic() + START_SECS - RegistryLockTimeout.RULED.seconds

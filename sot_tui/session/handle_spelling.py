@@ -32,9 +32,10 @@ def resolve_handle_spelling(home: CommHome, snapshot: Registry | RegistryReadFai
 
 
 def resolve_spelling_for_join(home: CommHome, context: SessionIdentity, text: str) -> tuple[str, tuple[str, ...]]:
-    """Return the address to register, and any warnings.
+    """Return the address to register for the name `text` that was typed, and any warnings.
 
-    Letter case is corrected only to one of this project's addresses. A near match in another project gives a warning.
+    If one of this project's addresses differs from it only in letter case, that address is used. If another project's
+    address does, `text` is kept and a warning is added.
     """
     name = user_input.parse_handle(text) or text
     known = resolve_handle_spelling(home, context.registry_snapshot, text) if text and not context.row else name

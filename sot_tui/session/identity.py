@@ -50,7 +50,7 @@ class Project(NamedTuple):
 
 
 class PinnedIdentity(NamedTuple):
-    """The identity file and project that sot-tui sets for itself when it runs outside any agent terminal (row)."""
+    """An explicit identity file and project, with which the dashboard acts as the user when it handles mail."""
 
     self_file: str
     project: Project
@@ -89,7 +89,7 @@ class SelfFile(NamedTuple):
 
 
 class HandleOwnership(Enum):
-    """Whether the registry assigns an address to this process's agent terminal (row), to another, or to none."""
+    """Who holds an address, according to the registry: this process's agent terminal, another one, or none."""
 
     OWNER = "owner"
     """The handle is bound to the row that this process runs in."""
@@ -132,10 +132,10 @@ class SessionIdentity(NamedTuple):
 def resolve_identity(
     home: CommHome, environ: Mapping[str, str], cwd: str, pin: PinnedIdentity | None = None, *, rebind: bool = False
 ) -> SessionIdentity:
-    """Resolve this process's identity, creating the message folder if it is missing.
+    """Return this process's project, agent terminal and address. Creates the message folder if it is missing.
 
-    If the process may not act as a session, nothing is created or read. `rebind` is for a caller that is about to
-    register again: a process in a terminal then gets its stored address (handle) even if another terminal holds it.
+    If the process may not act as a session, nothing is created or read. Pass `rebind` just before registering again: a
+    process in an agent terminal then gets its stored address even if another terminal holds it.
 
     Raises UnreadableError if the message folder cannot be created or the identity file cannot be read, UsageError for
     an invalid environment variable, and RefusedError if the machine has no name.
@@ -166,9 +166,10 @@ def resolve_identity(
 def classify_handle_ownership(
     snapshot: Registry | RegistryReadFailed, handle: str, row: str
 ) -> tuple[HandleOwnership, str]:
-    """Return whether the registry assigns `handle` to the agent terminal `row`, to another one, or to none.
+    """Return who holds the address `handle` according to the registry, and the id of the terminal that holds it.
 
-    The second value is the id of the terminal that has the address. An empty `row` means outside any agent terminal.
+    The holder is the agent terminal `row`, another terminal, or none. Pass an empty `row` for a process that runs
+    outside any agent terminal.
     """
     if isinstance(snapshot, RegistryReadFailed):
         return HandleOwnership.UNREADABLE, ""
@@ -292,7 +293,10 @@ def _path_to_valid_utf8(path: str) -> str:
 
 
 def _locate_self_file(home: CommHome, environ: Mapping[str, str], cwd: str, host: str, project: Project) -> SelfFile:
-    """Choose this process's identity (self) file, and the terminal that its name implies, without reading it."""
+    """Work out the path of the file that stores this process's address. The file is not read.
+
+    The result also names the agent terminal that the file belongs to, if any.
+    """
     pinned_path = environ.get("SOT_COMM_SELF_FILE", "")
     if pinned_path:
         return SelfFile(
@@ -316,9 +320,9 @@ def _locate_self_file(home: CommHome, environ: Mapping[str, str], cwd: str, host
 
 
 def shared_self_file_path(home: CommHome, environ: Mapping[str, str], host: str, project: Project) -> str:
-    """Return the path of the identity (self) file that plain terminals share.
+    """Return the path of the identity file, which stores an address, for sessions that sot-tui did not start.
 
-    If another project has taken that file over, return the path of this project's private identity file instead.
+    Normally they all share one file. If another project has taken that file over, return this project's own file.
     """
     shared = f"{home.identity_folder}/{host}__{NO_ROW}.txt"
     project_file = terminal_self_files.project_self_file_path(home, environ, host, project.root)
@@ -329,10 +333,10 @@ def shared_self_file_path(home: CommHome, environ: Mapping[str, str], host: str,
 
 
 def _parse_terminal_id_from_file_name(file: str, host: str) -> str:
-    """Return the terminal (row) id in an identity file's name, `<host>__<id>.txt`. `nopane` means none (ROW-02).
+    """Return the agent terminal's id from an identity file's name, which has the form `<host>__<id>.txt`.
 
-    The id is returned even if `<host>` is another machine, because any process that claims a terminal must be verified
-    to run in it.
+    The id `nopane` means no terminal (ROW-02). The id is returned even if `<host>` is another machine, because any
+    process that claims a terminal must be verified to run in it.
     """
     if not file.endswith(".txt"):
         return ""
@@ -390,7 +394,7 @@ def _populate_self_file_from_bytes(slot: SelfFile, data: bytes) -> SelfFile:
 def _resolve_handle(
     home: CommHome, environ: Mapping[str, str], context: SessionIdentity, *, rebind: bool
 ) -> SessionIdentity:
-    """Add the stored address to `context` if it is valid for this project, the registry and this terminal."""
+    """Return `context` with the address from its identity file filled in, if this process may use that address."""
     slot = context.self_file
     if slot.damaged:
         return _add_stderr_note(context, f"self-file {slot.path} is damaged — discarding; join again")
@@ -427,9 +431,9 @@ def _resolve_handle(
 def _project_mismatch_reason(slot: SelfFile, project: Project, snapshot: Registry | RegistryReadFailed) -> str | None:
     """Return why the address in an identity file does not belong to this project, or None if it does.
 
-    The project is compared with the file's `root=` line or, for a legacy file without one, with the root in the
-    registry. If both are missing, a matching `repo=` line is enough, except in the file that plain terminals share. A
-    file that holds only an address is rejected.
+    The project's root must match the file's `root=` line. A legacy file has no such line, so the root in the registry
+    is used instead. If the registry has none either, a matching `repo=` line is enough, except in the file that plain
+    terminals share. A file that holds only an address is rejected.
     """
     subject = f"self-file identity '{slot.handle}'"
     if slot.root:

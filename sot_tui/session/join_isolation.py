@@ -58,9 +58,9 @@ def prepare_join_environment(
 
 
 def is_using_other_agents_handle(home: CommHome, environ: Mapping[str, str], context: SessionIdentity) -> bool:
-    """Return whether this process runs under an agent, and would use another running agent's address.
+    """Return whether an agent runs this process, and the address that it would use belongs to another running agent.
 
-    That happens when it reads its address from the identity file that plain terminals share.
+    That can happen because sessions that sot-tui did not start read their address from one shared file.
     """
     is_other_agents = (
         bool(context.name)
@@ -71,9 +71,9 @@ def is_using_other_agents_handle(home: CommHome, environ: Mapping[str, str], con
 
 
 def find_free_handle(home: CommHome, environ: Mapping[str, str], context: SessionIdentity) -> str:
-    """Return an unused address: `<project>-term-<machine>`, numbered if needed.
+    """Return an unused address of the form `<project>-term-<machine>`, numbered if needed; empty if none is free.
 
-    It is never one that an agent terminal (row) would get by default.
+    The `-term` part keeps it distinct from the default addresses of agents that sot-tui starts.
     """
     snapshot = registry.read_registry(home)
     if not isinstance(snapshot, registry.Registry):
@@ -96,7 +96,10 @@ def find_free_handle(home: CommHome, environ: Mapping[str, str], context: Sessio
 
 
 def _uses_default_self_file(environ: Mapping[str, str]) -> bool:
-    """Return whether the identity (self) file is the default one, not set by the user or an agent terminal (row)."""
+    """Return whether sot-tui may choose this session's identity file, which stores its address.
+
+    False if the user has set the file's path, or if the session runs in an agent terminal, which has its own file.
+    """
     pinned = environ.get("SOT_COMM_SELF_FILE", "")
     if pinned:
         return os.path.dirname(pinned) == terminal_self_files.codex_thread_self_files_folder(environ)

@@ -218,7 +218,7 @@ def _format_lost_handle_warning(home: CommHome, displaced: str, suggested: str) 
 
 
 def _check_join_preconditions(context: SessionIdentity, request: JoinRequest) -> JoinFailure | None:
-    """Run the join checks that do not need the registry; None if they pass."""
+    """Return why a session cannot register, or None if it can. Makes only the checks that need no registry."""
     if request.name and not names.is_file_safe_handle(request.name):
         return JoinFailure((f"comm-join.sh: {names.format_invalid_handle_error(request.name)}",), ExitCode.USAGE)
     if "\n" in context.project.root or "\n" in context.project.repo:
@@ -315,10 +315,10 @@ def _format_takeover_warning(state: _HandleChoiceInputs, handle: str) -> tuple[s
 
 
 def _choose_derived_handle(state: _HandleChoiceInputs, context: SessionIdentity) -> _HandleChoice:
-    """Choose the first of the project's three default addresses that is free, with a note if one was skipped.
+    """Choose the first free one of the project's three default addresses, with a note if one was skipped.
 
-    An address that another project owns is always skipped. One that an agent terminal (row) holds is skipped only if
-    this process runs outside any agent terminal.
+    An address that another project owns is never free. An address that an agent terminal holds counts as free only if
+    this process also runs in an agent terminal.
     """
     handle = row = ""
     first_skip: _SkippedAddressNote | None = None
@@ -378,9 +378,9 @@ def _belongs_to_other_project(snapshot: Registry, handle: str, context: SessionI
 def _find_terminal_holding_address(
     snapshot: Registry, handle: str, context: SessionIdentity, clearance: AddressAvailabilityReport
 ) -> str:
-    """Return the id of the agent terminal (row) that keeps this process from taking `handle`; empty if none.
+    """Return the id of the agent terminal that already holds the address `handle`; empty if the caller may take it.
 
-    Always empty for a process inside an agent terminal, which may take an address back from any other terminal.
+    Always empty if the caller runs inside an agent terminal, since it may then take an address back from any other.
     """
     return "" if context.row else row_claims.find_terminal_holding_address(snapshot, handle, context, clearance)
 

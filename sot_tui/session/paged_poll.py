@@ -32,9 +32,9 @@ def is_run_by_agent(home: CommHome, environ: Mapping[str, str]) -> bool:
 def build_next_poll_page(
     home: CommHome, environ: Mapping[str, str], handle: str, start: int, entries: Sequence[bytes], page_size: int
 ) -> MessageOutputPage:
-    """Return the next page of `entries`, which begin at inbox line `start`.
+    """Return the next page of mail for `poll` to print. `entries` are the inbox's lines from line `start` on.
 
-    A long message that an earlier session read only in part is shown again from its beginning.
+    A long message continues where this session's last page ended. A different session sees it from its beginning.
     """
     position, _, offset = scratch.read(home, _position_file_name(handle)).rpartition(" ")
     is_continuation = (

@@ -31,9 +31,9 @@ ORIGIN = "comm-probe"
 def run_in_probe_shell(
     home: CommHome, environ: Mapping[str, str], context: SessionIdentity, name: str, line: str, endpoint: str = ""
 ) -> TerminalCommandSuccess | TerminalCommandFailure:
-    """Find or create the scratch shell (probe) `name`, wait until it is ready, and type `line` into it if given.
+    """Open the scratch shell `name`, creating it if needed, and type `line` into it once it is ready.
 
-    Raises UsageError if a timeout environment variable is invalid.
+    With no `line`, nothing is typed. Raises UsageError if a timeout environment variable is invalid.
     """
     timeout = read_env_seconds(environ, spawning.START_TIMEOUT_VARIABLE, spawning.DEFAULT_START_SECS)
     refused = spawning.explain_missing_identity("comm-probe.sh", context)

@@ -81,7 +81,7 @@ def find_daemon(
 
 
 def query_daemon_host_name(daemon: DaemonTarget) -> str | TerminalRequestFailure:
-    """Return the host name that the daemon declares."""
+    """Ask a daemon for the name of the machine that it runs on."""
     response = _send_daemon_request(daemon, "version.query", {})
     if isinstance(response, TerminalRequestFailure):
         return response

@@ -34,7 +34,10 @@ def file_safe_key(text: str) -> str:
 
 
 def session_key(environ: Mapping[str, str], fallback_id: str = "") -> str:
-    """Return the file-safe session id from the environment, or else from `fallback_id`. May be empty."""
+    """Return the agent's session id, made safe for a file name; empty if unknown.
+
+    The id comes from the environment, or else from `fallback_id`.
+    """
     return file_safe_key(environ.get(SESSION_ID_VARIABLE, "") or fallback_id)
 
 
@@ -103,7 +106,7 @@ def stage_file(home: CommHome, name: str, text: str) -> StagedScratchFile | None
 
 
 def commit_staged_file(home: CommHome, staged: StagedScratchFile) -> None:
-    """Rename a staged file into place, or discard it if that fails."""
+    """Rename a temporary file written by `stage_file` to its final name. If that fails, delete it."""
     try:
         home.disk.rename(staged.path, staged.target)
     except OSError:

@@ -30,7 +30,7 @@ MAX_SELF_FILE_BYTES = 1 << 16
 
 
 class SlugMatch(Enum):
-    """Whether the terminal name (slug) in an identity file's name matches the project in its contents."""
+    """How the terminal name (slug) in an identity file's name compares with the project named inside the file."""
 
     AGREES = "agree"
     SUFFIXED = "suffixed"

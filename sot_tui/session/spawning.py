@@ -211,9 +211,10 @@ def despawn(
     *,
     listed_row: Callable[[], str] = str,
 ) -> TerminalCommandSuccess | TerminalCommandFailure:
-    """Stop the agent terminal (row) whose address, id, slug or label is `target`, and remove its registry entry.
+    """Stop an agent, and remove its terminal and its registry entry.
 
-    If nothing matches, `listed_row` is called for the id of the terminal that the dashboard lists under that name.
+    `target` is the terminal's address, id, slug or label. If none matches, the callback `listed_row` supplies the id of
+    the terminal that the dashboard lists under that name.
     """
     refused = _explain_why_cannot_start_or_stop("comm-despawn.sh", context)
     if refused:
@@ -259,10 +260,10 @@ def _explain_why_cannot_start_or_stop(script: str, context: SessionIdentity) -> 
 
 
 def explain_invalid_terminal_label(label: str, repo: str) -> str:
-    """Return why `label` is invalid for an agent terminal (row) of `repo`; empty if it is valid.
+    """Return why a new agent terminal for the repository `repo` may not be named `label`; empty if it may.
 
-    An empty label means the repository's name. A label named after a task would not sort with the repository's other
-    rows, so it is refused (NAM-02).
+    An empty label stands for the repository's name. A label that names a task is refused, because the terminal would
+    not sort with the repository's other terminals (NAM-02).
     """
     if not label or names.slugify(label) == names.slugify(repo):
         return ""
@@ -428,7 +429,7 @@ def _format_duplicate_terminal_error(project: Project, row: ListedTerminal) -> s
 def preregister_agent_address(home: CommHome, plan: SpawnPlan, row: str, agent: str) -> tuple[str, ...]:
     """Add a registry entry for a new agent before it registers itself. An existing entry is left alone.
 
-    `last_seen` stays empty: the session is not live until it or its daemon says so.
+    `last_seen` stays empty, so the agent does not count as running until it or its daemon updates the entry.
     """
     if agent == "none":
         return ()

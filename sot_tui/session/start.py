@@ -68,9 +68,9 @@ def _try_start_session(
 
 
 def _is_self_file_taken(context: SessionIdentity) -> bool:
-    """Return whether the identity (self) file belongs to another project.
+    """Return whether the session's identity file holds an address that was rejected, as one from another project is.
 
-    False if an agent terminal (row) holds the file's address, since that case is handled separately.
+    False if the reason is that another terminal or project has since taken the address; that is handled separately.
     """
     return (
         bool(context.self_file.handle) and not context.name and not context.held_by_row and not context.taken_by_project

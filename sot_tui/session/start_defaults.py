@@ -42,7 +42,10 @@ def read_defaults(home: CommHome, environ: Mapping[str, str], root: str) -> Star
 def save_defaults(
     home: CommHome, environ: Mapping[str, str], root: str, agent: str, argv: Sequence[str] | None
 ) -> None:
-    """Store the agent that the user has started, and its arguments unless they are None; raises SotError."""
+    """Remember `agent` and its arguments as the defaults for the next start in the project at `root`.
+
+    If `argv` is None, the stored arguments are kept. Raises SotError.
+    """
     if agent == catalog.SHELL.key:
         return
     with _WRITE_LOCK:

@@ -69,7 +69,7 @@ def add_commands_to_path(home: CommHome, environ: Mapping[str, str]) -> None:
 
 
 def _has_own_registered_address(home: CommHome, environ: Mapping[str, str], context: SessionIdentity) -> bool:
-    """Return whether the user registered an address from this project's shell, and no other running agent uses it."""
+    """Return whether this session already has a registered address that no other running agent uses."""
     is_joined = (
         isinstance(context.registry_snapshot, registry.Registry)
         and context.registry_snapshot.entry(context.name) is not None

@@ -1,7 +1,7 @@
-"""Private identity (self) files, for sessions outside the dashboard that cannot all use the one shared file.
+"""Separate identity files for sessions outside the dashboard, which would otherwise all share one file.
 
-An identity file stores a session's address and project. A file named after a process expires with that process. One
-named after a project persists, as the shared file does (decision 0058).
+An identity file (self file) stores a session's address and project. A file named after a process expires with that
+process. A file named after a project persists, as the shared file does (decision 0058).
 """
 
 from __future__ import annotations
@@ -80,7 +80,7 @@ def find_private_self_file(home: CommHome, environ: Mapping[str, str], host: str
 
 
 def record_terminal_join(home: CommHome, environ: Mapping[str, str], host: str, handle: str) -> None:
-    """Record that this process's terminal has joined as `handle`. Raises OSError."""
+    """Create a marker file that says this process's terminal has registered the address `handle`. Raises OSError."""
     if name := _process_key(home, str(os.getsid(0))):
         suffix = _join_marker_suffix(home, handle)
         for earlier in _list_private_self_files(home, environ, host):
@@ -92,7 +92,7 @@ def record_terminal_join(home: CommHome, environ: Mapping[str, str], host: str, 
 
 
 def is_joined_in_other_terminal(home: CommHome, environ: Mapping[str, str], host: str, handle: str) -> bool:
-    """Return whether another terminal that is still open has joined as `handle`."""
+    """Return whether another terminal that is still open has registered the address `handle`."""
     suffix = _join_marker_suffix(home, handle)
     marks = [
         name
@@ -119,9 +119,9 @@ def hold_join_lock(home: CommHome, environ: Mapping[str, str], host: str) -> Ite
 
 
 def _find_file_named_after_ancestor(home: CommHome, files: list[str], suffix: str) -> str:
-    """Return the name in `files` that ends in `suffix` and belongs to this process's terminal or to an ancestor.
+    """Return the name in `files` that is named after this terminal's session leader or an ancestor process.
 
-    Empty if there is none, or if this process runs under Codex's shared server.
+    Only names that end in `suffix` count. Empty if there is none, or if this process runs under Codex's shared server.
     """
     pids = [os.getsid(0)]
     for pid in processes.iter_ancestors(home.procs.pid()):
@@ -132,7 +132,10 @@ def _find_file_named_after_ancestor(home: CommHome, files: list[str], suffix: st
 
 
 def _list_private_self_files(home: CommHome, environ: Mapping[str, str], host: str) -> list[str]:
-    """List the private identity files. Raises UnreadableError, so that a session never uses another's identity."""
+    """Return the file names in the folder of private identity files, each of which stores one session's address.
+
+    Raises UnreadableError if the folder cannot be read. An empty result could make a session use another's address.
+    """
     try:
         return (
             list(home.disk.listdir(terminal_self_files_folder(environ, host)))
@@ -168,9 +171,10 @@ def _join_marker_suffix(home: CommHome, handle: str) -> str:
 
 
 def _checksum_with_home_path(home: CommHome, text: str) -> str:
-    """Hash `text` with the message folder's path, since several homes can share a state root.
+    """Return a checksum of `text` and the message folder's path, for use in a file name.
 
-    Uses CRC-32 because every hook runs this, and `hashlib` is slow to import.
+    The path is included because several message folders can share one state folder. It uses CRC-32 because every hook
+    runs this, and `hashlib` is slow to import.
     """
     return f"{zlib.crc32(os.fsencode(f'{home.path} {text}')):08x}"
 

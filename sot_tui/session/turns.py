@@ -39,7 +39,7 @@ def record_turn_end(home: CommHome, slot: SelfFile) -> None:
 
 
 def get_running_turn(home: CommHome, slot: SelfFile, session: str) -> RunningTurn | None:
-    """Return the turn that `session` is running; None if none is recorded."""
+    """Return who started the current turn of the agent session `session`, and when; None if none is recorded."""
     if not session:
         return None
     origin, since, recorded_session, *_ = [*scratch.read(home, _turn_file_name(slot)).split(), "", "", ""]

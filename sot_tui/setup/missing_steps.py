@@ -20,7 +20,10 @@ if TYPE_CHECKING:
 
 
 def find_accounts_without_hooks(home: CommHome, environ: Mapping[str, str], *, notify: bool) -> list[InstallTarget]:
-    """Return the agents' settings folders that lack sot-tui's hooks. `notify` also requires the notification hooks."""
+    """Return the agents' settings folders that lack sot-tui's hooks.
+
+    With `notify`, a folder also counts if it lacks only the hooks for phone notifications.
+    """
     targets = install_targets.list_existing_targets(environ)
     return [target for target in targets if install_targets.lacks_hooks(home, target, notify=notify)]
 

@@ -43,7 +43,7 @@ class SetupComponent(Enum):
 
 
 class AccountChange(NamedTuple):
-    """The components to add to, or remove from, one account of an agent."""
+    """What setup will install in, or remove from, the config folder of one agent account."""
 
     target: InstallTarget
     parts: tuple[SetupComponent, ...]

@@ -27,7 +27,7 @@ Usage: sot-tui explain @AGENT [--json]
 
 
 def main(argv: list[str]) -> int:
-    """Print the evidence. Exit codes: 0, 1 (unknown agent or unreadable registry), 2 (usage)."""
+    """Print the evidence for an agent's status. Exit codes: 0, 1 (unknown agent or unreadable registry), 2 (usage)."""
     args = options.parse_args(argv, USAGE)
     if args.error or len(args.positionals) != 1:
         return report_usage_error(USAGE, f"sot-tui explain: {args.error or 'name one agent'}")

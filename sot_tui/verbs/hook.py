@@ -235,7 +235,7 @@ def _handle_hook_input(home: CommHome, event: str, agent: str, data: bytes | Inv
 
 
 def _retry_failed_join(home: CommHome, event: str) -> bool:
-    """Retry once to register an agent terminal (row) whose registration failed.
+    """If this agent terminal failed to register its address at startup, try once more. Always returns False.
 
     Skipped for events that run alongside the start hook, and for `interrupt`, which has only three seconds.
     """
@@ -253,7 +253,10 @@ def _retry_failed_join(home: CommHome, event: str) -> bool:
 
 
 def _dispatch_event(home: CommHome, call: _HookInvocation) -> bool:
-    """Handle an event's permission requests and mail notices, in addition to the protocol's status updates."""
+    """Handle one hook event: update the status, forward a permission request or announce new mail.
+
+    Return whether the agent must continue its turn or start a new one.
+    """
     from sot_tui.agents.doors import mail_signals  # noqa: PLC0415  (as above)
     from sot_tui.wire import hook_to_engine  # noqa: PLC0415  (as above)
 
@@ -480,10 +483,10 @@ def _will_engine_queue_mail_notice(home: CommHome, call: _HookInvocation) -> boo
 
 
 def _build_continue_turn_response(call: _HookInvocation, reason: str) -> dict[str, object]:
-    """Return the hook output that makes the agent continue its turn.
+    """Return the hook output that makes the agent continue its turn, with `reason` as its instruction.
 
-    If Claude Code's input has no `background_tasks` field, that version is too old to accept `additionalContext` in
-    this output.
+    The gentler form, `additionalContext`, needs a recent Claude Code, which is recognized by the `background_tasks`
+    field in the hook's input. Otherwise the output blocks the stop.
     """
     if call.event == "stop-gently" and "background_tasks" in call.input.fields:
         return {"hookSpecificOutput": {"hookEventName": "Stop", "additionalContext": reason}}
@@ -501,9 +504,10 @@ def _deny_subagent_mail(event: HookInput) -> None:
 
 
 def _print_session_identity(home: CommHome, caller: SessionIdentity, call: _HookInvocation) -> None:
-    """Tell a starting session its identity, and register it if it runs in the dashboard or had joined before.
+    """Print a starting session's address and messaging instructions, registering the session first if needed.
 
-    After its context is compacted or cleared, the session keeps its address (CAS-02).
+    Only a session that runs in the dashboard, or was registered before, gets them. A session keeps its address when its
+    context is compacted or cleared (CAS-02).
     """
     from sot_tui.session import greeting  # noqa: PLC0415  (as above)
 

@@ -184,7 +184,10 @@ def _describe_skill_or_file(name: str) -> str:
 
 
 def _print_notification_notes(home: CommHome, agent: str, pushing: int) -> None:
-    """Explain anything that stops the hooks from sending notifications. `pushing` counts the installed push hooks."""
+    """Print any reason why an agent's hooks will not send phone notifications.
+
+    `pushing` is the number of notification hooks that are installed.
+    """
     if not WITH_HOOKS[agent].push_hooks:
         print_result("  its hooks cannot send phone notifications")
         return

@@ -128,9 +128,9 @@ def _format_agent_list(home: CommHome, snapshot: Registry, me: str) -> str:
 
 
 def _format_label_lines(label: labels.AgentLabel) -> list[str]:
-    """Return an extra line with the agent's title and location, if any.
+    """Return the line of `sot-tui list` that shows an agent's title and location; no line if it has neither.
 
-    They cannot go on the agent's other two lines, whose format the protocol fixes.
+    They need a line of their own because the protocol fixes the format of the agent's other two lines.
     """
     runs = f"  ({label.kind_and_location})" if label.kind_and_location else ""
     return [sanitize_line(f"    {label.heading}{runs}")] if label.title or label.place else []

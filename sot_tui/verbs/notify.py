@@ -71,7 +71,7 @@ def main(argv: list[str]) -> int:
 
 
 def send_push_for_hook_input(data: bytes, harness: str) -> None:
-    """Send a push for hook input that another subcommand has already read."""
+    """Send a phone notification for a hook's JSON input, which the calling subcommand has already read from stdin."""
     _notify_if_configured(NotifyOptions(harness), data)
 
 
@@ -141,9 +141,9 @@ def _parse_input_and_send_push(
 
 
 def _can_daemon_push_for_terminal() -> bool:
-    """Return whether a daemon may send the push notification for this agent terminal (row).
+    """Return whether a daemon may send phone notifications on behalf of the agent terminal that runs this hook.
 
-    The terminal cannot send it itself: agent terminals are not given the ntfy topic, because it is a secret.
+    The terminal cannot send them itself: it is not given the ntfy topic, which is a secret.
     """
     is_off = settings.are_pushes_disabled(os.environ)
     return (

@@ -1,4 +1,4 @@
-"""Renders only the widgets that a screen update shows (decision 0082)."""
+"""A replacement for Textual's compositor that renders only the widgets visible in the changed area (decision 0082)."""
 
 from __future__ import annotations
 

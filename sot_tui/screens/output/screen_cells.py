@@ -80,7 +80,7 @@ def make_cell(text: str, style: OutputStyle) -> OutputCell:
 
 @lru_cache(1024)
 def _split_segment(text: str, style: OutputStyle) -> tuple[str, tuple[OutputCell, ...]]:
-    """Return the zero-width characters at the start of a text, and the cells of the rest."""
+    """Split styled text into terminal cells. Return any leading zero-width characters separately, before the cells."""
     if text.isascii() and text.isprintable():
         return "", tuple(map(make_cell, text, repeat(style)))
     leading_marks = ""

@@ -75,7 +75,7 @@ class PromptBar(Vertical):
         self._changed()
 
     def run_box_action(self, action: str) -> None:
-        """Run a prompt box action, if the box is open."""
+        """Pass an action, such as `new_line` or `back`, to the prompt box. Does nothing if the box is closed."""
         if self._box and self.draft:
             self._box.run_box_action(action)
 

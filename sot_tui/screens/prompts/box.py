@@ -90,7 +90,7 @@ class PromptBox(Vertical):
         )
 
     def run_box_action(self, action: str) -> None:
-        """Run the action of a key or a clicked hint: `new_line`, `open_editor` or `back`. Any other one submits."""
+        """Run an action of the prompt box: `new_line`, `open_editor` or `back`. Any other name submits the prompt."""
         if action == "new_line":
             self.field.insert("\n")
         elif action == "open_editor":

@@ -164,7 +164,7 @@ class QueueDialog(Dialog[None]):
         await self.action_act("edit")
 
     def action_edit(self) -> None:
-        """Edit the selected prompt. The edit is a draft until the engine has accepted it."""
+        """Open the selected prompt for editing. The new text is kept as a draft until the queue has been updated."""
         prompt = self._selected_prompt()
         draft = self.window_state.drafts.get_or_create_queued_prompt_edit(
             prompt.id, self.window_state.prefix_key_with_machine(self._target), show.sanitize_for_editing(prompt.text)

@@ -43,7 +43,10 @@ def refresh_recipient(window_state: WindowState, recipient: str) -> str:
 
 
 def is_mail_recipient(recipient: str) -> bool:
-    """Return whether a recipient is a mail address rather than a prompt queue's key, which always has a colon."""
+    """Return whether a draft's recipient is a mail address, as opposed to the key of an agent's prompt queue.
+
+    A queue key always contains a colon.
+    """
     return is_handle(split_machine_and_key(recipient)[1])
 
 

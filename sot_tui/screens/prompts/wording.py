@@ -17,7 +17,7 @@ def format_queue_count(queue: PromptQueue, *, narrow: bool) -> str:
 
 
 def describe_queue_delay(queue: PromptQueue) -> str:
-    """Return why the next prompt is held back, or an empty string if it only waits for its turn."""
+    """Return why a queue's next prompt is not being sent, such as "Paused: …"; empty if there is no special reason."""
     if queue.paused:
         return f"Paused: {queue.paused}"
     return f"Waiting: {queue.waiting}" if queue.waiting else ""

@@ -39,7 +39,7 @@ class FeedbackDialog(YesNoDialog[None]):
     OFFERS = True
 
     def __init__(self, window_state: WindowState, key: str) -> None:
-        """`key` identifies the agent's entry in the agent list."""
+        """Create the dialog for the agent whose key in the agent list is `key`."""
         super().__init__(window_state)
         self._key = key
         self._feedback: FeedbackPreview | None = None

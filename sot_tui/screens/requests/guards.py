@@ -16,7 +16,7 @@ NOTHING_TICKED = "Nothing is ticked yet. Press a number to tick an option"
 
 
 def is_too_soon_to_answer(window_state: WindowState, shown_at: float) -> bool:
-    """Return whether the current key or click came too soon after `shown_at` to be a reaction to the question."""
+    """Return whether the latest key or click came before the user could have read a question shown at `shown_at`."""
     return window_state.typed_at - window_state.screen_lag < shown_at + dialogs.READ_SECS
 
 

@@ -55,7 +55,10 @@ def render_plan(source: str, width: int) -> list[Content]:
 
 
 def _join_segment_text(segment: Segment) -> str:
-    """Restore the dot after a list item's number, so that a plan step does not look like a numbered answer."""
+    """Return a segment's text. If it is a list item's number, add back the dot that rendering dropped.
+
+    Without the dot, a step of a plan would look like a numbered answer.
+    """
     return f"{segment.text[1:-1]}. " if _ITEM_NUMBER.fullmatch(segment.text) else segment.text
 
 

@@ -168,9 +168,9 @@ def render_divider_line(text: str, width: int, style: str) -> QuestionRow:
 def build_answer_key_hints(
     question: AgentQuestion | None, next_step: str = "", *, can_submit: bool = False
 ) -> list[tuple[Content, str]]:
-    """Return the key hints for a question's answers.
+    """Return the key hints for answering a question, as (text, click action) pairs.
 
-    Pass `next_step` while the number keys do something other than answer. It replaces the "answer" label.
+    If the number keys currently do something other than answer, pass the label for that as `next_step`.
     """
     if question is not None and not question.answers:
         return []

@@ -275,7 +275,7 @@ class AgentPane(Horizontal):
     # -- the question --------------------------------------------------------------------------------------------------
 
     def _show_question(self, line: AgentListEntry | None, width: int) -> tuple[ShownQuestion, range]:
-        """Show an agent's question. Return it, and the window rows that it occupies."""
+        """Show the agent's open question, if any. Return what was shown, and the window rows that it occupies."""
         fleet, now, view, entered = (
             self._window_state.fleet,
             self._window_state.now(),
@@ -352,7 +352,7 @@ class AgentPane(Horizontal):
     def _find_questions(
         self, line: AgentListEntry | None
     ) -> tuple[AgentQuestion | None, DetectedTerminalDialog | None]:
-        """Return an agent's first open request, and the dialog on its screen."""
+        """Return a blocked agent's first open request, and the dialog detected in its terminal. Either may be None."""
         if line is None or line.state is not State.BLOCKED or self._window_state.outage:
             return None, None
         waiting = rules.list_answerable_requests(self._window_state.fleet, line.agent, self._window_state.now())

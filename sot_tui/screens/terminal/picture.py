@@ -80,7 +80,7 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         """Posted when the displayed content changes."""
 
         def can_replace(self, message: Message) -> bool:
-            """Merge with a pending message of the same type."""
+            """Return True for another `Changed` message, so that Textual delivers only one of a burst."""
             return isinstance(message, TerminalDisplay.Changed)
 
     class Closed(Message):
@@ -94,7 +94,7 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         """Posted when the widget's size changes."""
 
         def can_replace(self, message: Message) -> bool:
-            """Merge with a pending message of the same type."""
+            """Return True for another `Resized` message, so that Textual delivers only one of a burst."""
             return isinstance(message, TerminalDisplay.Resized)
 
     def __init__(self, *, id: str | None = None) -> None:  # noqa: A002  (Textual's parameter name)
@@ -185,7 +185,7 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         return self._hit + 1, len(self._hits)
 
     async def _poll_snapshots(self, viewer: TerminalViewer) -> None:
-        """Fetch a snapshot whenever the terminal changes, at a limited rate that depends on how the view is used."""
+        """Fetch and show the terminal's screen whenever it changes, until it closes. Fetches are rate-limited."""
         clock = asyncio.get_running_loop().time
         self._streak = 0
         try:
@@ -256,7 +256,7 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         return self._rows_cut_off_cache[2]
 
     def hide_rows_from(self, row: int | None) -> None:
-        """Hide the screen's rows from `row` on. None shows all rows."""
+        """Hide the terminal's row `row` and all rows below it. None shows all rows again."""
         if row != self._end:
             self._end = row
             self.repaint()

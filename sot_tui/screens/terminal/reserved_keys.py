@@ -51,7 +51,10 @@ class ReservedKeys(NamedTuple):
 
 
 def read_reserved_keys(config: Config) -> tuple[ReservedKeys, str]:
-    """Return the configured keys and an error message, if any. An invalid key falls back to its default."""
+    """Read from the config which keys the dashboard keeps for itself while the user types to an agent.
+
+    Return the keys and an error message, which is empty if all are valid. An invalid key falls back to its default.
+    """
     keys, error = ReservedKeys()._asdict(), ""
     for name in keys:
         setting = config.get_str(name).strip().lower()

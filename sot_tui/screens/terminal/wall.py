@@ -218,7 +218,7 @@ class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
         )
 
     def get_key_hint_label(self, action: UserAction) -> str:
-        """Label Enter as "read" on a conversation tile."""
+        """Return a key hint's label. "Open" becomes "read" if the selected tile shows a conversation, not a terminal."""
         line = self.window_state.find_entry(self.selected)
         return (
             "read"

@@ -221,9 +221,9 @@ class LineList(ScrollKeysMixin, ScrollView, can_focus=True):
         return self._keys
 
     def show(self, keys: Sequence[str], first: str = "") -> None:
-        """Replace the lines, keeping the same key selected.
+        """Replace the list's lines with those for `keys`. The selected line stays selected if it is still there.
 
-        If that key is gone, select the key `first` or, failing that, the line nearest to the old position.
+        Otherwise the line with the key `first` is selected or, failing that, the line nearest to the old position.
         """
         new_keys = keys if isinstance(keys, LineNumberKeys) else tuple(keys)
         if new_keys != self._keys:
@@ -363,9 +363,9 @@ class LineList(ScrollKeysMixin, ScrollView, can_focus=True):
         self.refresh()
 
     def watch_scroll_y(self, old_value: float, new_value: float) -> None:
-        """Record which line is on which row after a scroll.
+        """After a scroll, record the lines' new positions, so that the next click is accepted.
 
-        A click is normally ignored just after lines have moved. After a scroll it is not, since the user moved them.
+        A click just after lines have moved is normally ignored, but here the user moved them on purpose.
         """
         super().watch_scroll_y(old_value, new_value)
         self._layout_snapshot = self._snapshot_layout()

@@ -63,7 +63,10 @@ class RadioGroup(show.SafeText, can_focus=True):
     on_resize = on_mount
 
     def set_selected(self, key: str, *, is_provisional: bool = False) -> None:
-        """Select an option without calling `changed`. A provisional choice, which may yet change, is not marked."""
+        """Select an option without calling the `changed` callback.
+
+        With `is_provisional`, the choice may still change, so its radio button is drawn empty.
+        """
         self.selected_key, self._is_provisional = key, is_provisional
         self._draw_options()
 

@@ -113,7 +113,7 @@ class KeyHintLine(show.Buttons):
         self._lead: list[tuple[Content, str]] = []
 
     def show(self, shown_actions: Iterable[actions.UserAction], lead: Iterable[tuple[Content, str]] = ()) -> None:
-        """Show hints for these actions, after the `lead` items (pairs of text and click action)."""
+        """Show the key hints for `shown_actions`. `lead` holds (text, click action) pairs to show before them."""
         new_state = list(shown_actions), list(lead)
         if new_state != (self._shown, self._lead):
             self._shown, self._lead = new_state
@@ -148,9 +148,9 @@ class _KeyHint(NamedTuple):
 
 
 def _keep_hint_groups_that_fit(lead: list[tuple[Content, str]], room: int) -> list[tuple[Content, str]]:
-    """Return the first (text, action) pairs of `lead` that fit in `room` cells, without splitting a group.
+    """Return as many leading (text, action) pairs of `lead` as fit in `room` cells.
 
-    A group is some clickable keys followed by their label, which is a pair with no action.
+    Keys are never separated from their label: the result always ends with a label, which is a pair with no action.
     """
     ends = accumulate(text.cell_length for text, _ in lead)
     cuts = (
@@ -160,7 +160,10 @@ def _keep_hint_groups_that_fit(lead: list[tuple[Content, str]], room: int) -> li
 
 
 def _choose_hints(hints: list[_KeyHint], room: int) -> list[_KeyHint]:
-    """Return the hints that fit, in their original order. Help, back, the first two hints and quit get room first."""
+    """Return the key hints that fit in `room` cells, in their original order.
+
+    If not all fit, the priority is: help, back, the first two hints, quit, then the rest.
+    """
     names = ["help", "back", *(hint.action.name for hint in hints[:2]), "quit", *(hint.action.name for hint in hints)]
     chosen = []
     for hint in sorted(hints, key=lambda hint: names.index(hint.action.name)):

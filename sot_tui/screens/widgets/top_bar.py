@@ -20,10 +20,10 @@ if TYPE_CHECKING:
 
 
 class TopBar(show.Buttons):
-    """The top bar.
+    """The bar at the top of every screen, with counts of waiting agents, unread messages and drafts.
 
-    `has_list` returns whether the agent list has focus. If it does, the bar omits its "next" key hint, which the list
-    already shows.
+    `has_list` is a callback that returns whether the agent list has focus. The list shows the key for the next waiting
+    agent itself, so the bar then leaves that hint out.
     """
 
     DEFAULT_CSS = "TopBar { dock: top; height: 1; background: $panel; text-wrap: nowrap; text-overflow: clip; }"

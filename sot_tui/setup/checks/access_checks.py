@@ -28,7 +28,10 @@ _DEPTH = 3
 def prepend_access_problems(
     findings: list[DoctorFinding], home: CommHome, environ: Mapping[str, str]
 ) -> list[DoctorFinding]:
-    """Put any ownership or read-only problem first, and suggest its fix for the findings that it causes."""
+    """Return `findings` with any problem of root-owned or read-only folders added at the front.
+
+    Findings that such a problem causes get its fix in place of their own.
+    """
     others = [
         notifier.notify_state_dir(environ),
         notifier.get_notify_socket_path(environ),

@@ -181,11 +181,13 @@ def assess_hub_endpoint(endpoint: str, notes: Sequence[str], missing: str = "", 
 def assess_machine_links(
     concern: ExpectedHubLinks, standing: LinkStatus | None, error: str, log: str, host: tuple[str, int] = ("", 0)
 ) -> tuple[DoctorFinding, ...]:
-    """Report this machine's link to its hub or, on the hub, the other machines' links to it.
+    """Report whether this machine is connected to its hub, the daemon that relays messages between machines.
 
-    Sessions on a machine without a link cannot be reached. `standing` is the local daemon's report on its links, or
-    None if no daemon runs. `error` is why the daemon did not answer, and `log` is its log file. `host` is the kind
-    (`daemon` or `dashboard`) and pid of the process that acts as the daemon.
+    On the hub, report the other machines' connections instead. Sessions on an unconnected machine cannot be reached.
+
+    `standing` is the local daemon's report on its connections, or None if no daemon runs. `error` is why the daemon did
+    not answer, and `log` is its log file. `host` is the kind (`daemon` or `dashboard`) and pid of the process that acts
+    as the daemon.
     """
     what = "link" if concern.hub else "links"
     if error:

@@ -274,9 +274,10 @@ def is_lock_holder_on_this_machine(inspection: LockSnapshot, me: ProcessRecord) 
 def assess_delivery_without_daemon(
     home: CommHome, own: str, record: LockManagerRecord | str | None, *, hub: bool, linux: bool
 ) -> DoctorFinding:
-    """Report whether sessions on this machine can append to inboxes without a daemon.
+    """Report whether sessions on this machine can deliver mail directly, without a daemon.
 
-    `record` is the contents of `inbox-lock-manager`, None if it is missing, or the error message from reading it.
+    That needs this machine's lock manager, `own`, to be the one that the file `inbox-lock-manager` names. `record` is
+    that file's contents, None if it is missing, or the error message from reading it.
     """
     what = "filing mail"
     if own == NO_MANAGER:

@@ -198,8 +198,8 @@ def assess_snooze_file(path: str, error: str) -> tuple[DoctorFinding, ...]:
 def assess_command_on_path(name: str, resolved: str, own: str, link: str) -> DoctorFinding:
     """Check that the `comm-*.sh` scripts in `bin/` would run this installation of sot-tui.
 
-    The scripts run the command `name`, which PATH resolves to `resolved`. `own` is this program's path, and `link` is
-    the shell command that puts it on PATH.
+    The scripts run the command `name`, and `resolved` is where PATH finds it. `own` is this installation's path. `link`
+    is the shell command to suggest for putting this installation on PATH.
     """
     what = "command"
     if not resolved and name != NAME:

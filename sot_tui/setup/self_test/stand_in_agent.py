@@ -21,7 +21,11 @@ POLL_SECS = 0.05
 
 
 def main(lifetime_secs: float, sot_tui: str) -> None:
-    """Join, appear as a Claude Code session, try to answer from a detached job, and read the mail."""
+    """Act as an agent for the self-test, and write each step's result to a file.
+
+    The steps: pose as a Claude Code session, register an address, try `sot-tui answer` from a detached process, and
+    read the test's message.
+    """
     deadline = time.monotonic() + lifetime_secs
     _write_result(STARTED, 0 if os.isatty(0) else 1, "its input is not a terminal")
     _write_claude_session_file()

@@ -1,7 +1,7 @@
 """`sot-tui install`: write the `comm-*.sh` scripts to the message folder's `bin/` (LAY-02, UPG-02).
 
-The prompt that announces new mail tells agents to run `comm-poll.sh`, and agents use the other scripts out of habit.
-Each one runs the matching sot-tui subcommand.
+Each script runs the matching sot-tui subcommand. They are needed because the new-mail notice tells agents to run
+`comm-poll.sh`, and agents call the other scripts out of habit.
 """
 
 from __future__ import annotations

@@ -79,7 +79,10 @@ def _get_connection_state(reply: MachineReply) -> ConnectionState:
 
 
 def merge_pending_request_listings(local: dict[str, Any], replies: Sequence[MachineReply]) -> dict[str, Any]:
-    """Return the document of `needs --json` for all machines. Ids and names from other machines end in `@machine`."""
+    """Combine the local `needs --json` output with other machines' replies.
+
+    Ids and names from other machines end in `@machine`.
+    """
     if not replies:
         return local
     remote = [
@@ -95,7 +98,7 @@ def merge_pending_request_listings(local: dict[str, Any], replies: Sequence[Mach
 
 
 def merge_agent_listings(local: dict[str, Any], replies: Sequence[MachineReply]) -> dict[str, Any]:
-    """Return the document of `list --json` for all machines. Agents that need the user still come first."""
+    """Combine the local `list --json` output with other machines' replies. Agents that need the user come first."""
     if not replies:
         return local
     combined = {key: [{**one, "machine": None} for one in local[key]] for key in ("agents", "sessions", "needs_you")}

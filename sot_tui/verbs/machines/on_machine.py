@@ -1,8 +1,9 @@
 """`sot-tui --on HOST COMMAND`: runs one subcommand against another machine.
 
-Most subcommands run on HOST, without a terminal, and this process sanitizes their output. Those in `RUN_HERE` run
-locally and send requests to HOST's daemon instead. Such requests work with an SSH forced command, name the machine that
-sent them, and are applied at most once.
+Most subcommands run on HOST, without a terminal, and this process sanitizes their output.
+
+The subcommands in `RUN_HERE` run locally and send requests to HOST's daemon instead. This works even if the SSH key is
+limited to a forced command. Each request names the machine that sent it, and is applied at most once.
 """
 
 from __future__ import annotations

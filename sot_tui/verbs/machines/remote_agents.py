@@ -78,7 +78,10 @@ def find_remote_agent(
 
 
 def _find_machine_of_address(home: CommHome, address: str) -> RemoteMachine | None:
-    """Return the added machine whose name is the suffix of an address, unless the local registry has that address."""
+    """Return the remote machine that an address ends in, such as `atlas` for `shop-atlas`.
+
+    None if the user has added no such machine, or if the address is in this machine's registry.
+    """
     try:
         machines = stored.list_machines(home, os.environ)
     except SotError:
