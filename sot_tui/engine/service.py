@@ -270,7 +270,7 @@ class Engine:
         return self.core.fleet
 
     def now(self) -> float:
-        """Return the current time, against which callers compute how long ago something happened."""
+        """Return the engine's current time. Use it to compute the age of timestamps in the engine's state."""
         return self._home.clock.now()
 
     def subscribe_to_changes(self, changed: Callable[[], None]) -> Callable[[], None]:
@@ -412,7 +412,7 @@ class Engine:
             self._services.start("your commands", self._run_on_change_commands)
 
     async def _poll_registry(self, mark_healthy: Callable[[], None]) -> None:
-        """Read the registry and inspect its lock, on every tick and after every file event."""
+        """Reread the agent registry and inspect its lock, at a regular interval and after every file change."""
         await self._home_ready.wait()
         self.core.update_fleet(live_secs=registry.liveness_timeout())
         while True:
@@ -607,7 +607,10 @@ class Engine:
         await self._get_prompt_dispatcher().run(self.rows, mark_healthy)
 
     async def _run_merge_queue(self, mark_healthy: Callable[[], None]) -> None:
-        """Run the queued merges, but only once it is known which agents are working, so as not to disturb them."""
+        """Run the queued git merges.
+
+        Merging starts only after it is known which agents are working, so that it does not disturb them.
+        """
         await self._commands.merges.load()
         await self._rows_begun.wait()
         if count_pending_merges(self.fleet.merges):
@@ -627,7 +630,10 @@ class Engine:
         await MailNoticeService(self.core, self._sessions, self._wake_work.run).run(mark_healthy)
 
     async def _serve_control_socket(self, mark_healthy: Callable[[], None]) -> None:
-        """Serve the control socket once the agent terminals are loaded, since requests about addresses need them."""
+        """Accept requests on the control socket.
+
+        It first waits for the agent terminals to load, because requests about mail addresses depend on them.
+        """
         await self._rows_loaded.wait()
         from sot_tui.engine.control.server import ControlServer, ControlServerConfig  # noqa: PLC0415  (as above; no client connects earlier)
 

@@ -1,7 +1,7 @@
 """Runs the engine's background services, and provides small asyncio helpers.
 
 All services are named tasks in one task group. A service that raises or returns is restarted with exponential backoff,
-and its error stays in the state of all agents (the fleet) until it recovers. No task fails silently, and none takes the
+and its error is part of the engine's published state until it recovers. No task fails silently, and none takes the
 dashboard down.
 """
 

@@ -274,7 +274,11 @@ class SessionWatcher:
         await asyncio.sleep(max(0.0, began + PAUSE_SECS - loop.time()))
 
     async def _watch_folders(self, folders: set[str]) -> bool:
-        """Rescan sessions after each file change. Return True if a folder itself changed and must be watched again."""
+        """Watch folders, and request a rescan of sessions whenever a file in them changes.
+
+        Returns True if the watch has to be restarted, as when a folder itself changed. Returns False if watching
+        failed.
+        """
         # A folder may vanish, or the system may run out of watches. Polling is authoritative.
         with suppress(OSError, RuntimeError, ExceptionGroup):
             async with aclosing(

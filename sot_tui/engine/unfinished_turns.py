@@ -33,11 +33,11 @@ class UnfinishedTurns:
         self._saving: asyncio.Task[None] | None = None
 
     async def load(self) -> None:
-        """Load the turns that the previous engine saved."""
+        """Load the saved record of which agents were in the middle of a turn when the last engine stopped."""
         self._turns = await self._blocking(lambda: self._file.read_or_default(_parse_turns, self._turns))
 
     async def close(self) -> None:
-        """Wait for a write in progress."""
+        """Wait until any save of the unfinished turns has completed."""
         if self._saving:
             await self._saving
 

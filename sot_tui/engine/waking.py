@@ -71,7 +71,7 @@ SPANS_KEPT = 200
 
 
 class AnnouncedInboxRange(NamedTuple):
-    """The range of inbox lines (messages) that one wake-up told an agent about."""
+    """The first and last inbox line of the messages that an agent was woken up to read."""
 
     first: int
     last: int
@@ -142,10 +142,10 @@ class WakeService:
         return {handle: inbox.read_inbox_and_cursor_fingerprint(self._home, handle) for handle in handles}
 
     def check_all_terminals_for_mail(self, signatures: Mapping[str, object]) -> None:
-        """Start a check for unread mail for each agent that is not already being checked.
+        """Start a background check for unread mail for each agent, unless one is already running for it.
 
-        `signatures` has a value for each inbox that changes when its files do. An agent is normally skipped if it had
-        no unread mail and its inbox has not changed.
+        `signatures` maps each address to a value that changes whenever its inbox does. An agent is normally skipped if
+        it had no unread mail and that value is unchanged.
         """
         claimed: dict[str, list[Row]] = {}
         for row in self._rows.list_rows():
@@ -243,7 +243,10 @@ class WakeService:
         self._set_reason_for_not_waking(handle, reason if counted.unread else "")
 
     def _find_notifiable_session(self, handle: str, counted: UnreadCount) -> str:
-        """Return an agent's session id if it has new mail and can also be told of it without typing; otherwise ""."""
+        """Return the session id of an agent that has new mail and can be notified without typing.
+
+        Returns "" if it has no mail that is new since it was last woken, or can only be woken through its terminal.
+        """
         last_wake = self._last_wakes.get(handle)
         is_new = counted.unread and (
             last_wake is None or (counted.newest > last_wake.newest and not last_wake.enter_pending)
@@ -261,9 +264,9 @@ class WakeService:
         return "" if row.phase is TerminalPhase.READY else f"{NOT_READY} ({row.phase.value})"
 
     async def _attempt_wake(self, row: Row, handle: str, counted: UnreadCount, goal: WakeAttemptGoal) -> str:
-        """Run one wake attempt: watch the screen, type the line, check it, and press Enter.
+        """Try once to wake an agent: watch its screen, type the wake-up line, check it, and press Enter.
 
-        Return why the attempt stopped early, or "" if everything was sent.
+        Returns why the attempt stopped early, or "" if everything was sent.
         """
         facts = await self._blocking(partial(self._read_wake_policy_inputs, row, handle))
         if isinstance(facts, str):
@@ -289,9 +292,9 @@ class WakeService:
     async def _type_wake_up_prompt(
         self, row: Row, handle: str, typist: WakeAttempt, snapshot: TerminalSnapshot, counted: UnreadCount
     ) -> AnnouncedInboxRange | None:
-        """Type the line that wakes an agent, if its mail is still unread.
+        """Type the wake-up line into an agent's terminal, if its mail is still unread.
 
-        Return the range of inbox lines that the agent is woken for, or None if nothing was typed.
+        Returns the range of inbox lines that hold that mail, or None if nothing was typed.
         """
         recounted = await self._blocking(partial(inbox.count_unread, self._home, handle))
         facts = await self._blocking(partial(self._read_wake_policy_inputs, row, handle))
@@ -337,7 +340,10 @@ class WakeService:
         self._log(f"agent '{row.slug}': woke @{handle}, {counted.unread} unread", True)
 
     def _finish_wake_attempt(self, handle: str, typist: WakeAttempt, reason: str) -> str:
-        """Save the state that a wake attempt ended in, and return `reason` unchanged."""
+        """Remember how an attempt to wake an agent ended, such as whether Enter still has to be pressed.
+
+        Returns `reason` unchanged.
+        """
         self._idle_periods[handle] = typist.rest
         last_wake = self._last_wakes.get(handle)
         if last_wake is not None and typist.enter_pending and not last_wake.enter_pending:
@@ -432,7 +438,7 @@ class WakeService:
             self._log(f"@{handle} has unread mail and was not woken for {LOG_AFTER_SECS:g} s: {reason}", False)
 
     async def _save_reasons_for_not_waking(self) -> None:
-        """Save the reasons for not waking agents to disk, for commands that run without this daemon."""
+        """Save why agents with unread mail were not woken, so that commands can show it without the daemon."""
         now = self._monotonic_now()
         if self._reasons == self._last_saved[0] and now - self._last_saved[1] < wake_reasons.REWRITE_SECS:
             return

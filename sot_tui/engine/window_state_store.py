@@ -44,7 +44,10 @@ _EDITOR_FILE_NAME = "message.txt"
 
 
 class WindowStateStore:
-    """Stores drafts, opened-message marks and editor files. Methods block, and may be called from any thread."""
+    """Stores the user's drafts, which messages they have opened, and temporary files for an external editor.
+
+    Methods block, and may be called from any thread.
+    """
 
     def __init__(self, home: CommHome, own_state: str) -> None:
         self._home = home
@@ -144,7 +147,10 @@ class WindowStateStore:
     def _update_unopened_messages(
         self, handle: str, added: Iterable[UnopenedMessage], removed: Iterable[UnopenedMessage]
     ) -> str:
-        """Update and save an address's unopened messages. The change is kept in memory even if saving fails."""
+        """Update and save the list of unopened messages for one recipient.
+
+        The change is kept in memory even if saving fails.
+        """
         by_handle = self._load_unopened_messages()
         previous = by_handle.get(handle, {})
         updated = previous | {(message.line, message.mark): message for message in added}
@@ -221,7 +227,7 @@ class WindowStateStore:
         return SavedDraftList(tuple(sorted(loaded, key=lambda draft: (draft.at, draft.slot))), tuple(errors))
 
     def save_draft(self, draft: SavedDraft) -> str:
-        """Save a draft, replacing any earlier draft with the same key (slot). Return the error, if any."""
+        """Save a draft, replacing any earlier one with the same key. Return an error message, or "" on success."""
         if len(draft.text) > DRAFT_CHARS:
             return f"this draft is not kept: it is longer than {DRAFT_CHARS} characters"
         try:
@@ -232,7 +238,7 @@ class WindowStateStore:
         return ""
 
     def delete_draft(self, slot: str) -> str:
-        """Delete the draft with this key (slot). Return the error, if any."""
+        """Delete the draft that is stored under a key. Return an error message, or "" on success."""
         try:
             JsonFile(self._disk, self._draft_path(slot)).raise_if_newer_format()
             self._disk.unlink(self._draft_path(slot))
@@ -243,7 +249,7 @@ class WindowStateStore:
         return ""
 
     def _read_draft(self, path: str) -> SavedDraft | str:
-        """Return the draft in a file, or an error message."""
+        """Read a saved draft from its file. Return the draft, or an error message."""
         try:
             return JsonFile(self._disk, path, _FILE_BYTES).read(_parse_draft)
         except stored_format.NewerFormatError as error:
@@ -298,7 +304,7 @@ class WindowStateStore:
         return MessageBody(text, len(text))
 
     def _remove_orphaned_editor_files(self, editor_folder: str) -> None:
-        """Remove the editor files of dashboards that have exited. Runs only once."""
+        """Delete the temporary files that exited dashboards made for an external editor. Later calls do nothing."""
         if self._swept:
             return
         self._swept = True
@@ -357,9 +363,9 @@ class WindowStateStore:
 
 
 def _hash_home_path(home: CommHome) -> str:
-    """Return the name of the folder that stores window state for a message folder.
+    """Return the name of the folder that stores the user's drafts and opened messages for a mail folder.
 
-    It is a hash of the real path, so every symlink to the message folder gives the same name.
+    The name is a hash of the mail folder's real path, so every symlink to it gives the same name.
     """
     return _short_hash(home.disk.real_path(home.path))
 

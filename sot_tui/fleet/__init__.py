@@ -1,1 +1,1 @@
-"""The fleet, an immutable snapshot of everything the dashboard shows, and the rules that derive states from it."""
+"""Defines `Fleet`, an immutable snapshot of all that the dashboard shows, and derives agents' states from it."""

@@ -63,7 +63,10 @@ class StateInputs(NamedTuple):
 
     @property
     def best_status_report(self) -> StatusReport:
-        """The agent's status from the best available source: terminal report, session file, then screen."""
+        """The agent's status from the most reliable source that has one.
+
+        In order of preference: what the agent reported to its terminal, its session file, what its screen shows.
+        """
         if self.report.state or self.report.parts:
             return _copy_listening_ports(self.report, self.session_report)
         return self.session_report if self.session_report.state else self.screen
@@ -155,9 +158,9 @@ def _derive_state_ignoring_limits(evidence: StateInputs, now: float) -> DerivedS
 
 
 def derive_main_turn_state(report: StatusReport) -> State:
-    """Return the state of the agent's main turn, ignoring its background tasks.
+    """Return the state of the agent's own turn, ignoring any background tasks that it has started.
 
-    Mail notifications use this, because they do not wait for background tasks.
+    This decides when to notify the agent of mail, which need not wait for those tasks.
     """
     return _derive_state_ignoring_limits(StateInputs(report=report._replace(parts=())), report.since).state
 
@@ -226,7 +229,7 @@ def _derive_state_after_turn(evidence: StateInputs, report: StatusReport) -> Der
 
 
 def _is_turn_recorded(evidence: StateInputs) -> bool:
-    """Return whether the agent's registry entry is up to date with its last turn, which needs working hooks."""
+    """Return whether the agent's hooks have recorded its latest turn in its registry entry."""
     entry = evidence.entry
     if entry.state is not State.IDLE:
         return entry.state is not None

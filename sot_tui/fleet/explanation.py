@@ -108,15 +108,15 @@ def explain_agent_state(fleet: Fleet, agent: Agent, now: float) -> tuple[Explana
 
 
 def get_user_facing_label(label: str) -> str:
-    """Return the user-facing name for the label of an explanation line.
+    """Translate the label of a line in `sot-tui explain` into the wording that users see.
 
-    The labels themselves cannot change, because `--json` prints them.
+    The original labels cannot be renamed, because `--json` prints them.
     """
     return _DISPLAY_LABELS.get(label, label)
 
 
 def has_session_ended(fleet: Fleet, handle: str, now: float) -> bool:
-    """Return whether the agent session that reads the mail of an address (handle) is known to have ended."""
+    """Return whether the agent with this mail address (handle) is known to have ended."""
     return handle in fleet.agents and get_state_with_source(fleet, fleet.agents[handle], now).state is State.ENDED
 
 

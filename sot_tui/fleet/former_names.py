@@ -60,7 +60,10 @@ def find_data_left_under_old_names(home: CommHome, environ: Mapping[str, str], h
 
 
 def find_window_state_folders(home: CommHome, state: str) -> dict[str, str]:
-    """Map each folder of drafts or opened-message marks to the mail folder (comm home) that it belongs to."""
+    """Find the folders that hold the user's drafts or record of opened messages.
+
+    Returns each folder's path, mapped to the mail folder (comm home) whose messages it is about.
+    """
     home_by_folder = {}
     for folder in _list_folder(home, state):
         with suppress(OSError):
@@ -83,9 +86,9 @@ def is_path_to_current_comm_home(home: CommHome, state: str, old: str) -> bool:
 
 
 def migrate_snoozes_and_unopened_mail(home: CommHome, environ: Mapping[str, str]) -> bool:
-    """Migrate snoozes and unopened-mail lists that are stored under old paths of the mail folder (comm home).
+    """Carry snoozes and lists of unopened mail over to the mail folder's new path, after it has moved.
 
-    Returns whether any were migrated. Raises OSError.
+    Both are stored by the path of the mail folder (comm home). Returns whether anything changed. Raises OSError.
     """
     migrated = False
     for path, current_key in _map_state_files_to_comm_home_key(home, environ).items():
@@ -156,7 +159,10 @@ def _find_previous_home_folders(home: CommHome, environ: Mapping[str, str], host
 
 
 def _map_state_files_to_comm_home_key(home: CommHome, environ: Mapping[str, str]) -> dict[str, str]:
-    """Map the snooze file and the unopened-mail file to the key that each uses for this mail folder (comm home)."""
+    """Return {file path: key} for the two files that store snoozes and unopened mail.
+
+    Each file holds data for several mail folders (comm homes). The key is the one that it uses for the current folder.
+    """
     unopened = f"{paths.tui_state_folder(environ)}/{unopened_mail.FILE}"
     return {paths.snooze_file(environ): home.path, unopened: home.disk.real_path(home.path)}
 

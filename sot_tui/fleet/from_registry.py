@@ -1,6 +1,6 @@
-"""Builds a snapshot of all agents (a fleet) from the agent registry alone.
+"""Builds a partial snapshot of all agents (a `Fleet`) from the agent registry alone.
 
-Every full snapshot is built on it, and the dashboard shows it during startup.
+The dashboard shows it during startup. Full snapshots start from it and add the other sources.
 """
 
 from __future__ import annotations

@@ -34,7 +34,7 @@ _GENERATED = re.compile(r"term\d*|[0-9a-f]{6}")
 
 
 class AgentLabel(NamedTuple):
-    """The strings that identify an agent to the user. All of them are untrusted."""
+    """An agent's name, title, kind and location, for display. All of these strings are untrusted."""
 
     name: str
     title: str = ""
@@ -82,7 +82,7 @@ def build_label(fleet: Fleet, agent: Agent, marks: UserMarks | None = None) -> A
 
 
 def stable_agent_key(fleet: Fleet, agent: Agent) -> str:
-    """Return a key for the agent that does not change when sessions in its terminal register or unregister."""
+    """Return a key for the agent that stays the same when it gains or loses a mail address in its terminal."""
     row = rules.find_terminal(fleet, agent) if fleet.rows else None
     return rules.terminal_list_key(row.id) if row else agent.handle
 
@@ -136,7 +136,10 @@ def display_names(fleet: Fleet) -> Mapping[str, str]:
 
 
 def project_name(fleet: Fleet, agent: Agent) -> str:
-    """Return an agent's name before clashes are resolved. A worktree is named `repository/name`."""
+    """Return an agent's project name, before any suffix is added to make it unique.
+
+    For a worktree this is `repository/name`.
+    """
     if agent.handle == fleet.operator:
         return YOU
     row = rules.find_terminal(fleet, agent) if fleet.rows else None
@@ -159,9 +162,9 @@ def project_name(fleet: Fleet, agent: Agent) -> str:
 
 @lru_cache(8192)
 def _strip_host_suffix(handle: str, hosts: tuple[str, ...]) -> str:
-    """Strip the host suffix from an agent's address (handle). `hosts` are the names of the agent's machine.
+    """Remove the machine's name from the end of an agent's mail address (handle).
 
-    A long or unusual host name appears there truncated and followed by a hash.
+    `hosts` are the names of that machine. In an address, a long or unusual name is truncated and followed by a hash.
     """
     spellings = {name for host in hosts if host for name in (host, host.partition(".")[0])}
     spellings |= {names.sanitize_name_for_handle(name, names.HOST_LIMIT) for name in spellings}
@@ -227,8 +230,8 @@ def _disambiguate_agent_names(fleet: Fleet, project: str, group: list[Agent]) ->
 def _get_folder_agent_is_named_after(fleet: Fleet, agent: Agent) -> str:
     """Return the folder that an agent is named after.
 
-    The session's own folder comes before the registered project root, so that getting an address does not rename a
-    session that runs in a subfolder.
+    A session outside sot-tui's terminals uses its working folder rather than the project root in its registry entry.
+    Otherwise a session in a subfolder would be renamed when it registers.
     """
     session = None if rules.find_terminal(fleet, agent) else rules.find_session(fleet, agent)
     return (session.folder if session else "") or agent.root
@@ -250,9 +253,10 @@ def _rank_agent_for_shared_name(fleet: Fleet, agent: Agent, name: str) -> int:
 
 
 def _add_unique_suffixes(fleet: Fleet, name: str, agents: list[Agent]) -> dict[str, str]:
-    """Make names unique by appending the agent's kind, terminal, end of its id or whole id, whichever suffices.
+    """Give each agent that shares `name` a unique name, by appending a suffix.
 
-    If none is unique, the agent's key is used as its name.
+    The suffixes are tried in this order: the agent's kind, its terminal, the end of its id, its whole id. If none is
+    unique, the agent's key is used as its name.
     """
 
     def get_agent_kind(agent: Agent) -> str:

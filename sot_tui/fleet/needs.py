@@ -50,9 +50,9 @@ def dialog_contains_text(lines: Sequence[str], subject: str) -> bool:
 
 
 def list_items_needing_user(fleet: Fleet, by_keys: Mapping[str, Request], now: float) -> list[dict[str, Any]]:
-    """Return the requests, questions and agents that wait for the user as JSON objects, answerable ones first.
+    """Return a JSON object for each request, question or agent that is waiting for the user.
 
-    `by_keys` maps agent keys to the dialogs on their screens.
+    Those that can be answered come first. `by_keys` maps agent keys to the dialogs on their screens.
     """
     needs = []
     for need in rules.collect_attention_items(fleet, now):

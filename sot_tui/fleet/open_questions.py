@@ -23,9 +23,9 @@ if TYPE_CHECKING:
 def add_open_questions(
     home: CommHome, operator: str, mail: Mail, unopened_messages: Sequence[UnopenedMessage], listed: Container[str]
 ) -> Mail:
-    """Return `mail` with the unanswered questions that agents have mailed to the user.
+    """Return `mail` with the unanswered questions that agents have mailed to the user added to it.
 
-    A question counts as a new message too only if its sender is not in `listed`, the addresses in the agent list.
+    `listed` has the addresses in the agent list. A question from any other sender also counts as a new message.
     """
     try:
         asked, answered = (
@@ -51,7 +51,7 @@ def question_to_request(question: questions.MailQuestion) -> Request:
 
 
 def read_answer_log_revision(home: CommHome, operator: str) -> int:
-    """Return a number that changes whenever the user answers a question."""
+    """Return a number that changes whenever the user answers a question that an agent has mailed."""
     try:
         return home.disk.stat(questions.reply_log_path(home, operator)).st_size
     except OSError:

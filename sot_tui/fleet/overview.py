@@ -58,7 +58,10 @@ _BUSY = (State.WORKING, State.WAITING)
 
 
 class ListSection(IntEnum):
-    """A section of the agent list. The `is:` filter accepts its label and its name."""
+    """A section of the agent list: agents that need the user, working agents, or inactive ones.
+
+    The `is:` filter accepts both a section's label and its member name.
+    """
 
     NEEDS = 0
     WORKING = 1
@@ -95,7 +98,7 @@ class AgentListEntry(NamedTuple):
 
     @property
     def key(self) -> str:
-        """The agent's key in the combined list of all machines."""
+        """The key that identifies the agent across machines: `KEY` on this one, `@machine/KEY` on another."""
         return prefix_key_with_machine(self.machine, self.agent.handle)
 
     @property
@@ -114,7 +117,7 @@ class AgentListEntry(NamedTuple):
 
 
 class Overview(NamedTuple):
-    """All list entries by key, in display order."""
+    """The dashboard's agent list: its entries in display order, and how many of them need the user."""
 
     entries: Mapping[str, AgentListEntry]
     needs: int

@@ -168,7 +168,10 @@ def _inspect_lock_process(home: CommHome, line: KernelLockEntry) -> LockProcess:
 
 
 def _describe_undetectable_locks(home: CommHome, mount: Mount | None) -> str:
-    """Describe the locks that are invisible here because of the file system type or the pid namespace."""
+    """Return a warning about the locks that /proc/locks cannot show, or "" if it shows all of them.
+
+    It misses locks held from other machines, or from outside this pid namespace.
+    """
     caveats = []
     if mount is None:
         caveats.append("whether other machines use this folder is not known, and their locks are not shown")

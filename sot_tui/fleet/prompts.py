@@ -19,10 +19,10 @@ _PROCESS_KEY = "process:"
 
 
 def get_prompt_queue_key(fleet: Fleet, agent: Agent) -> str:
-    """Return the key of an agent's prompt queue, or "" if it only accepts mail.
+    """Return the key of an agent's prompt queue, or "" if the agent only accepts mail.
 
-    Unlike the agent's list key, this key does not change when the agent registers an address or clears its
-    conversation.
+    The key stays the same when the agent registers an address or clears its conversation, unlike its key in the agent
+    list.
     """
     row, session = rules.find_terminal(fleet, agent), rules.find_session(fleet, agent)
     if row is not None:
@@ -53,7 +53,10 @@ def is_queue_tied_to_process(key: str) -> bool:
 
 
 def lacks_our_hooks(fleet: Fleet, agent: Agent) -> bool:
-    """Return whether a Claude Code in another terminal shows no sign of our hooks, and so probably lacks the plugin."""
+    """Return whether a Claude Code session outside sot-tui's terminals shows no sign of sot-tui's hooks.
+
+    Such a session probably lacks sot-tui's plugin too.
+    """
     session = rules.find_session(fleet, agent)
     return session is not None and not session.door and is_queue_tied_to_process(get_prompt_queue_key(fleet, agent))
 

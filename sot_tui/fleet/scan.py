@@ -211,7 +211,7 @@ def _parse_legacy_terminal(payload: Any) -> RowSnapshot:
 
 
 def _read_lock_with_recheck(home: CommHome) -> LockState:
-    """Inspect the registry lock, and recheck if it looks stuck, to rule out a brief write."""
+    """Inspect the registry lock. If it looks stuck, look again, in case it was held only for a brief write."""
     state = merge_lock_inspection(LockState(), read_registry_lock(home), home.clock.monotonic())
     if state.phase is LockPhase.FREE or state.age_s < STUCK_LOCK_SECS:
         return state

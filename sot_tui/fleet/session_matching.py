@@ -97,8 +97,8 @@ def _match_container_sessions(
 def _could_run_in_terminal(fleet: Fleet, row: RowSnapshot, session: Session, conversation: str, now: float) -> bool:
     """Return whether a session in a container could be the one running in the terminal `row`.
 
-    A wrong match would hide a session. So if the session waits for an answer but the terminal shows no dialog, having
-    the same folder is not enough.
+    Sharing a folder is not enough if the session waits for an answer while the terminal shows no dialog. The check is
+    strict because a wrong match would hide the session from the list.
     """
     report = session.report
     if rules.describe_how_program_ended(row):

@@ -111,7 +111,7 @@ class FleetCounts(NamedTuple):
 
 
 def label_or_address(agent: Agent) -> str:
-    """Return the agent's address (handle), or the label of its terminal or session if it has no address."""
+    """Return the agent's mail address or, if it has none, the display name of its terminal or session."""
     return agent.label or agent.handle
 
 
@@ -175,7 +175,7 @@ def session_key(session: Session) -> str:
 
 
 def get_external_conversation_key(fleet: Fleet, agent: Agent) -> str:
-    """Return a key by which `find_agent` finds an agent's conversation, even after it is resumed in a new process.
+    """Return a `find_agent` key for a session outside sot-tui's terminals that still works after a resume.
 
     Empty if the agent has no known session. Also empty if it runs in a sot-tui terminal, where its usual key already
     survives a resume.
@@ -273,7 +273,7 @@ def list_questions_mailed_to_user(fleet: Fleet, agent: Agent) -> list[Request]:
 
 
 def list_answerable_requests(fleet: Fleet, agent: Agent, now: float) -> list[Request]:
-    """Return the agent's requests that the number keys can answer, in the order they are answered."""
+    """Return the agent's pending requests that the user can answer with a number key, next one first."""
     return (
         list_questions_mailed_to_user(fleet, agent)
         if get_state_with_source(fleet, agent, now).source == MAIL
@@ -321,7 +321,7 @@ def _agent_from_terminal(fleet: Fleet, row: RowSnapshot) -> Agent:
 
 
 def program_name(row: RowSnapshot | None) -> str:
-    """Return the display name of the program in a terminal: the agent's key, `shell`, or the command's name."""
+    """Return the name of the program in a terminal: an agent kind such as `codex`, `shell`, or a command."""
     return "" if row is None else catalog.SHELL.name if row.agent == catalog.SHELL.key else row.agent
 
 
@@ -363,12 +363,18 @@ def _is_offline(fleet: Fleet, agent: Agent, now: float) -> bool:
 
 
 def is_local(fleet: Fleet, agent: Agent) -> bool:
-    """Return whether the agent runs on this machine. Viewing an agent clears its `done` flag only if it does."""
+    """Return whether the agent runs on this machine.
+
+    Only a local agent has its `done` flag cleared when the user views it.
+    """
     return agent.host.lower() == fleet.host.lower()
 
 
 def is_terminal_on_other_machine(fleet: Fleet, agent: Agent) -> bool:
-    """Return whether the agent runs in a sot-tui terminal on another machine, so that its screen can be requested."""
+    """Return whether the agent runs in a sot-tui terminal on another machine.
+
+    If so, its screen can be requested from that machine.
+    """
     return bool(agent.workspace_id) and not is_local(fleet, agent)
 
 
@@ -412,14 +418,18 @@ def collect_state_inputs(fleet: Fleet, agent: Agent) -> StateInputs:
 def _can_report_finished_turns(row: RowSnapshot, session: Session) -> bool:
     """Return whether the agent in a terminal can be relied on to report the end of a turn.
 
-    Some agents report it only in newer versions. They count only once the terminal has received a status report.
+    Some agents do so only in newer versions. For those, the answer is True only after the terminal has received a
+    status report from them.
     """
     table = catalog.get_agent_definition(session.agent)
     return table.reports_done and (row.report.source == REPORT or not table.screen)
 
 
 def get_state_with_source(fleet: Fleet, agent: Agent, now: float) -> DerivedState:
-    """Derive an agent's state from the evidence and its mailed questions, regardless of liveness."""
+    """Return an agent's state and where that information came from. The age of its heartbeat is ignored.
+
+    An agent that has mailed the user a question that is still open counts as BLOCKED.
+    """
     derived = _derive_state_from_inputs(fleet, agent, now)
     if derived.source == NONE and is_starting(fleet, agent, now):
         derived = derived._replace(summary=STARTING, since=None)
@@ -453,7 +463,10 @@ def _derive_state_from_registry_entry(agent: Agent) -> DerivedState:
 
 
 def get_state(fleet: Fleet, agent: Agent, now: float) -> State:
-    """Return the state by which an agent is displayed, counted and sorted, including STALE and YOU."""
+    """Return the state that the agent list shows for an agent, and uses to count and sort it.
+
+    Besides the work states, this may be STALE (no recent heartbeat) or YOU (the user's own entry).
+    """
     return _choose_displayed_state(fleet, agent, get_state_with_source(fleet, agent, now), now)
 
 
@@ -506,7 +519,7 @@ def display_status(fleet: Fleet, agent: Agent, now: float) -> DisplayStatus:
 
 
 def is_working_state_uncertain(fleet: Fleet, derived: DerivedState, now: float) -> bool:
-    """Return whether a `working` state is uncertain, because its source is ambiguous or the registry entry is old."""
+    """Return whether an agent is shown as `working` on weak evidence: an ambiguous sign or an old registry entry."""
     old = derived.source == REGISTRY and (derived.since is None or now - derived.since >= fleet.doubt_secs)
     return derived.state is State.WORKING and (old or derived.unsure)
 
@@ -709,7 +722,7 @@ def sorted_agent_keys(fleet: Fleet, now: float) -> tuple[str, ...]:
 
 
 def compute_fleet_counts(fleet: Fleet, now: float) -> FleetCounts:
-    """Count the items that need the user, the agents in each state and the user's unopened mail."""
+    """Return the dashboard header's totals: items that need the user, agents by state, and unopened mail."""
     by_state = dict.fromkeys(State, 0)
     doubted = 0
     for agent in list_agents(fleet):

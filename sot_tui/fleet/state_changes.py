@@ -1,7 +1,7 @@
-"""Detects state changes and usage limits on this machine that have not been reported yet. No I/O.
+"""Finds the state changes and usage limits of local agents that have not been reported yet. No I/O.
 
-Evidence of one change can arrive from several sources, at different times, and again after a restart. It is reported
-only once.
+Evidence of one change can arrive from several sources, at different times, and again after a restart. The change is
+still reported only once.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ _REPEATS = (State.BLOCKED, State.ERROR, State.DONE)
 
 
 class UsageLimitNotice(NamedTuple):
-    """A usage limit to report. The caller stores `key` to avoid reporting it again."""
+    """A notice that agents have hit a usage limit. The caller stores `key` so that it is reported only once."""
 
     key: str
     first_agent: Agent
@@ -81,7 +81,7 @@ class StateChange(NamedTuple):
 
 
 def _is_summary_pending(verdict: DerivedState, session: Session | None) -> bool:
-    """Return whether an agent has reported a state but has not yet written the accompanying text."""
+    """Return whether an agent's new state is known, but the text that describes it has not arrived yet."""
     if verdict.summary in _UNSETTLED:
         return True
     if session is None or not session.transcript:

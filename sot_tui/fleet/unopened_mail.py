@@ -76,7 +76,10 @@ def record_messages_as_unopened(home: CommHome, own_state: str, handle: str, bat
 
 
 def add_unopened_count(mail: Mail, messages: Sequence[UnopenedMessage]) -> Mail:
-    """Add the unopened messages to a mail count, ignoring those that are no longer in the inbox."""
+    """Return `mail` with the number of messages that were listed but not opened filled in.
+
+    Messages that are no longer in the inbox are not counted.
+    """
     present = [
         message for message in messages if mail.trust is not MailCountStatus.COUNTED or message.line <= mail.total
     ]

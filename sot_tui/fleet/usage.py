@@ -62,9 +62,10 @@ def format_usage_limit_summary(until: float, text: str, now: float) -> str:
 
 
 def most_used_rate_limit_windows(fleet: Fleet, now: float) -> dict[UsagePlan, RateLimitWindow]:
-    """Return each plan's most used rate-limit window, sorted by ascending usage.
+    """Return, for each subscription plan, the rate limit that is closest to being used up.
 
-    The maximum is taken because idle sessions keep reporting old, lower figures.
+    The least used plan comes first. The highest figure among a plan's sessions is taken, because idle sessions keep
+    reporting old, lower ones.
     """
     windows = [
         (UsagePlan(session.agent, session.account), window)
@@ -78,7 +79,7 @@ def most_used_rate_limit_windows(fleet: Fleet, now: float) -> dict[UsagePlan, Ra
 
 
 def format_top_bar_usage(fleet: Fleet, now: float) -> tuple[list[str], bool]:
-    """Return alternative usage texts for the top bar, longest first, and whether usage is high."""
+    """Return the plan usage text for the top bar in several lengths, longest first, and whether usage is high."""
     plans = most_used_rate_limit_windows(fleet, now)
     if not plans:
         return [], False
@@ -103,7 +104,10 @@ def format_rate_limit_usage(window: RateLimitWindow, now: float) -> str:
 
 
 def describe_usage(usage: SessionUsage, now: float) -> Iterator[tuple[str, str]]:
-    """Yield a label and value for the model, context and each rate-limit window, if the agent reports usage."""
+    """Yield (label, text) pairs for a session's model, context usage and each rate limit.
+
+    Yields nothing if the agent has not reported its usage.
+    """
     if usage.at:
         used = "" if usage.context is None else f"{int(usage.context)}% used ({format_age(now - usage.at)} ago)"
         yield from (("model", usage.model or "not known"), ("context", used or "not known"))

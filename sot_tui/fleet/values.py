@@ -239,7 +239,10 @@ class Mail(NamedTuple):
 
     @property
     def oldest_unseen_at(self) -> str:
-        """The timestamp of the oldest unseen message. One that `poll` has listed is older than any unread one."""
+        """The timestamp of the oldest message that the recipient has not seen.
+
+        Messages that `poll` has listed but that were not opened count too, and are always older than the unread ones.
+        """
         return self.waiting_since or self.oldest
 
 
@@ -305,7 +308,7 @@ class LockState(NamedTuple):
 
     @property
     def status_label(self) -> str:
-        """The lock's status for display: "held", or "unreadable" if its file could not be read to tell."""
+        """The word to display for a registry lock that exists: "held", or "unreadable" if its file cannot be read."""
         return "unreadable" if self.phase is LockPhase.UNREADABLE else "held"
 
     @property
@@ -320,7 +323,10 @@ class LockState(NamedTuple):
 
 
 def merge_lock_inspection(previous: LockState, current: LockState, mono: float) -> LockState:
-    """Merge a new inspection of the registry lock, made at monotonic time `mono`, into the previous state."""
+    """Return the registry lock's state after a new inspection, with its age and inspection count updated.
+
+    `current` is the new inspection, made at monotonic time `mono`. The count restarts if the lock has changed.
+    """
     if current.phase is LockPhase.FREE:
         return current
     if (current.phase, current.record) != (previous.phase, previous.record):

@@ -1,8 +1,8 @@
 """Stores why agents with unread mail have not been notified, so that `explain` can show it without the daemon.
 
-The daemon writes one JSON object under the state root: message folder path, then handle, then the reason and its start
-time. A file older than a few daemon ticks is ignored as abandoned. The file is informational only, and is not part of
-the message folder.
+The daemon writes one JSON object under the state root. It is keyed by mail folder path, then by address (handle), and
+holds each reason with its start time. A file that the daemon has not refreshed for a few of its checks is ignored as
+abandoned. The file is informational only, and is not part of the mail folder.
 """
 
 from __future__ import annotations

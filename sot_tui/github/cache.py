@@ -134,7 +134,10 @@ def _encode_record(record: PullRequest | FolderPullRequestLink) -> dict[str, obj
 
 
 def _parse_record(empty: _Record, fields: dict[str, Any]) -> _Record:
-    """Build a record of the same class as `empty` from `fields`. `empty` supplies each field's type and default."""
+    """Convert the JSON object `fields` to a named tuple of the same class as `empty`.
+
+    Each value in `empty` gives that field's type and default.
+    """
     values = (
         tuple(map(str, fields.get(key, ()))) if isinstance(default, tuple) else type(default)(fields.get(key, default))
         for key, default in zip(empty._fields, empty, strict=True)  # type: ignore[attr-defined]

@@ -73,7 +73,7 @@ class PullRequest(NamedTuple):
 
     @property
     def new_feedback(self) -> tuple[str, ...]:
-        """The feedback ids that the user has not dealt with yet."""
+        """The ids of failed checks, change requests and comments that the user has not dealt with yet."""
         return tuple(item for item in self.feedback if item not in self.handled) if self.is_open else ()
 
     @property

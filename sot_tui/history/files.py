@@ -170,7 +170,10 @@ class TranscriptArchive:
         return bool(origins) and all(origins)
 
     def read_lines(self, file: TranscriptFile, *, with_work: bool = False) -> Iterator[tuple[int, bytes]]:
-        """Yield the numbered lines that may contain a message. `with_work` also yields file edits and turn ends."""
+        """Yield (line number, line) for each line of a transcript that may contain a message.
+
+        With `with_work`, also yield the lines that record file edits and the ends of turns.
+        """
         is_noise, marks, number = re.compile(file.source.format.noise).match, file.source.format.work, 1
         try:
             for lines in self._read_line_batches(file):

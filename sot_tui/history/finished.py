@@ -56,9 +56,10 @@ class TurnGroup(NamedTuple):
 def list_finished_turns(
     archive: TranscriptArchive, *, only_today: bool = False, period_starts: tuple[float, float] | None = None
 ) -> list[TurnGroup]:
-    """Return today's finished turns, then the earlier ones since Monday, each grouped by project.
+    """Return the turns that agents finished this week, grouped by project, with today's groups first.
 
-    `period_starts` says when today and the week began, if not in this machine's time zone.
+    `period_starts` overrides the times at which today and the week began. By default they are local midnight and
+    Monday.
     """
     today, monday = period_starts or clock.get_day_and_week_start_times(archive.home.clock.now())
     since = today if only_today else monday

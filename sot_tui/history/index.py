@@ -73,7 +73,10 @@ class SearchIndexReader:
                 self.row_ids = known
 
     def read_indexed_messages(self, file: TranscriptFile) -> list[TranscriptEvent] | None:
-        """Return the indexed folder and messages of a short conversation, or None if its file has to be read."""
+        """Return a conversation's working folder and messages from the search index, as transcript events.
+
+        Returns None if the transcript file has to be read instead. The index stores them only for short conversations.
+        """
         if self._db and file.version in self.row_ids:
             try:
                 if file.version not in self._page:  # prefetch the following rows, which are usually needed next
@@ -138,7 +141,10 @@ def _sync_index(archive: TranscriptArchive, db: Connection) -> int:
 
 
 def _extract_words(archive: TranscriptArchive, file: TranscriptFile) -> tuple[str, str | None]:
-    """Return a transcript's distinct words and, if the conversation is short, its messages as JSON."""
+    """Return what the search index stores for a transcript: its distinct words, and its messages as JSON.
+
+    The messages are None unless the conversation is short.
+    """
     words: set[str] = set()
     messages: list[TranscriptEvent] = []
     word_chars, chars, kinds = 0, 0, {FOLDER, *SEARCHABLE_KINDS}

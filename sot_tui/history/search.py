@@ -112,7 +112,10 @@ def _find_first_hit(
 
 
 def _longest_unescaped_fragment(terms: tuple[str, ...]) -> bytes:
-    """Return the longest part of the search terms that JSON never escapes, for searching raw bytes."""
+    """Return the longest piece of the search terms that looks the same after JSON encoding.
+
+    Transcripts can be searched for this piece without parsing them.
+    """
     parts: list[str] = _NEVER_ESCAPED.findall(" ".join(terms))
     return max(parts, key=len, default="").encode()
 
@@ -120,7 +123,10 @@ def _longest_unescaped_fragment(terms: tuple[str, ...]) -> bytes:
 def _filter_lines_that_may_match(
     lines: Iterable[tuple[int, bytes]], terms: tuple[str, ...], head: list[tuple[int, bytes]]
 ) -> Iterator[tuple[int, bytes]]:
-    """Yield the lines that may contain the search terms, and append the file's first lines to `head`."""
+    """Yield the transcript lines that may contain the search terms, judging by their raw bytes.
+
+    As a side effect, the file's first lines are appended to `head`, whether they match or not.
+    """
     needle = _longest_unescaped_fragment(terms)
     head_bytes_left, is_non_ascii = _HEAD_BYTES, not needle and not "".join(terms).isascii()
     for numbered in lines:

@@ -22,7 +22,10 @@ def _substitute_folders_root(environ: Mapping[str, str]) -> str:
 
 
 def path_for_conversation(environ: Mapping[str, str], conversation: PastConversation) -> str:
-    """Return a conversation's substitute working folder. The path is the same on each resume, but new for each fork."""
+    """Return the folder in which to resume a conversation whose own working folder cannot be used.
+
+    The path is the same on each resume, but new for each fork.
+    """
     name = conversation.id[-8:] + f"-fork-{os.urandom(2).hex()}" * conversation.fork  # Codex ids begin with a timestamp
     return f"{_substitute_folders_root(environ)}/{name}"
 

@@ -12,7 +12,10 @@ _SPEAKERS = {events.USER: "You", events.MAIL: "Message", events.NAME: "Name"}
 
 
 def speaker_name(hit: ConversationHit, role: str) -> str:
-    """Return the display name for a message's author: `You`, `Message`, `Name` or the agent's name."""
+    """Return the name to show for who wrote a line of a conversation: `You` or the agent's name.
+
+    Mail and conversation titles are shown as `Message` and `Name`.
+    """
     return _SPEAKERS.get(role, hit.file.source.format.table.name)
 
 

@@ -17,19 +17,25 @@ MIN_INTERVAL_SECS = 10.0
 
 
 def is_heartbeat_due(home: CommHome, session: str) -> bool:
-    """Return whether this heartbeat should check the registry. Always True without a session key."""
+    """Return whether enough time has passed for a session's heartbeat hook to check the registry again.
+
+    Always True if `session` is empty.
+    """
     age = scratch.age_seconds(home, _heartbeat_file_name(session)) if session else None
     return age is None or not 0 <= age < MIN_INTERVAL_SECS
 
 
 def record_heartbeat_check(home: CommHome, session: str) -> None:
-    """Record that the session's heartbeat has just checked the registry."""
+    """Record that the session's heartbeat hook has just checked the registry, for its rate limit."""
     if session:
         scratch.write(home, _heartbeat_file_name(session))
 
 
 def reset_heartbeat_rate_limit(home: CommHome, session: str) -> None:
-    """Make the session's next heartbeat skip the rate limit, so that it can record that a dialog has closed."""
+    """Lift the rate limit on a session's heartbeat hook once.
+
+    Its next run can then record at once that a dialog has closed.
+    """
     if session:
         scratch.remove(home, _heartbeat_file_name(session))
 

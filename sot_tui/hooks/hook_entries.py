@@ -55,9 +55,9 @@ def list_hook_entries_to_install(settings: Settings, agent: str, *, notify: bool
 
 
 def required_hook_entries(settings: Settings, agent: str, *, notify: bool) -> tuple[HookSpec, ...]:
-    """Return the hook entries that a complete install must have.
+    """Return the hooks that must be in an agent's settings for the install to count as complete.
 
-    These are the `list_hook_entries_to_install`, except for optional ones that an existing install lacks.
+    This is the result of `list_hook_entries_to_install`, minus any optional hooks that an existing install lacks.
     """
     present = {entry.words for entry, _, _ in find_installed_entries(settings, agent)}
     excused = set(WITH_HOOKS[agent].optional_hooks) - present if present else set()
@@ -67,7 +67,7 @@ def required_hook_entries(settings: Settings, agent: str, *, notify: bool) -> tu
 
 
 def is_fully_installed(settings: Settings, agent: str, program: str, *, notify: bool = False) -> bool:
-    """Return whether an install would change nothing, apart from adding optional entries."""
+    """Return whether an agent's settings already hold all of sot-tui's required hooks, up to date."""
     return (
         _with_hook_entries(settings, required_hook_entries(settings, agent, notify=notify), agent, program) == settings
     )
@@ -147,7 +147,7 @@ def has_old_format_hooks(settings: Settings, agent: str, program: str, *, notify
 
 
 def entries_to_settings(entries: Iterable[HookSpec], agent: str, program: str) -> Settings:
-    """Return settings that hold just these entries, exactly as an install writes them."""
+    """Build an agent's settings that contain only the given hooks, written as an install would write them."""
     return {"hooks": _append_handlers({}, {entry: _build_hook_handler(entry, agent, program) for entry in entries})}
 
 
@@ -175,7 +175,10 @@ def find_installed_entries(settings: Settings, agent: str) -> list[tuple[HookSpe
 
 
 def build_hook_command(entry: HookSpec, program: str) -> str:
-    """Return an entry's shell command, which exits silently if the program is missing (decision 0038)."""
+    """Return the shell command to write into an agent's settings for one hook.
+
+    The command prints nothing if sot-tui's executable is missing (decision 0038).
+    """
     return f"test -x {program}{_GUARD_SEPARATOR}{program} {entry.verb} {entry.words}"
 
 
@@ -233,8 +236,8 @@ def _without_notify_option(handler: Settings) -> Settings:
 def _transform_hook_handlers(settings: Settings, keep: Any, is_ours: Any = None) -> dict[str, list[Any]]:
     """Return the settings' hooks by event, with each sot-tui handler replaced by `keep(event, matcher, handler)`.
 
-    A handler for which `keep` returns None is dropped, and so is any group or event left empty. Pass `is_ours` to visit
-    other handlers too.
+    A handler for which `keep` returns None is dropped, and so is any group or event left empty. The predicate `is_ours`
+    overrides which handlers are passed to `keep`.
     """
     table = settings.get("hooks", {})
     if not isinstance(table, dict):
@@ -255,9 +258,10 @@ def _transform_hook_handlers(settings: Settings, keep: Any, is_ours: Any = None)
 
 
 def _transform_group_handlers(event: str, group: Any, keep: Any, is_ours: Any) -> Any:
-    """Apply `keep` to sot-tui's handlers in one group of hooks that share a matcher.
+    """Return a group of hooks with each sot-tui handler replaced by `keep(event, matcher, handler)`.
 
-    Returns None if the group ends up empty.
+    A group is the handlers that share one matcher. A handler is dropped if `keep` returns None. Returns None if the
+    group ends up empty.
     """
     if not isinstance(group, dict) or not isinstance(handlers := group.get("hooks", []), list):
         raise RefusedError(f'its "hooks" have a group under "{event}" that is none')

@@ -147,7 +147,10 @@ def record_interrupt(home: CommHome, context: SessionIdentity) -> str:
 
 
 def record_turn_failure(home: CommHome, context: SessionIdentity, event: HookInput) -> str:
-    """Record that an error ended the turn. The error is applied before the stop, so that `done` is not set."""
+    """Record in the registry that an error ended the turn, which leaves the agent blocked.
+
+    The error is recorded before the end of the turn, so that the agent is not marked `done`.
+    """
     turns.record_turn_end(home, context.self_file)
     error = event.get_str("last_assistant_message") or event.get_str("error") or "its turn failed"
     return _update_session_status(
@@ -198,7 +201,10 @@ def _is_status_stale(entry: dict[str, Any], now: float) -> bool:
 
 
 def _update_session_status(home: CommHome, context: SessionIdentity, *updates: StatusUpdate) -> str:
-    """Update this session's registry entry, if it has one. Returns an error line for stderr, or empty."""
+    """Apply status updates to this session's registry entry, if it has one.
+
+    Returns an error message for stderr if the write failed, otherwise "".
+    """
     if entry_updates.get_own_registry_entry(context) is None:
         return ""
     result = entry_updates.apply_status_updates(home, context.name, context.row, updates, RegistryLockTimeout.RULED)

@@ -49,7 +49,10 @@ class HookInput(NamedTuple):
         return self.get_str("session_id") or self.get_str("sessionId")
 
     def tool_call_hash(self, environ: Mapping[str, str]) -> str:
-        """Return a hash that links a tool's permission request, which has no id, to its completion event."""
+        """Return a hash that identifies a tool call by its process, tool and input.
+
+        A permission request has no id, so this hash is used to match it to the event for the finished call.
+        """
         from binascii import crc32  # noqa: PLC0415  (only these two events need it)
 
         tool_input = self.get_object("tool_input").fields
@@ -80,7 +83,10 @@ class HookInput(NamedTuple):
 
 
 def read_input(descriptor: int, clock: Clock) -> bytes | InvalidHookInput:
-    """Read from a descriptor until EOF or the deadline."""
+    """Read a hook's input until end of file, or for at most `INPUT_TIMEOUT_SECS`.
+
+    Returns InvalidHookInput if the input is empty, too large or unreadable.
+    """
     import select  # noqa: PLC0415  (a pipe that is never closed must not block the hook)
 
     deadline = clock.monotonic() + INPUT_TIMEOUT_SECS

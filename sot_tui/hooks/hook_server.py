@@ -37,7 +37,7 @@ def serve_requests(run_hook: Callable[[str, bytes], object]) -> None:
 
 
 def _read_install_time() -> int | None:
-    """Return when this file was last replaced; None if it has been removed."""
+    """Return when this module's source file was last replaced, as by an upgrade; None if it was removed."""
     try:
         return os.stat(__file__).st_ctime_ns
     except OSError:

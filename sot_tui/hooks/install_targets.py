@@ -22,7 +22,10 @@ if TYPE_CHECKING:
 
 
 class InstallTarget(NamedTuple):
-    """An agent and one of its accounts, with the environment that selects that account's folder."""
+    """One place to install hooks: an agent's config folder for one account.
+
+    It includes the environment variables that make the agent use that folder.
+    """
 
     table: AgentDefinition
     environ: Mapping[str, str]
@@ -30,7 +33,7 @@ class InstallTarget(NamedTuple):
 
     @property
     def name(self) -> str:
-        """The display name, for reports."""
+        """The agent's key for use in reports, plus its account if it has one: `claude (account work)`."""
         return f"{self.table.key} (account {self.account})" if self.account else self.table.key
 
     @property
@@ -84,7 +87,10 @@ def list_targets_for_agent(table: AgentDefinition, environ: Mapping[str, str]) -
 def install_hooks_for_new_account(
     home: CommHome, table: AgentDefinition, environ: Mapping[str, str], account: str
 ) -> None:
-    """Copy the main account's hooks and skills to an account added since `hooks install`. `doctor` reports failures."""
+    """Copy the main account's hooks and skills to an account that was added after `hooks install`.
+
+    Errors are ignored here. `sot-tui doctor` reports missing hooks later.
+    """
     main, *others = list_targets_for_agent(table, environ)
     for target in (candidate for candidate in others if candidate.account == account):
         with suppress(SotError, OSError):

@@ -1,4 +1,7 @@
-"""Finds sot-tui's hooks in an agent's settings files, so that those passed on its command line do not run twice."""
+"""Finds the sot-tui hooks that are installed in an agent's settings files.
+
+sot-tui also passes hooks on an agent's command line, and uses this to avoid running a hook twice.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,10 @@ SETTING_SOURCES = ("user", "project", "local")
 
 
 def plugin_name(table: AgentDefinition) -> str:
-    """Return the name of the plugin that supplies an agent's hooks when no command-line option can."""
+    """Return the name of the plugin that carries sot-tui's hooks to an agent.
+
+    The plugin is used for agents that cannot be given hooks through a command-line option.
+    """
     return f"sot-hooks-{table.key}"
 
 
@@ -58,7 +64,7 @@ def are_only_plugin_hooks_allowed(home: CommHome, table: AgentDefinition, enviro
 
 
 def is_hook_superseded(home: CommHome, table: AgentDefinition, environ: Mapping[str, str], hook_args: str) -> bool:
-    """Return whether this hook should do nothing, because a copy in the user's settings also runs for the event.
+    """Return whether this hook should do nothing, because the user's settings run another copy of it.
 
     That happens if hooks are installed after the agent started. Claude Code loads them at once, and skips a duplicate
     only if the commands are identical and neither comes from a plugin.

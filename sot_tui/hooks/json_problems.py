@@ -12,7 +12,7 @@ _LEXEME = r'(?P<string>"(?:[^"\\]|\\.)*+")(?P<colon>\s*:)?|(?P<number>-?(?:\d[\d
 
 
 def explain_json_error(data: bytes) -> str | None:
-    """Describe the first problem in the file; None if it is not one of the common mistakes."""
+    """Explain the first mistake in a file that is not valid JSON; None if it is not a common mistake."""
     if (encoding := text_encoding.detect_encoding(data)) != "UTF-8":
         return f"it is saved as {encoding}; save it as UTF-8"
     try:
@@ -40,7 +40,10 @@ def _describe_syntax_error(error: json.JSONDecodeError) -> str:
 
 
 def _describe_value_lost_on_save(text: str) -> str | None:
-    """Find a JSON value that parses but would be lost or changed on saving. The parser gives no position for these."""
+    """Describe the first part of a JSON text that parses but would not survive a rewrite; None if there is none.
+
+    An example is a duplicate key. The text is scanned here because the parser gives no line number for such problems.
+    """
     open_objects: list[dict[str, int]] = []
     key, line, position = '""', 1, 0
     for token in re.finditer(_LEXEME, text):

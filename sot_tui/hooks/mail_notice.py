@@ -1,4 +1,7 @@
-"""Decides whether a hook notifies its session of mail: after a tool call, at a prompt, or on a mail signal."""
+"""Decides whether a hook should tell its agent about new mail.
+
+The hook runs after a tool call, when a prompt is submitted, or when the file that signals new mail changes.
+"""
 
 from __future__ import annotations
 
@@ -52,14 +55,17 @@ def claim_mail_notice_if_due(home: CommHome, handle: str, event: HookInput) -> b
 
 
 def build_mail_notice_hook_output(event: HookInput) -> dict[str, object]:
-    """Return hook output that adds the mail notice to the model's context. Copilot CLI sends no event name."""
+    """Return the hook output that tells the model that it has new mail.
+
+    If the event has no name, as with Copilot CLI, the text is not wrapped in `hookSpecificOutput`.
+    """
     name = event.get_str("hook_event_name")
     context: dict[str, object] = {"additionalContext": announced_mail.NOTICE}
     return {"hookSpecificOutput": {"hookEventName": name, **context}} if name else context
 
 
 def _is_nested_agent(pid: int) -> bool:
-    """Return whether one agent started another: two different kinds of agent are among the ancestors of `pid`.
+    """Return whether the agent above process `pid` was itself started by an agent of another kind.
 
     The usual check of a session's identity can miss this, because it knows only the agents that the protocol names.
     """

@@ -1,4 +1,7 @@
-"""The skills and agent files that ship in the package. They are read on import, so `base.preload` covers them too."""
+"""The contents of the skill files and agent files that ship in the package.
+
+They are read on import, so preloading the modules (`base.preload`) loads these files as well.
+"""
 
 from __future__ import annotations
 

@@ -61,7 +61,10 @@ class PermissionDialogWatcher:
         self.mark = mark if signal_file.has_flag(mark) else ""
 
     def wait_for_dialog(self) -> bool:
-        """Wait until the dialog is shown or known to be hidden. Returns False if there is no dialog."""
+        """Wait for the agent to show the permission dialog. Return False if it goes on without one.
+
+        A dialog that is known to be hidden counts as shown. So does a subagent's dialog that does not appear in time.
+        """
         is_main = not self.event.get_str("agent_id")
         deadline = self._home.clock.monotonic() + (DIALOG_TIMEOUT_SECS if is_main else SUBAGENT_DIALOG_TIMEOUT_SECS)
         while not self.is_hidden:

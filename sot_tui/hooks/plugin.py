@@ -35,7 +35,7 @@ _VERSION_PATTERN = r"(\d{1,6})\.(\d{1,6})\.(\d{1,6})"
 
 
 def is_supported_by_agent(table: AgentDefinition) -> bool:
-    """Return whether an agent supports this plugin."""
+    """Return whether an agent supports sot-tui's plugin."""
     return bool(start_options.get_start_options(table).modules_since)
 
 
@@ -104,7 +104,7 @@ def why_plugin_option_is_rejected(home: CommHome, table: AgentDefinition, enviro
 
 
 def plugin_unsupported_reason(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> str:
-    """Return why the agent cannot run this plugin, however it is installed; empty if it can."""
+    """Return why the agent cannot run sot-tui's plugin in any form, or "" if it can."""
     return _describe_version_if_too_old(
         home, table, environ, start_options.get_start_options(table).modules_since, "plugin modules"
     )

@@ -16,7 +16,10 @@ if TYPE_CHECKING:
 
 
 def build_approval_if_poll_command(event: HookInput, environ: Mapping[str, str]) -> dict[str, object] | None:
-    """Return hook output that allows the tool call if it only runs `poll`; otherwise None."""
+    """Return hook output that approves a shell command without asking, if it only reads the agent's mail.
+
+    Returns None for any command other than `poll`.
+    """
     is_copilot_form = event.has_str("toolName")
     tool_input = event.get_object("toolArgs" if is_copilot_form else "tool_input")
     tool = event.get_str("toolName") or event.get_str("tool_name")

@@ -75,7 +75,10 @@ def build_launch_env_variables(home: CommHome, table: AgentDefinition, environ: 
 
 
 def write_launch_files(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> None:
-    """Write the files that the launch arguments and variables refer to, under the state root. Raises OSError."""
+    """Write the files that an agent's command line and environment will refer to. Raises OSError.
+
+    They go into sot-tui's state folder.
+    """
     for name, data in _build_launch_files(table, environ).items():
         path = f"{start_options.agent_setup_folder(environ)}/{name}"
         # Skip unchanged files, because an agent reloads a plugin whose files change.
@@ -190,10 +193,10 @@ def _has_command_line_option(table: AgentDefinition, *options: str) -> bool:
 
 
 def _tool_policy_paths(home: CommHome, table: AgentDefinition, environ: Mapping[str, str], folder: str) -> list[str]:
-    """Return the tool policy paths to pass to an agent: sot-tui's policy files and the user's policy folder.
+    """Return the paths of the tool permission policies to pass to an agent: sot-tui's and the user's.
 
-    The folder is included because passing any path replaces the default one. The list is empty if the user has
-    configured other policies.
+    The user's default policy folder is included because the agent stops reading it once any path is passed. The list is
+    empty if the user has configured other policies.
     """
     options, agent_folder = start_options.get_start_options(table), table.config_folder(environ)
     settings_files = [f"{agent_folder}/{name}" for name in table.settings] + [

@@ -67,7 +67,10 @@ def project_root(folder: str) -> str:
 
 
 def quoted_executable(environ: Mapping[str, str]) -> str:
-    """Return this program's shell-quoted full path for hook commands, since it may not be on the agent's PATH."""
+    """Return sot-tui's full path, quoted for the shell.
+
+    Hook commands use the full path because sot-tui may not be on the agent's PATH.
+    """
     return shell_quote(stable_executable_path(environ))
 
 
@@ -137,7 +140,10 @@ def edit_settings(
 
 
 def _find_matching_backup(home: CommHome, path: str, settings: dict[str, Any]) -> bytes | None:
-    """Return the newest backup with exactly these settings, so that an uninstall restores the user's formatting."""
+    """Return the newest backup file whose parsed settings equal the given ones.
+
+    An uninstall uses it to restore the user's original formatting.
+    """
     folder, name = os.path.split(path)
     with suppress(OSError, RefusedError, UnreadableError):
         for file_name in sorted(home.disk.listdir(folder), reverse=True):

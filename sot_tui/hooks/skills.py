@@ -47,10 +47,11 @@ def install_path(environ: Mapping[str, str], agent: str, name: str) -> str:
 
 
 def render_skill_file(name: str) -> bytes:
-    """Return the contents to install for a skill or a file from `agents/files`, including its content hash (seal).
+    """Return the contents to install for a skill, or for a file from `agents/files`.
 
-    In `agents/files`, `PATHS` is replaced by a list of this program's paths. A JSON file cannot hold the hash in a
-    comment, so the hash replaces `SEAL` inside a string, and this program's path replaces `PROGRAM`.
+    They include a hash of the contents (the seal). In `agents/files`, the placeholder `PATHS` becomes a list of
+    sot-tui's paths. JSON has no comments to hold the hash, so in a JSON file the placeholder `SEAL` becomes the hash,
+    and `PROGRAM` becomes sot-tui's path.
     """
     from sot_tui.hooks.package_files import CONTENTS  # noqa: PLC0415  (most hooks do not need these files)
 
@@ -101,9 +102,9 @@ def check_skill_file_state(home: CommHome, path: str, name: str) -> SkillFileSta
 
 
 def install(home: CommHome, path: str, name: str) -> SkillFileState:
-    """Install or update a skill, unless the user's own file is at its path. Return the file's state before the call.
+    """Install or update a skill file, unless the user has written their own file at `path`.
 
-    Raises UnreadableError.
+    Returns the state that the file was in before this call. Raises UnreadableError.
     """
     state = check_skill_file_state(home, path, name)
     if state in {SkillFileState.MISSING, SkillFileState.OTHER}:

@@ -47,7 +47,7 @@ def is_installed(current: Mapping[str, Any]) -> bool:
 
 
 def with_status_line(current: dict[str, Any], environ: Mapping[str, str], session: str = "") -> dict[str, Any]:
-    """Return settings in which sot-tui's status line command wraps the user's own.
+    """Return the settings with sot-tui's status line command installed. That command also runs the user's own.
 
     Raises RefusedError if the user's status line is not a command.
     """
@@ -90,7 +90,10 @@ def without_status_line(current: dict[str, Any]) -> dict[str, Any]:
 def build_status_line_arguments(
     home: CommHome, table: AgentDefinition, environ: Mapping[str, str], folder: str, session: str = ""
 ) -> tuple[str, ...]:
-    """Return the command-line options that enable sot-tui's status line; none if it might hide the user's own."""
+    """Return the command-line options that make an agent use sot-tui's status line.
+
+    The result is empty if they might hide a status line that the user has configured.
+    """
     if not table.status_line or any(arg.startswith("--setting") for arg in table.start):
         return ()
     shared, local = table.project_settings
@@ -112,7 +115,10 @@ def build_status_line_arguments(
 
 
 def _find_worktree_and_main_roots(home: CommHome, folder: str) -> set[str]:
-    """Return the roots of a folder's checkout and of the main checkout, whose local settings may also apply."""
+    """Return the root of the git checkout that contains `folder` and, for a worktree, of the main checkout.
+
+    The agent may read local settings from both.
+    """
     root = settings.project_root(folder)
     with suppress(OSError):
         link = os.fsdecode(home.disk.read_up_to(f"{root}/.git", 8192)).removeprefix("gitdir: ")

@@ -35,18 +35,24 @@ def read_stop_hook_notices(home: CommHome, session: str) -> list[str]:
 
 
 def record_stop_hook_notice(home: CommHome, session: str, notice: str) -> None:
-    """Record that the Stop hook is keeping the turn going with `notice`. Call this before sending the notice."""
+    """Store the message (`notice`) with which the Stop hook keeps a turn from ending.
+
+    Call this before sending the message to the agent.
+    """
     scratch.append(home, _notices_file_name(session), json.dumps(notice, ensure_ascii=False))
 
 
 def clear_stop_hook_notices(home: CommHome, session: str) -> None:
-    """Clear the session's notices when its turn ends or a new one starts."""
+    """Delete the stored messages that the Stop hook sent to a session. Call it when a turn ends or starts."""
     if session:
         scratch.remove(home, _notices_file_name(session))
 
 
 def is_recorded_notice(text: str, notices: Sequence[str] = ()) -> bool:
-    """Return whether a prompt is really Stop hook feedback: it has a known prefix or contains one of `notices`."""
+    """Return whether a prompt in a transcript came from the Stop hook rather than from the user.
+
+    It did if it starts with a known prefix, or contains one of `notices`, the messages that the hook has sent.
+    """
     return text.startswith(_NOTICE_PREFIXES) or any(notice in text for notice in notices)
 
 

@@ -61,7 +61,7 @@ class TurnEndEvent(NamedTuple):
 
 
 class TurnExtended(NamedTuple):
-    """The decision to keep the turn going instead of letting it end."""
+    """The Stop hook's decision to make the agent continue instead of ending its turn."""
 
     reason: str
     """The notice for the agent."""
@@ -171,9 +171,10 @@ def _build_question_reminder(
 def decide_turn_end_without_registry(
     home: CommHome, context: SessionIdentity, end: TurnEndEvent
 ) -> TurnExtended | TurnEndAllowed:
-    """Decide whether a turn may end while the registry is unreadable.
+    """Decide whether an agent's turn may end, when the registry cannot be read.
 
-    Unread mail keeps the turn going once, and is not marked as announced.
+    If the agent has unread mail, it is told so and made to continue, but only once. The mail is not marked as
+    announced.
     """
     if end.is_other_agents_handle or scratch.exists(home, _registry_error_file_name(end)):
         return TurnEndAllowed()
@@ -196,19 +197,25 @@ def _registry_error_file_name(end: TurnEndEvent) -> str:
 
 
 def commit_turn_extension(home: CommHome, hold: TurnExtended) -> None:
-    """Save the record that the turn was kept going, once the notice to the agent has been printed."""
+    """Record that the Stop hook kept the agent's turn going. Call it after printing the notice to the agent."""
     for staged in hold.staged_files:
         scratch.commit_staged_file(home, staged)
 
 
 def discard_turn_extension(home: CommHome, hold: TurnExtended) -> None:
-    """Discard the record that the turn was kept going, because the notice could not be printed."""
+    """Discard the pending record that the Stop hook kept a turn going.
+
+    Call it if the hook's notice could not be printed, since the agent then never saw it.
+    """
     for staged in hold.staged_files:
         scratch.discard_staged_file(home, staged)
 
 
 def _record_stop_hook_start(home: CommHome, context: SessionIdentity) -> None:
-    """Set `stop_at` in the registry, so that no daemon types into the terminal during the check. Ignores failure."""
+    """Record in the registry (`stop_at`) that the Stop hook is running. A failure is ignored.
+
+    This keeps the daemon from typing into the agent's terminal while the hook checks for mail.
+    """
 
     def set_stop_time(entry: dict[str, Any], now: Timestamp) -> dict[str, Any]:
         return {**entry, "stop_at": now}
@@ -217,7 +224,7 @@ def _record_stop_hook_start(home: CommHome, context: SessionIdentity) -> None:
 
 
 def _check_for_mail_new_to_session(home: CommHome, handle: str, session: str) -> _TurnExtensionNotice:
-    """Check the inbox for mail and errors that this session has not been told about."""
+    """Return a notice about any unread mail or inbox error that this session has not been told of yet."""
     error_file, mail_file = f"lock-fault-{handle}.{session}.tick", notice_file_name(session)
     count = inbox.count_unread(home, handle, limit=1)  # one unread line is enough to hold the turn
     if isinstance(count, inbox.InboxBusy):
@@ -249,10 +256,10 @@ def _check_for_mail_new_to_session(home: CommHome, handle: str, session: str) ->
 
 
 def _prepare_to_extend_turn(home: CommHome, end: TurnEndEvent, notice: _TurnExtensionNotice) -> TurnExtended | None:
-    """Prepare the notice and the state files that keep the turn going.
+    """Prepare the notice that makes the agent continue its turn, and the files that record it as sent.
 
-    Returns None if the turn was extended before and the files cannot be written. Without them the same notice would
-    repeat, and the turn would never end.
+    Returns None if the files cannot be written and the turn has already been extended once. Without them the same
+    notice would repeat, and the turn would never end.
     """
     attempts = [scratch.stage_file(home, name, text) for name, text in notice.state_files] if end.session else []
     staged_files = tuple(staged for staged in attempts if staged is not None)
@@ -269,7 +276,10 @@ def _prepare_to_extend_turn(home: CommHome, end: TurnEndEvent, notice: _TurnExte
 def _record_turn_end(
     home: CommHome, context: SessionIdentity, end: TurnEndEvent, earlier_notices: list[str]
 ) -> tuple[str, ...]:
-    """Record the end of the turn in one registry write. Returns lines for stderr."""
+    """Write the end of the turn, and any status that the agent reported for it, to the registry in one update.
+
+    Returns error messages for stderr; none on success.
+    """
     turn = turns.get_running_turn(home, context.self_file, end.session)
     since = turn.since if turn else ""
     marker = turn_report.find_turn_report_marker(home, end.transcript, end.last_message, since, earlier_notices)
@@ -283,7 +293,10 @@ def _record_turn_end(
 
 
 def _read_current_turn_notices(home: CommHome, end: TurnEndEvent) -> list[str]:
-    """Return the notices that have kept this turn going, discarding any left by an earlier, unfinished turn."""
+    """Return the messages with which the Stop hook has already kept this turn from ending.
+
+    If it has not done so yet, any stored messages are from an earlier turn and are deleted.
+    """
     if not end.held_before:
         stop_feedback.clear_stop_hook_notices(home, end.session)
         return []

@@ -36,7 +36,7 @@ _LONE_SURROGATE = re.compile("[\ud800-\udfff]")
 
 
 class TurnReportMarker(NamedTuple):
-    """A parsed `SITREP` line: the status that it reports, and its text."""
+    """A `SITREP` line, with which an agent reports how its turn ended, parsed into a status and a text."""
 
     verb: StatusSubcommand
     text: str | None
@@ -147,7 +147,10 @@ def _extract_message_text(content: Any) -> str | None:
 
 
 def _read_lines_reversed(home: CommHome, path: str) -> Iterator[bytes]:
-    """Yield a file's lines in reverse, up to the size limit. Yields nothing if the file cannot be read."""
+    """Yield the lines in the last `MAX_TRANSCRIPT_BYTES` of a file, last line first.
+
+    Yields nothing if the file cannot be read.
+    """
     disk = home.disk
     try:
         descriptor = disk.open(path, os.O_RDONLY)

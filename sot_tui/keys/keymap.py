@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 @cache
 def get_default_keys(action: UserAction) -> tuple[str, ...]:
-    """Return the standard names of an action's default keys."""
+    """Return the keys that an action has by default, with names like `ctrl+p`."""
     return tuple(map(names.parse_key, action.keys))
 
 
@@ -40,18 +40,21 @@ def list_active_actions(context: KeyContext) -> tuple[UserAction, ...]:
 
 
 class Keymap:
-    """Maps actions to their keys, and pressed keys to the default keys that the screens handle."""
+    """The key bindings in effect: the defaults plus the user's changes.
+
+    Screens are written against the default keys, so this class also translates a rebound key back to its default.
+    """
 
     def __init__(self, changes: Mapping[tuple[KeyContext, str], tuple[str, ...]] | None = None) -> None:
-        """`changes` has the new keys for each rebound action, by its context and name."""
+        """Create a keymap from the user's `changes`, which map (key context, action name) to the new keys."""
         self.changes = dict(changes or {})
 
     def get_keys(self, action: UserAction) -> tuple[str, ...]:
-        """Return the standard names of an action's keys; none if the user has unbound it."""
+        """Return the keys bound to an action, with names like `ctrl+p`. Empty if the user has unbound it."""
         return self.changes.get((action.where, action.name), get_default_keys(action))
 
     def translate_to_default_key(self, key: str, context: KeyContext, *, in_text_field: bool = False) -> str | None:
-        """Translate a pressed key into the default key of the action that it is bound to, which screens handle.
+        """Translate a pressed key into the default key of the same action, since screens know only defaults.
 
         Returns None if the user has moved this key's action to another key. Unrelated keys are returned unchanged.
         """

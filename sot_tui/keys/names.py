@@ -29,7 +29,10 @@ _LABELS = {
 
 
 class UnknownKeyError(ValueError):
-    """The text names no key that a terminal can send. The message is worded to be shown right after that text."""
+    """A key name was given that no terminal can send.
+
+    The message is worded to follow that name, so show the name first.
+    """
 
 
 def parse_key(text: str) -> str:

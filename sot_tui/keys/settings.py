@@ -32,7 +32,7 @@ class _UnusableEntryError(ValueError):
 
 
 class _KeyEntry(NamedTuple):
-    """A valid entry: its TOML path below `[keys]`, and the keys that it gives to each action."""
+    """One valid entry of the `[keys]` settings: its TOML path, and the keys that it assigns to each action."""
 
     path: tuple[str, ...]
     keys: Mapping[UserAction, tuple[str, ...]]
@@ -70,7 +70,7 @@ def load_keymap(settings: config.Config) -> tuple[Keymap, list[str]]:
 
 
 def _read_reserved_keys(settings: config.Config) -> dict[str, str]:
-    """Return a mapping from each key that a setting outside `[keys]` reserves to the name of that setting."""
+    """Return the keys that settings outside the `[keys]` table already use, as {key: setting name}."""
     reserved = {}
     for name in _RESERVED_KEY_SETTINGS:
         with suppress(names.UnknownKeyError):
@@ -79,7 +79,11 @@ def _read_reserved_keys(settings: config.Config) -> dict[str, str]:
 
 
 def _iter_key_setting_entries(bindings: Mapping[str, object]) -> Iterator[tuple[tuple[str, ...], object]]:
-    """Yield the path and value of each entry, the general ones first. An unknown table counts as one entry."""
+    """Yield the path and value of each entry in the `[keys]` settings.
+
+    Entries directly in `[keys]` come before those in a screen's own table. A table with an unknown name is yielded as a
+    single entry.
+    """
     sections = set(map(get_section_name_for_key_context, KeyContext))
     for name, value in sorted(bindings.items(), key=lambda item: isinstance(item[1], dict)):
         if isinstance(value, dict) and _normalize_setting_name(name) in sections:
@@ -189,9 +193,10 @@ def _find_key_conflict(entries: list[_KeyEntry]) -> tuple[_KeyEntry, str, str] |
 
 
 def _suggest_screen_specific_section(entry: _KeyEntry, conflicting: UserAction) -> str:
-    """Return advice to move an entry into the table of its action's main screen.
+    """Return advice to fix a key conflict by rebinding the action only on its main screen.
 
-    Return "" if the conflict is on that screen, or if the action is global.
+    The advice names that screen's table under `[keys]`. Returns "" if the conflict is on that screen, or if the action
+    is global.
     """
     main = next(iter(entry.keys))
     is_elsewhere = main is not conflicting and main.where is not KeyContext.EVERYWHERE
@@ -202,7 +207,10 @@ def _suggest_screen_specific_section(entry: _KeyEntry, conflicting: UserAction) 
 
 
 def _format_settings_line_number(file: str, path: tuple[str, ...]) -> str:
-    """Return ` (line N)` for an entry or, in an inline table, for the nearest table around it."""
+    """Return ` (line N)` for the position of a `[keys]` entry in the settings file; "" if it is not found.
+
+    For an entry in an inline table, N is the line of the nearest enclosing table.
+    """
     locations = (
         config.format_toml_key_line_number(file, None, "keys", *path[:length]) for length in range(len(path), -1, -1)
     )

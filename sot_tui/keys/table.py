@@ -573,7 +573,10 @@ def actions_for_context(context: KeyContext) -> tuple[UserAction, ...]:
 
 
 def find_action(context: KeyContext, name: str) -> UserAction:
-    """Look up an action by name. The agent list also has the terminal's actions, since they share a screen."""
+    """Return the action with this name in a key context (a screen or input mode).
+
+    A lookup in the agent list falls back to the terminal's actions, because the two share a screen.
+    """
     return (
         _BY_NAME.get((context, name))
         or _BY_NAME[KeyContext.TERMINAL if context is KeyContext.AGENTS else context, name]

@@ -22,7 +22,7 @@ CAPACITY = 10_000
 
 
 class FinishedTurnKey(NamedTuple):
-    """The fields that identify a finished turn for deduplication."""
+    """The fields that identify a finished turn, used to avoid sending two pushes for it."""
 
     harness: str
     session_id: str
@@ -55,7 +55,10 @@ class PushedTurnRegistry:
             return len(self._claims)
 
     def claim(self, key: FinishedTurnKey) -> int | None:
-        """Mark a finished turn as being pushed, and return a token for `release`; None if it is a duplicate."""
+        """Record that a finished turn is being pushed. Return None if it was already recorded.
+
+        Otherwise return a number that the caller can pass to `release` to undo this call if the push fails.
+        """
         with self._lock:
             now = self._clock.monotonic()
             for old in _expired_claim_keys(self._claims, now):
@@ -69,7 +72,10 @@ class PushedTurnRegistry:
             return self._last_token
 
     def release(self, key: FinishedTurnKey, token: int) -> None:
-        """Forget a claimed turn, so that a later event can retry its push. Does nothing if the token does not match."""
+        """Undo `claim` for a finished turn, so that a later event can retry its push.
+
+        Does nothing unless `token` is the number that `claim` returned for the turn's current claim.
+        """
         with self._lock:
             claim = self._claims.get(key)
             if claim is not None and claim.token == token:
@@ -77,7 +83,7 @@ class PushedTurnRegistry:
 
 
 def _expired_claim_keys(claims: dict[FinishedTurnKey, _FinishedTurnClaim], now: float) -> list[FinishedTurnKey]:
-    """Return the keys of the expired claims, oldest first."""
+    """Return the finished turns that were recorded at least `CLAIM_TTL_SECS` ago, oldest first."""
     expired = []
     for key, claim in claims.items():
         if now - claim.since < CLAIM_TTL_SECS:

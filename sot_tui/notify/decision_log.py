@@ -58,7 +58,7 @@ class SendResult(NamedTuple):
 
     @property
     def user_fixable_failure_cause(self) -> str:
-        """The cause of a failed send if only the user can fix it, such as a TLS error; otherwise ""."""
+        """Why a push could not be sent, if it needs the user to fix it (such as a TLS error); otherwise ""."""
         return self.tls_error or _REFUSALS.get(self.status, "")
 
     @property

@@ -1,4 +1,4 @@
-"""Delivers an event: decides whether to push, builds the text, sends it and logs the result.
+"""Delivers a hook's event as a push: decides whether to send one, writes it, sends it and logs the result.
 
 An event is prepared once, whether the daemon delivers it or the hook does so as a fallback (NFR-16). Both call
 `deliver_event`, so the text is the same, except that only the daemon may run the summary program (composer). That
@@ -33,7 +33,7 @@ _DISABLED = frozenset({NO_COMPOSER, BAD_CONFIGURATION})
 
 
 class DeliveryContext(NamedTuple):
-    """The settings and callbacks that a process uses to deliver pushes."""
+    """The settings and callbacks that `deliver_event` needs to send and log a push notification."""
 
     home: CommHome
     state_dir: str
@@ -53,7 +53,7 @@ class DeliveryContext(NamedTuple):
 
 
 class ServerDeliverySetup(NamedTuple):
-    """Everything that a process serving the notify socket needs to turn events into pushes."""
+    """The objects that the server on the notify socket uses to turn hooks' events into push notifications."""
 
     channel: DeliveryContext
     cancel: Callable[[], None] | None
@@ -81,7 +81,10 @@ def create_push_delivery_setup(
 
 
 def deliver_event(channel: DeliveryContext, frame: NotifyFrame) -> bool:
-    """Decide, send and log one event. Return False only if a push was due and was neither sent nor queued."""
+    """Send a push notification for an event if it deserves one, and log the decision.
+
+    Returns False only if a push was needed but could be neither sent nor queued.
+    """
     event = frame.event
     decision = decide.decide_push(event)
     is_dry = frame.dry_run or channel.send is None

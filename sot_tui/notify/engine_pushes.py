@@ -101,7 +101,7 @@ class QueuedPush(NamedTuple):
 
 
 class PushQueueState(NamedTuple):
-    """The push ledger: the engine's stored record of what it has pushed, and its send queue."""
+    """The push notifications waiting to be sent, and a record of those already sent. Also called the ledger."""
 
     mail: Mapping[str, tuple[InboxLineFingerprint, ...]] = {}
     """The newest lines seen in each handle's inbox. A missing handle has never been scanned."""
@@ -115,9 +115,10 @@ class PushQueueState(NamedTuple):
 def find_new_inbox_lines(
     seen: Sequence[InboxLineFingerprint], lines: Sequence[ScannedInboxLine]
 ) -> list[ScannedInboxLine] | None:
-    """Return the inbox lines that follow the last line in `seen`, the fingerprints from the previous read.
+    """Return the inbox lines that were added since the previous read.
 
-    Return None if `seen` is not empty but none of its lines is among `lines`.
+    `seen` has the fingerprints of the lines from that read. Returns None if it has some but none of them is still in
+    `lines`, so that old and new lines cannot be told apart.
     """
     present = {line.at for line in lines}
     last = max((mark.line for mark in seen if mark in present), default=0)
@@ -134,9 +135,9 @@ def queue_mail_pushes(
     host: str,
     now: float,
 ) -> PushQueueState:
-    """Return the ledger with a push queued for new unread mail.
+    """Return the push queue with phone notifications added for an inbox's new unread messages.
 
-    Mail that is already there when an inbox is read for the first time is not pushed.
+    Mail that is already in an inbox when it is read for the first time is not pushed.
     """
     mail = {**ledger.mail, handle: tuple(marks[-MAX_MARKS:])}
     if handle not in ledger.mail:
@@ -150,7 +151,10 @@ def queue_mail_pushes(
 def queue_stuck_lock_push(
     ledger: PushQueueState, lock: LockState, host: str, now: float, wedged_s: float = WEDGED_SECS
 ) -> PushQueueState:
-    """Return the ledger with a push queued if the agent registry's lock is stuck. Each stuck lock is pushed once."""
+    """Return the push queue with a warning added if the agent registry's lock is stuck.
+
+    The user is warned only once for each stuck lock.
+    """
     if lock.phase is LockPhase.FREE:
         return ledger._replace(lock="")
     key = f"{lock.phase.name}:{lock.record}"
@@ -175,7 +179,7 @@ def queue_stuck_lock_push(
 def queue_pushes_for_waiting_agents(
     ledger: PushQueueState, pushes: Iterable[QueuedPush], closed: set[str]
 ) -> PushQueueState:
-    """Queue pushes about waiting agents, skipping any that were queued before. Return the new ledger.
+    """Return the push queue with `pushes` about waiting agents added, except those queued before.
 
     `closed` holds the push keys of dialogs that have closed. They are forgotten, so that they can be pushed again.
     """
@@ -187,11 +191,11 @@ def queue_pushes_for_waiting_agents(
 def record_pushed_dialogs(
     ledger: PushQueueState, dialogs: Iterable[tuple[str, str, bool]], *, has_buttons: bool
 ) -> PushQueueState:
-    """Return the ledger with the keys of already pushed Codex dialogs added, so that none is pushed twice.
+    """Return the push queue with Codex dialogs marked as pushed, so that none is pushed twice.
 
-    Each dialog has two deduplication keys (see `iter_codex_dialog_dedup_keys`). Both are added if the ledger already
-    has one of them. With `has_buttons` they are also added once the dialog is due, because it then gets a separate push
-    with answer buttons.
+    Each item of `dialogs` has a dialog's two deduplication keys (see `iter_codex_dialog_dedup_keys`) and whether it is
+    due. If either key is already recorded, both are. With `has_buttons`, both are also recorded once the dialog is due,
+    because it then gets a separate push with answer buttons.
     """
     known = ledger.needs
     for *keys, is_due in dialogs:
@@ -206,17 +210,17 @@ def find_next_due_push(ledger: PushQueueState, now: float) -> QueuedPush | None:
 
 
 def mark_push_as_sending(ledger: PushQueueState, push: QueuedPush) -> PushQueueState:
-    """Return the ledger with `push` marked as being sent."""
+    """Return the push queue with `push` marked as being sent."""
     return _replace_queued_push(ledger, push.key, push._replace(begun=True))
 
 
 def remove_push(ledger: PushQueueState, push: QueuedPush) -> PushQueueState:
-    """Return the ledger without `push`, once it was delivered, held back or abandoned."""
+    """Return the push queue without `push`. Use it once the push was delivered, held back or abandoned."""
     return _replace_queued_push(ledger, push.key, None)
 
 
 def schedule_retry(ledger: PushQueueState, push: QueuedPush, now: float) -> PushQueueState:
-    """Return the ledger with a failed push scheduled for retry, or dropped if it is too old."""
+    """Return the push queue with a retry scheduled for a failed push, or without it if it is too old."""
     if now - push.made >= MAX_AGE_SECS:
         return remove_push(ledger, push)
     after = now + compute_retry_delay(push.tries)
@@ -229,13 +233,16 @@ def compute_retry_delay(tries: int) -> float:
 
 
 def drop_interrupted_pushes(ledger: PushQueueState) -> tuple[PushQueueState, int]:
-    """Drop the pushes that were being sent when an engine exited. Return the new ledger and their count."""
+    """Drop the pushes that were still being sent when an engine exited.
+
+    Returns the new push queue and the number of pushes dropped.
+    """
     remaining = tuple(push for push in ledger.waiting if not push.begun)
     return ledger._replace(waiting=remaining), len(ledger.waiting) - len(remaining)
 
 
 def make_placeholder_event_for_log(about: str, key: str) -> NotifyEvent:
-    """Build a placeholder hook event, so that a push from the engine can be logged like any other."""
+    """Build a dummy hook event for a push that the engine sends itself, since each log entry needs an event."""
     return events.NotifyEvent(1, HARNESS, "", events.IGNORED, about, "", key, "", "", "", "", "", "", goal_active=False)
 
 
@@ -243,7 +250,7 @@ def make_placeholder_event_for_log(about: str, key: str) -> NotifyEvent:
 
 
 def encode_push_queue_state(ledger: PushQueueState) -> dict[str, Any]:
-    """Convert the ledger to JSON data."""
+    """Convert the push queue (`PushQueueState`) to JSON data."""
     mail = {handle: [list(mark) for mark in marks] for handle, marks in ledger.mail.items()}
     return {
         "mail": mail,
@@ -254,7 +261,7 @@ def encode_push_queue_state(ledger: PushQueueState) -> dict[str, Any]:
 
 
 def decode_push_queue_state(data: Any) -> PushQueueState:
-    """Rebuild the ledger from JSON data. Raises StrictJsonError if the data is invalid."""
+    """Rebuild the push queue (`PushQueueState`) from JSON data. Raises StrictJsonError if it is invalid."""
     try:
         mail = {
             str(handle): tuple(InboxLineFingerprint(*mark) for mark in marks) for handle, marks in data["mail"].items()

@@ -48,7 +48,10 @@ class InvalidEvent(RefusedError):
 
 
 class NotifyEvent(NamedTuple):
-    """Something that happened in an agent's session and may be pushed. The fields are in wire order."""
+    """An event in an agent's session that may cause a phone notification.
+
+    The fields are in the order in which they are sent over the notify socket.
+    """
 
     version: int
     harness: str

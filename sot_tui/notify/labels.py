@@ -43,7 +43,7 @@ class LabelsUnavailable(RefusedError):
 
 
 class LabelRecord(NamedTuple):
-    """The contents of a session's label file, with the fields in file order."""
+    """The stored title (label) of a session's push notifications. The fields are in the file's order."""
 
     version: int
     harness: str
@@ -156,9 +156,10 @@ class SessionLabelStore:
             return LabelUpdatePlan(label, refresh, record)
 
     def finish_update(self, plan: LabelUpdatePlan, label: str) -> str:
-        """Store and return the new label, or the current one if `label` is empty. Raises LabelsUnavailable.
+        """Store a session's newly generated push title (`label`), and return the title to use.
 
-        Nothing is written if a later turn has begun its own update in the meantime.
+        If `label` is empty, the current title is returned. Nothing is written if a later turn has begun its own update
+        in the meantime. Raises LabelsUnavailable.
         """
         label = label or plan.label
         planned = plan.record

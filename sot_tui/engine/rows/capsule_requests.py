@@ -57,7 +57,7 @@ class CapsuleRequestRefused(Exception):
 
 
 class _PasteInProgress(NamedTuple):
-    """A multi-part paste in progress. All other input is refused until it completes."""
+    """A large paste that a client is sending in several requests. Other input is refused until it is complete."""
 
     viewer: CapsuleViewer
     end: bytes
@@ -129,7 +129,10 @@ class CapsuleRequestHandler:
         return handler
 
     def _may_send_input(self, pid: int) -> bool:
-        """Return whether a process may send input: it must be the engine, or run outside all agent terminals."""
+        """Return whether a process may type into this terminal.
+
+        The engine may, and so may any process that does not run inside an agent's terminal.
+        """
         if not pid and processes.has_procfs():  # pid 0 is outside this pid namespace, so in none of its rows
             return True
         with suppress(OSError), open(f"{self._identity.row}/../../daemon.lock", "rb") as lock:

@@ -130,7 +130,10 @@ class CapsuleServer:
         handle_line: Callable[[CapsuleViewer, bytes], Iterable[bytes] | None],
         monotonic: Callable[[], float],
     ) -> None:
-        """`handle_line` returns the response lines for a request, or None to drop the client."""
+        """Set up the server.
+
+        `handle_line` is called with each request. It returns the response lines, or None to disconnect the client.
+        """
         self._selector = selector
         self._listener = listener
         self._handle_line = handle_line
@@ -152,7 +155,7 @@ class CapsuleServer:
         return any(not viewer.outgoing and b"\n" in viewer.incoming for viewer in self._viewers.values())
 
     def next_deadline(self) -> float | None:
-        """Return the monotonic time at which `tick` next has work, or None."""
+        """Return the monotonic time at which `run_due_work` must next be called, or None if nothing is scheduled."""
         stalls = [viewer.stalled_at for viewer in self._viewers.values() if viewer.stalled_at is not None]
         return min([*stalls, *(at for at in (self._accepts_at, self._signs_at) if at is not None)], default=None)
 
@@ -178,7 +181,10 @@ class CapsuleServer:
                 self._send(viewer, [event])
 
     def broadcast_status(self, signs: TerminalStatus) -> None:
-        """Send the foreground program's status to subscribed clients that have no unsent output."""
+        """Send the status of the terminal's foreground program to the subscribed clients.
+
+        Clients that have not read all earlier output yet are skipped.
+        """
         if self._signs_at is not None and self._monotonic() < self._signs_at:
             return
         self._signs_at = None
@@ -301,7 +307,10 @@ class CapsuleServer:
         self._flush(viewer)
 
     def _flush(self, viewer: CapsuleViewer) -> None:
-        """Send as much buffered output as possible, then wait for the socket to become writable or readable."""
+        """Send a client as much of its buffered output as possible, without blocking.
+
+        If some is left, the selector then watches the socket for writing. Otherwise it watches for the next request.
+        """
         size_before = len(viewer.outgoing)
         try:
             while viewer.outgoing:

@@ -1,8 +1,9 @@
-"""The terminal host process's terminal emulator, fed from a bounded queue of agent output.
+"""The terminal emulator that turns an agent's output into a screen, fed from a bounded queue.
 
-Output is fed in small batches, so that emulation never blocks reading or serving clients. No output is skipped: when
-the queue is full, reading pauses until the emulator catches up, as with any slow terminal. An exception in the emulator
-loses only the screen contents, and the agent is then asked to redraw.
+It runs in the process that hosts the agent's terminal. Output is fed in small batches, so that emulation never blocks
+reading or serving clients. No output is skipped: when the queue is full, reading pauses until the emulator catches up,
+as with any slow terminal. An exception in the emulator loses only the screen contents, and the agent is then asked to
+redraw.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ _MOUSE_FORMATS = (1006, 1015, 1005)
 
 
 def extract_input_modes(screen: ScreenSnapshot) -> InputModes:
-    """Extract the terminal modes that affect how input is encoded."""
+    """Extract the terminal modes that decide which bytes a key press, mouse event or paste produces."""
     enabled = screen.modes
     return InputModes(
         application_cursor=1 in enabled,
@@ -145,7 +146,10 @@ class QueuedEmulator:
         return self._call_or_reset_emulator(lambda: self._model.is_in_synchronized_update(now), False)
 
     def screen(self, now: float) -> ScreenSnapshot:
-        """Return the last complete screen. Its revision keeps increasing even if the emulator was replaced."""
+        """Return a snapshot of the last fully drawn screen.
+
+        Its revision number never goes back, even if the emulator has been replaced after an error.
+        """
         screen = self._call_or_reset_emulator(lambda: self._model.snapshot(now), None)
         if screen is None:  # the emulator was just replaced, so this call cannot fail
             screen = self._model.snapshot(now)

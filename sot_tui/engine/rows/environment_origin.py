@@ -68,8 +68,8 @@ def _override_with_engine_variables(
 def _read_caller_environment(engine_env: Mapping[str, str], caller_pid: int) -> dict[str, str]:
     """Return the environment of the process that requested a new agent.
 
-    If that process is a tool call of another agent, return the other agent's environment instead. This leaves out the
-    variables that an agent sets only for its tools.
+    If that process is a tool that another agent ran, return that agent's own environment instead. The new agent then
+    does not inherit the variables that are meant only for tools.
     """
     resolved = processes.read_environment(caller_pid) or {}
     if not _has_same_home_folder(resolved, engine_env):

@@ -68,12 +68,15 @@ class ForegroundTracker:
         self.due = soon if self.due is None else min(self.due, soon)
 
     def mark_viewed(self) -> None:
-        """Record that the user has seen the current status."""
+        """Record that the user has seen the status that the terminal's foreground program last reported."""
         self._job_status[self._job] = self._job_status[self._job]._replace(viewed=True)
         self._publish_status()
 
     def update_foreground_status(self, reports: Sequence[tuple[str, str]]) -> None:
-        """Apply the titles and statuses that programs have reported, and check the foreground job if that is due."""
+        """Store the titles and statuses in `reports` for the job that is in the terminal's foreground.
+
+        Without reports, only recheck which job that is, if a check is due.
+        """
         is_due = self.due is not None and self._clock.monotonic() >= self.due
         if not reports and not is_due:
             return

@@ -51,7 +51,7 @@ def decode_size(fields: Mapping[str, Any]) -> tuple[int, int]:
 
 
 def decode_screen(fields: Mapping[str, Any], rows: tuple[capsule_protocol.CellRow, ...]) -> ScreenSnapshot:
-    """Build a screen from its encoded fields and decoded rows.
+    """Build a `ScreenSnapshot` from decoded rows of cells and the JSON `fields` for size, cursor and the like.
 
     Raises LookupError, TypeError, ValueError or MalformedCapsuleMessage for invalid data.
     """

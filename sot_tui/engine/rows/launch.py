@@ -130,7 +130,7 @@ class LaunchPlan:
 
     @property
     def display_command(self) -> str:
-        """The agent's own command line, quoted for display."""
+        """The command line that starts the agent, shell-quoted for display, with PATH's value shown as `$PATH`."""
         return shlex.join(self.agent_argv or self.argv).replace(self.environ["PATH"], "$PATH")
 
 
@@ -216,9 +216,10 @@ def _build_conversation_arguments(
 
 
 def _must_run_without_server(table: AgentDefinition, argv: Argv) -> bool:
-    """Return whether the agent must run standalone instead of as a client of its own background server.
+    """Return whether these arguments require the agent to run without its background server.
 
-    As a client it rejects some arguments, and it cannot resume a conversation in a different permission mode.
+    When it runs as a client of that server, it rejects some arguments, and it cannot resume a conversation in a
+    different permission mode.
     """
     options = table.options
     changes_mode = arguments.has_option_or_subcommand(
@@ -228,9 +229,10 @@ def _must_run_without_server(table: AgentDefinition, argv: Argv) -> bool:
 
 
 def _get_private_server_option(table: AgentDefinition, program: str, options: Argv, environ: Mapping[str, str]) -> Argv:
-    """Return the command-line option that gives the agent a server of its own (`private_server`).
+    """Return the command-line option that makes the agent run its own server instead of a shared one.
 
-    Empty if the installed version lacks the option, or the user has chosen a server.
+    The option is `private_server` in the agent's definition. The result is empty if the installed version lacks it, or
+    if the user has chosen a server.
     """
     option = table.private_server
     if not option or arguments.has_option_or_subcommand(table, options, f"{option} {table.options.local}"):
@@ -239,9 +241,9 @@ def _get_private_server_option(table: AgentDefinition, program: str, options: Ar
 
 
 def default_agent_address(row: Row, joins_as: str, engine_info: EnginePaths) -> str:
-    """Return the default mail address (handle) for an agent that was given none and has no hook to register one.
+    """Return the mail address (handle) to give an agent that will not get one in any other way (NAM-09).
 
-    See NAM-09.
+    It is for an agent that was started without an address and has no hook to register one.
     """
     return (
         f"{names.sanitize_name_for_handle(os.path.basename(row.root), names.BASE_LIMIT)}-"

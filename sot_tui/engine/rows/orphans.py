@@ -57,11 +57,10 @@ def stop_orphaned_agent(disk: Disk, clock: Clock, procs: ProcessInfoProvider, ro
 
 
 def stop_orphan_and_record_exit(disk: Disk, clock: Clock, procs: ProcessInfoProvider, row: str, reason: str) -> str:
-    """Stop an agent whose terminal's process (capsule) was killed, and record its exit on disk.
+    """Stop an agent that has outlived the process hosting its terminal, and record its exit on disk.
 
-    Returns an error message or "". Unlike `stop_orphaned_agent`, this fails if the agent cannot be identified: it
-    counts as
-    alive until proven dead.
+    Returns an error message, or "" on success. Unlike `stop_orphaned_agent`, this fails if the agent's process cannot
+    be identified, because it might still be running.
     """
     try:
         run = run_folder.read_current_run_id(disk, row)

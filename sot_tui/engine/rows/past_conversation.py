@@ -74,7 +74,10 @@ def validate_and_fill_resume_request(
 
 
 async def switch_conversation(rows: RowManager, request: CreateRow) -> StartRowResult:
-    """Stop the agent in the terminal that `request.instead_of` names, and restart it in the requested conversation."""
+    """Stop the agent in an existing terminal, and restart it in the past conversation that was requested.
+
+    `request.instead_of` names the terminal.
+    """
     row = await rows.stop_agent(request.instead_of, "another conversation was taken up")
     if not isinstance(row, TerminalRequestRefused):
         folder = "" if request.root == row.root else request.root

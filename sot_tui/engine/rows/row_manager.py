@@ -180,7 +180,7 @@ class RowManager(CapsuleManager):
         return ""
 
     async def read_running_agent_handles(self) -> tuple[str, ...]:
-        """Return the mail addresses of the running agents, after rereading their identity files.
+        """Return the mail addresses of the running agents, after rereading the files that store them.
 
         See docs/reference/socket.md.
         """

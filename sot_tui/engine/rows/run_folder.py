@@ -56,7 +56,7 @@ _LOCK_EX_NB = 2 | 4
 
 
 class RunRecord(NamedTuple):
-    """The contents of an agent run's `run.json`."""
+    """What is stored in `run.json` about one run of an agent, from its start to its exit."""
 
     run: str
     argv: tuple[str, ...]
@@ -175,7 +175,7 @@ def _is_valid_record_field(name: str, value: object) -> bool:
 
 
 class TerminalAlreadyRunning(NamedTuple):
-    """Another process holds the lock on the folder of this agent run."""
+    """The result of trying to lock an agent run's folder when another process already holds the lock."""
 
 
 class RunFolderWriter:
@@ -225,7 +225,7 @@ class RunFolderWriter:
             self.disk.flush_folder(path)
 
     def mark_as_current_run(self) -> None:
-        """Record this run as the agent terminal's current one. Raises OSError."""
+        """Record on disk that this run (one start of the agent) is its terminal's latest. Raises OSError."""
         _write_atomically(self.disk, f"{self.row}/{_POINTER}", self._run + "\n")
         self.disk.flush_folder(self.row)
 

@@ -109,10 +109,10 @@ def _choose_slug(spec: NewTerminalSpec, existing: Sequence[Row]) -> str:
 def _resolve_address_conflict(
     row: Row, others: Sequence[Row], engine_info: launch.EnginePaths, raw_host: str
 ) -> Row | TerminalRequestRefused:
-    """Keep a new agent from taking another agent's generated mail address (handle).
+    """Make sure that a new agent does not get a mail address (handle) that was generated for another agent.
 
-    Returns the terminal, with a different address if needed, or a refusal. The check is part of validation because that
-    is the only step in which concurrent starts take turns.
+    Returns the terminal, with a different address if needed, or a refusal. This is done during validation because only
+    one start is validated at a time; the other steps run concurrently.
     """
     tiers = [names.derive_handle(os.path.realpath(row.root), raw_host, tier) for tier in names.TIERS]
     if row.agent_name in tiers and any(row.agent_name in {other.agent_name, other.agent_handle} for other in others):

@@ -82,7 +82,10 @@ class TerminalRecordStore:
         self._home.disk.flush_folder(self._folder)
 
     def has_file(self, slug: str) -> bool:
-        """Return whether a file exists for this short name (slug). An invalid file still reserves the name."""
+        """Return whether a settings file exists for the terminal with this short name (slug).
+
+        An invalid file counts too, so that its name is not reused.
+        """
         try:
             self._home.disk.stat(self._path(slug))
         except FileNotFoundError:

@@ -27,7 +27,7 @@ _CALL = ("--user", "call", "org.freedesktop.systemd1", "/org/freedesktop/systemd
 
 
 def enter_systemd_scope(disk: Disk, clock: Clock, environ: Mapping[str, str], row_id: str) -> None:
-    """Move this process into a new scope, if the user has a systemd user manager."""
+    """Move this process into a new systemd scope (its own cgroup), if the user has a systemd user manager."""
     runtime = environ.get("XDG_RUNTIME_DIR", "")
     if not runtime or not os.path.exists(f"{runtime}/bus"):
         return

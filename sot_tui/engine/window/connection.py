@@ -33,11 +33,11 @@ REFRESH_SECS = 1.0
 
 
 class EngineTransport(Protocol):
-    """An engine as the engine thread sees it: the `Engine` itself, or a `EngineSocketClient`."""
+    """The interface to an engine, implemented by both a local `Engine` and an `EngineSocketClient`."""
 
     @property
     def fleet(self) -> Fleet:
-        """Return the newest snapshot of all agents. This is the only member that the UI thread reads."""
+        """Return the newest snapshot of all agents. The UI thread may call this, but nothing else in this class."""
 
     def subscribe_to_changes(self, changed: Callable[[], None]) -> Callable[[], None]:
         """Call `changed` after each visible change to the agents' state. Return the function that unsubscribes."""
@@ -47,7 +47,10 @@ class EngineTransport(Protocol):
 
 
 class EngineConnection:
-    """Implements `engine.client.EngineClient`. It is usable at once: commands wait until there is an engine."""
+    """A dashboard's connection to the engine; implements `engine.client.EngineClient`.
+
+    It can be used before an engine is available. Commands then wait for one.
+    """
 
     def __init__(
         self,
@@ -57,7 +60,10 @@ class EngineConnection:
         readonly: bool = False,
         why_not_user: Callable[[CommHome, int], str] | None = None,
     ) -> None:
-        """`why_not_user` is for tests. It replaces the check that the user, not an agent, started a dashboard."""
+        """Set up the connection without starting it.
+
+        Tests can pass `why_not_user` to replace the check that the user, not an agent, started a dashboard.
+        """
         self._home, self._environ, self._readonly, self._why_not_user = home, environ, readonly, why_not_user
         self.fleet = Fleet(home=home.path)
         """The newest fleet. It is replaced only between callbacks of the UI loop, never during one."""
@@ -145,7 +151,7 @@ class EngineConnection:
         await self.close()
 
     def now(self) -> float:
-        """Return the current time, against which callers compute how long ago something happened."""
+        """Return the engine's current time. Use it to compute the age of timestamps in the engine's state."""
         return self._home.clock.now()
 
     def subscribe_to_changes(self, changed: Callable[[], None]) -> Callable[[], None]:
@@ -218,7 +224,10 @@ class EngineConnection:
             self._settled.set()
 
     def _set_transport(self, transport: EngineTransport | None) -> None:
-        """Send commands to `transport` from now on. With None they wait, and the last known state stays on screen."""
+        """Switch to another engine connection, `transport`, for all further commands.
+
+        With None, commands wait for the next connection, and the last known state stays on screen.
+        """
         self._unsubscribe()
         if transport is None:
             self._unsubscribe = lambda: None

@@ -39,9 +39,9 @@ RECONNECT_SECS = 1.0
 
 
 class EngineProvider:
-    """Keeps one dashboard window supplied with an engine, either in this process or over a socket.
+    """Gives a dashboard an engine to talk to: one in this process, or another process's over a socket.
 
-    It calls `use` with each new engine, until the `closed` event is set.
+    It calls `use` each time the engine changes, until the `closed` event is set.
     """
 
     def __init__(
@@ -109,7 +109,8 @@ class EngineProvider:
     async def _run_local_engine(self) -> AsyncIterator[Engine]:
         """Run an engine in this process.
 
-        On exit, hand over to a new daemon if this engine holds the daemon lock and no other dashboard can take over.
+        If it holds the daemon lock when it stops and no other dashboard can take over, a background daemon is started
+        in its place if one is needed.
         """
         engine = Engine(
             self._home,

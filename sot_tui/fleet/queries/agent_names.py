@@ -49,7 +49,7 @@ def find_matching_agents(fleet: Fleet, marks: UserMarks, name: str) -> list[Agen
 
 
 def _agent_aliases(fleet: Fleet, agent: Agent, marks: UserMarks) -> tuple[tuple[str, ...], ...]:
-    """Return the agent's alternative names, in groups ordered by matching priority."""
+    """Return the names by which a command can refer to an agent, in groups from best match to weakest."""
     session = rules.find_session(fleet, agent)
     return (
         (agent.handle,),

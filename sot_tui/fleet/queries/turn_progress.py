@@ -13,7 +13,10 @@ _STOPPED = {State.BLOCKED: "blocked", State.ERROR: "failed", State.INTERRUPTED: 
 
 
 class TurnProgress(NamedTuple):
-    """A description of an agent's status, and the outcome of waiting for it (None while the wait continues)."""
+    """The result of one check by `sot-tui wait`: the agent's status, and how its turn ended.
+
+    `outcome` is None while the command should keep waiting.
+    """
 
     status: str
     outcome: str | None = None

@@ -40,18 +40,21 @@ class SuspendGuard:
 
     @property
     def next_sigcont_time(self) -> float | None:
-        """The monotonic time of the next SIGCONT, or None."""
+        """The monotonic time at which to send the suspended agent its next SIGCONT; None if none is scheduled."""
         return self._signal_times[0] if self._signal_times else None
 
     def schedule_sigcont_on_ctrl_z(self, data: bytes, now: float) -> None:
-        """Schedule SIGCONT if the input contains Ctrl+Z and the agent is in the foreground."""
+        """If the typed input contains Ctrl+Z, schedule SIGCONT signals to undo the agent's suspension.
+
+        Does nothing if another job is in the terminal's foreground.
+        """
         if _CTRL_Z.search(data):
             with suppress(OSError):
                 if os.tcgetpgrp(self._child.fd) == self._child.pid:
                     self._signal_times = [now + secs for secs in CONTINUE_AFTER_SECS]
 
     def send_sigcont_if_due(self, now: float) -> None:
-        """Send SIGCONT if it is due."""
+        """Send SIGCONT to the agent's process group if the time scheduled after a Ctrl+Z has come."""
         if self._signal_times and now >= self._signal_times[0]:
             del self._signal_times[0]
             if self._child.exit_status is None:
