@@ -50,7 +50,7 @@ class ScreenOpener:
         self._app, self._window_state = app, window_state
 
     def for_machine(self, window_state: WindowState) -> ScreenOpener:
-        """Return an opener whose screens show another machine's data."""
+        """Return a `ScreenOpener` whose screens show the machine that `window_state` belongs to."""
         return ScreenOpener(self._app, window_state)
 
     def open_lock_recovery(self) -> AwaitMount:

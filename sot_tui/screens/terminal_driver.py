@@ -155,7 +155,7 @@ class KeyParser(XTermParser):
         return [event if get_original_key_press(event) == key else _RemappedKeyEvent(event, key)]
 
     def shorten_escape_timeout(self) -> None:
-        """Shorten the wait for the bytes that may follow a lone ESC."""
+        """After an ESC byte, wait only briefly for the rest of a sequence, so that the Escape key is not delayed."""
         if self._timeout_time is not None:
             self._timeout_time = min(self._timeout_time, get_time() + _ESCAPE_S)
 
@@ -247,7 +247,7 @@ class TerminalDriver(LinuxDriver):
             self._key_thread.join()
 
     def disable_input(self) -> None:
-        """Stop reading keys. Discard pending input, unless the dashboard is in the background and it is the shell's."""
+        """Stop reading keys, and discard unread input. In a background job, do nothing: the input is the shell's."""
         if not _is_background_job(self.fileno):
             super().disable_input()
 

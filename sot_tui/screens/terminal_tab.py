@@ -1,7 +1,7 @@
-"""Tells the terminal that the dashboard runs in whether an agent needs the user, so that its tab can show it.
+"""Shows in the tab of the user's terminal whether an agent needs the user.
 
-The title carries the counts of agents and messages. A program status report (OSC 7501) carries the state. Terminals
-that do not support the report ignore it, so it is sent without checking for support.
+The tab's title carries the counts of agents and messages. A program status report (OSC 7501) carries the state.
+Terminals that do not support the report ignore it, so it is sent without checking for support.
 """
 
 from __future__ import annotations
@@ -63,10 +63,10 @@ def build_tab_content(window_state: WindowState) -> TabContent:
 
 
 def choose_program_status(agents: Overview, *, sees_all_agents: bool) -> ProgramStatus:
-    """Return the status of the most urgent agent. `idle` is reported only if `sees_all_agents` is set.
+    """Return the status to show on the terminal's tab, which is that of the most urgent agent.
 
-    A terminal may notify the user whenever the status changes. So while an agent needs the user, the message leaves out
-    details that keep changing: ages and the number of working agents.
+    `idle` is reported only if `sees_all_agents` is set. While an agent needs the user, the message leaves out ages and
+    the number of working agents: they keep changing, and a terminal may notify the user of every change.
     """
     first = next(iter(agents.entries.values()), None)  # the list is sorted by urgency
     if first is not None and first.why is not None:
@@ -92,9 +92,9 @@ def _encode_status(status: ProgramStatus) -> str:
 
 
 class TerminalTab:
-    """Sends the dashboard's title and status to the terminal whenever they change.
+    """Shows the dashboard's title and status on the tab of the user's terminal, and keeps them up to date.
 
-    Both are withdrawn while the dashboard is suspended and another program uses the terminal.
+    Both are removed while the dashboard is suspended and another program uses the terminal.
     """
 
     def __init__(self, write: Callable[[str], None], environ: Mapping[str, str]) -> None:
@@ -105,9 +105,9 @@ class TerminalTab:
         """None while the dashboard does not have the terminal."""
 
     def show(self, content: TabContent) -> None:
-        """Send the title or status if it has changed.
+        """Update the terminal tab's title and status, sending only what has changed.
 
-        While the dashboard is suspended, save them for `take_over_title_and_status`.
+        While the dashboard is suspended, nothing is sent until `take_over_title_and_status` is called.
         """
         self._wanted = content
         if self._sent is None:

@@ -144,7 +144,7 @@ class WindowState(_PerMachineState):
         return state
 
     def remove_machine(self, name: str) -> None:
-        """Take a machine's agents off the list. A screen that is still open keeps its state."""
+        """Remove a machine's agents from the list. Its `WindowState` is kept for any screen that still uses it."""
         self._removed_machines[name] = self.machines.pop(name)
         self.marked -= {key for key in self.marked if split_machine_and_key(key)[0] == name}
 
@@ -157,7 +157,10 @@ class WindowState(_PerMachineState):
         return self.machines[""]
 
     def machine_state_for_entry(self, entry: AgentListEntry | None) -> WindowState:
-        """Return the `WindowState` of the machine that a listed agent runs on; for None, the window's main machine."""
+        """Return the `WindowState` of the machine that a listed agent runs on.
+
+        If `entry` is None, return that of the machine given with `--on`, or else of the local machine.
+        """
         name = entry.machine if entry else self.only_machine
         return self.machines.get(name) or self._removed_machines[name]
 
@@ -193,7 +196,7 @@ class WindowState(_PerMachineState):
         return self.clicked_at == self.typed_at
 
     def now(self) -> float:
-        """Return the time on the clock of this state's machine, for the ages of its agents.
+        """Return the current time on this state's machine, which is used to show how old its agents' statuses are.
 
         The time stands still while that machine is offline.
         """
@@ -246,7 +249,7 @@ class WindowState(_PerMachineState):
         return ", ".join(sorted(line.name for line in map(self.find_entry, keys) if line))
 
     def find_entry(self, key: str | None) -> AgentListEntry | None:
-        """Return the list entry with this key or identity, or None if it is gone."""
+        """Return the agent list entry whose `key` or `identity` field matches, or None if the agent is gone."""
         state, own_key = self.resolve_machine_and_key(key or "")
         if state is None or not own_key:
             return None
@@ -296,14 +299,17 @@ class WindowState(_PerMachineState):
             self.on_marks()
 
     async def save_before_exit(self) -> None:
-        """Save pending prompts, drafts and marks before the dashboard exits."""
+        """Before exit, wait for prompts that are being sent, and save drafts and agent marks such as pins."""
         await self.prompts.wait_for_pending_sends()
         await self.drafts.save_all()
         if self._saving is not None:
             await self._saving
 
     def get_or_add_machine_draft(self, fresh: Draft) -> Draft:
-        """Return the existing draft with the same machine and `slot` as `fresh`; if none, add and return `fresh`."""
+        """Return this machine's existing draft for the same purpose (`slot`) as the new draft `fresh`.
+
+        If there is none, store `fresh` and return it.
+        """
         fresh.slot = prefix_key_with_machine(self.machine, fresh.slot or "new") if self.machine else fresh.slot
         return self.drafts.get_or_add_draft(fresh)
 

@@ -1,9 +1,10 @@
-"""Walks a process's ancestors to find the agents above it and the agent terminal (row) that it runs in.
+"""Walks a process's ancestors to find the coding agents above it and the agent terminal that it runs in.
 
-The walk ends at the process that hosts a terminal (`sot-capsule`), or at the root of the process tree. A process with
-two agents (claude or codex) above it may not use an address (SUB-03). If it claims to run in a terminal, that
-terminal's host process must be an ancestor (ROW-01). If the walk cannot be completed, the process is refused (SUB-07).
-`analyze_ancestry` is pure, and the rest only reads.
+The walk ends at the process that hosts a terminal (`sot-capsule`), or at the root of the process tree.
+
+A process may not use an address if it has two agents (claude or codex) above it (SUB-03), if it claims a terminal whose
+host process is not its ancestor (ROW-01), or if the walk cannot be completed (SUB-07). Nothing here writes, and
+`analyze_ancestry` is pure.
 """
 
 from __future__ import annotations

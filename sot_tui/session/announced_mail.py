@@ -34,7 +34,10 @@ def has_mail_since_last_notice(home: CommHome, session: str, count: inbox.Unread
 
 
 def count_unread_if_notice_is_due(home: CommHome, handle: str, session: str) -> inbox.UnreadCount | None:
-    """Return the inbox's length if it has unannounced mail; None if it has none or the inbox is busy."""
+    """Return the inbox's unread count if it has mail that `session` has not been notified of.
+
+    None if there is no such mail, or if the inbox is locked.
+    """
     count = inbox.count_unread(home, handle, wait_s=_WAIT_SECS)
     return count if isinstance(count, inbox.UnreadCount) and has_mail_since_last_notice(home, session, count) else None
 

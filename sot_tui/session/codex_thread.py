@@ -62,7 +62,10 @@ def set_thread_identity_in_env(
 
 
 def _is_shared_self_file_taken(home: CommHome, environ: Mapping[str, str]) -> bool:
-    """Return whether the shared identity (self) file belongs to another agent, not to a user who joined by hand."""
+    """Return whether the identity file that plain terminals share holds the address of another running agent.
+
+    False if it holds an address that the user registered by hand.
+    """
     project = identity.find_project(home, environ, identity.working_folder())
     slot = identity.shared_self_file_path(home, environ, names.get_configured_host_name(environ, home.procs), project)
     handle = identity.read_self_file_handle(home, slot)

@@ -38,7 +38,7 @@ class UpdateDiscarded(NamedTuple):
 
 
 class StatusUpdate(NamedTuple):
-    """One change to a session's status: its kind (verb), its text and, for a prompt, who started the turn."""
+    """One change to a session's status. `verb` is the kind of change, and `origin` says who started a new turn."""
 
     verb: StatusSubcommand
     text: str | None = None
@@ -74,7 +74,10 @@ def apply_status_updates(
 def edit_registry_entry(
     home: CommHome, handle: str, row: str | None, edit: EntryEditor, wait: RegistryLockTimeout
 ) -> EntryUpdated | UpdateDiscarded | RegistryWriteFailed:
-    """Edit the registry entry of the address `handle` under the lock. For `row`, see `apply_status_updates`."""
+    """Edit the registry entry of the address `handle`, under the registry lock.
+
+    The edit is discarded if the entry belongs to an agent terminal other than `row`. None skips this check.
+    """
     discarded = ""
 
     def apply_edit_to_registry(snapshot: Registry) -> bool:

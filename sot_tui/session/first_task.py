@@ -24,10 +24,10 @@ def queue_task_as_prompt(daemon: rows.DaemonTarget, row: str, task: str) -> None
 def send_task_as_mail(
     daemon: rows.DaemonTarget, context: SessionIdentity, handle: str, task: str, non_user_reason: str, timeout: float
 ) -> None:
-    """Send the task as mail from this session's address (handle). Raises SotError.
+    """Send a new agent its first task as a message from this session. Raises SotError.
 
-    `non_user_reason` explains why the task cannot be sent as a prompt. A new address accepts mail only after its agent
-    has joined or the daemon has marked it live, so this waits up to `timeout` seconds.
+    `non_user_reason` explains why the task cannot be sent as a prompt. A new address accepts mail only once its agent
+    has registered or the daemon has marked it as running, so this waits up to `timeout` seconds.
     """
     if identity.send_refusal_reason(context):
         raise SotError(

@@ -28,7 +28,10 @@ UNKNOWN_PROJECT = "an unknown project"
 
 
 class AddressOwnership:
-    """Looks up which project owns an address (handle), for one project. Create it before locking the registry."""
+    """Tells a project which addresses it may use, by looking up which project owns each one.
+
+    The constructor reads files, so create it before locking the registry.
+    """
 
     def __init__(self, home: CommHome, environ: Mapping[str, str], project: Project, own_slot: str = "") -> None:
         self._home, self._environ, self.project = home, environ, project

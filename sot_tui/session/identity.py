@@ -101,9 +101,9 @@ class HandleOwnership(Enum):
 
 
 class SessionIdentity(NamedTuple):
-    """A process's resolved identity.
+    """Who a process is for messaging: its project, its agent terminal and its address.
 
-    If `refusal` is set, the process has no identity, and may not read mail, send mail or update its status.
+    If `refusal` is set, the process may not read mail, send mail or update its status.
     """
 
     host: str
@@ -346,9 +346,10 @@ def _parse_terminal_id_from_file_name(file: str, host: str) -> str:
 
 
 def _load_self_file(home: CommHome, slot: SelfFile, raw_host: str, project: Project) -> SelfFile:
-    """Read the identity (self) file that `slot` locates, and return `slot` with the contents filled in.
+    """Read a session's identity file, and return a copy of `slot` (the file's location) with the contents added.
 
-    If the file is missing, a legacy file named after `raw_host` is used, provided that it names this project.
+    If the file is missing, a legacy file named after the host name `raw_host` is read instead, provided that it names
+    this project.
     """
     data = _read_self_file(home, slot.path)
     if data is not None:

@@ -1,8 +1,8 @@
-"""Lets a session in a plain terminal register (join) without taking another's address (decision 0058).
+"""Lets a session register an address without taking over another session's (decision 0058).
 
-A plain terminal is one that sot-tui did not start. The protocol gives all of them one identity file (self file), which
-a join overwrites. If the file names another project, that identity first moves to a per-project file. If another
-session of this project uses it, the joining session gets its own file and address.
+This matters in terminals that sot-tui did not start. The protocol stores the address for all of them in one identity
+file (self file), and each registration overwrites it. If the file names another project, its contents are first moved
+to a file for that project. If another session of this project uses it, the new session gets its own file and address.
 """
 
 from __future__ import annotations
@@ -31,10 +31,11 @@ _MAX_SESSIONS = 100
 def prepare_join_environment(
     home: CommHome, environ: Mapping[str, str], cwd: str, name: str = ""
 ) -> Iterator[Mapping[str, str]]:
-    """Yield the environment variables to register with, which may select an identity file and an address.
+    """Context manager that yields the environment in which a session should register its address.
 
-    `name` is the requested address (handle). If the state folder is unusable, the session uses the shared identity file
-    as the protocol prescribes, with a warning if that displaces another session.
+    The environment may select a separate identity file and address, so that another session's are not overwritten.
+    `name` is the requested address. If the state folder is unusable, the session uses the shared identity file as the
+    protocol prescribes, with a warning if that displaces another session.
     """
     context = None
     with ExitStack() as stack:
@@ -111,9 +112,9 @@ def _is_attached_to_terminal() -> bool:
 
 
 def _needs_private_self_file(home: CommHome, environ: Mapping[str, str], cwd: str) -> bool:
-    """Return whether this registration (join) must be kept from overwriting another session's identity.
+    """Return whether a registering session must be kept from overwriting another session's identity file.
 
-    True if the caller is an agent or an interactive terminal, or if one of those uses the stored address. If only
+    True if the caller is an agent or an interactive terminal, or if the address in the file is in use by one. If only
     scripts are involved, the last to register wins (LAY-15).
     """
     context = identity.resolve_identity(home, environ, cwd)

@@ -184,7 +184,10 @@ def _register_handle(
 def _find_handle_other_session_loses(
     home: CommHome, environ: Mapping[str, str], joined: JoinSuccess, snapshot: Registry, *, watched: bool
 ) -> str:
-    """Return the address that a session in another plain terminal loses to this registration; empty if none."""
+    """Return the address that another session can no longer use now that this one has registered; empty if none.
+
+    This affects sessions in terminals that sot-tui did not start, because they share one identity file.
+    """
     if handle_links.is_handle_used_by_other_agent(home, environ, joined.handle):
         return joined.handle
     slot = joined.context.self_file
@@ -263,7 +266,7 @@ def _get_handle_from_self_file(context: SessionIdentity) -> str:
 
 
 class _HandleChoiceInputs(NamedTuple):
-    """The state that is needed to choose a session's address (handle)."""
+    """The inputs for choosing which address a session registers."""
 
     snapshot: Registry
     owners: AddressOwnership
@@ -341,7 +344,7 @@ _FROM_OUTSIDE = "a session outside any row joins as @"
 
 
 class _SkippedAddressNote(NamedTuple):
-    """A message that an address was unavailable. The address chosen instead goes between `before` and `after`."""
+    """A note for the user that an address was taken. Its text is `before`, the address chosen instead, then `after`."""
 
     before: str
     after: str = ""

@@ -1,7 +1,7 @@
 """Identifies the addresses of human users (operator handles), and stops agent sessions from using them.
 
-A handle is an operator's if a dashboard's identity (self) file names it, on any machine that shares the message folder.
-The name alone is not enough, because a repository may be called `operator`.
+An address counts as a user's if a dashboard has stored it in its identity file, on any machine that shares the message
+folder. The address's name proves nothing, because a repository may be called `operator`.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ PREFIX = "operator-"
 
 
 def is_operator_handle(home: CommHome, handle: str) -> bool:
-    """Return whether an address (handle) belongs to a user rather than an agent. Raises UnreadableError."""
+    """Return whether an address belongs to a human user rather than an agent. Raises UnreadableError."""
     try:
         slots = [
             name

@@ -1,4 +1,7 @@
-"""Detects whether an agent is running `poll`, and tracks its position in a message that spans several polls."""
+"""Splits the output of `sot-tui poll` into pages when an agent reads it.
+
+It detects whether the caller is an agent, and remembers how far it has read in a message that spans several pages.
+"""
 
 from __future__ import annotations
 
@@ -53,9 +56,9 @@ def save_read_position(
     entries: Sequence[bytes],
     page: MessageOutputPage,
 ) -> bool:
-    """Save the position within a message after showing a page. Returns whether it was saved.
+    """After `poll` has printed a page, save how far the session has read in a long message. Return False on failure.
 
-    Remaining mail is marked as unannounced, so that an agent that stops reading is notified again.
+    If more mail remains, it is marked as not yet announced, so that an agent that stops reading is notified again.
     """
     if page.entries < len(entries) and (session := _session_key(environ)):
         announced_mail.forget_last_mail_notice(home, session)

@@ -1,9 +1,9 @@
 """Sends a message: chooses the delivery route and returns a single result.
 
-If the local message folder's registry lists the recipient (DEL-11), and this machine uses the same lock manager as the
-folder's hub, this process appends to the inbox under the inbox lock (RT1-18). With a different lock manager, the
-folder's daemon appends instead (RT1-20). Mail for an unlisted address (handle) goes to the hub, the daemon that relays
-between machines (RT2-01). The recipient's liveness is always checked first (LVC-01).
+The recipient's liveness is always checked first (LVC-01). If the local registry lists the recipient (DEL-11), this
+process appends to its inbox under the inbox lock (RT1-18). That needs this machine to use the same lock manager as the
+message folder's hub; otherwise the folder's daemon appends instead (RT1-20). Mail for an unlisted address goes to the
+hub, the daemon that relays between machines (RT2-01).
 
 A send ends in `filed -> @h` or `FAILED -> @h: <reason>`, with no queue and no fallback route (RES-11). `filed` is
 reported only after the line is flushed, and only for an address that a live session holds.

@@ -79,7 +79,7 @@ def query_handle_availability(
 def find_terminal_holding_address(
     snapshot: Registry, handle: str, context: SessionIdentity, clearance: AddressAvailabilityReport
 ) -> str:
-    """Return the id of the agent terminal (row) that keeps this process from taking `handle`; empty if none."""
+    """Return the id of the other agent terminal that holds the address `handle`; empty if this process may take it."""
     ruling = clearance.rulings.get(handle)
     binding, row = identity.classify_handle_ownership(snapshot, handle, context.row)
     if ruling is not None and ruling.held:

@@ -39,7 +39,7 @@ POLL_SECS = 1.0
 
 
 class DaemonTarget(NamedTuple):
-    """The address, caller identity and timeout for requests to a daemon."""
+    """What is needed to send requests to a daemon: its endpoint, the caller's identity and a timeout."""
 
     home: CommHome
     endpoint: str

@@ -1,8 +1,9 @@
 """Small files in `state/` that carry state from one hook of a session to the next (LAY-16).
 
 The files are bounded in size and never cleaned up. They hold no mail or session status, and only affect how often a
-session gets the same notice. A missing or unreadable file counts as never written. A failed write is reported to the
-caller, which must then avoid repeating its notice forever.
+session gets the same notice. A missing or unreadable file counts as never written.
+
+A failed write is reported to the caller. It must handle that, or it would repeat the same notice forever.
 """
 
 from __future__ import annotations
@@ -47,7 +48,10 @@ def question_marker_name(tool_use_id: str) -> str:
 
 
 def pending_join_marker_name(row: str) -> str:
-    """Return the name of the file that marks a terminal as not yet registered. It holds the requested address."""
+    """Return the name of the file that marks an agent terminal whose registration has not finished.
+
+    The file holds the address that the terminal asked for.
+    """
     return f"join-{file_safe_key(row)}.marker"
 
 

@@ -1,9 +1,9 @@
-"""Starts (spawns) an agent terminal, called a row, for a project, and stops (despawns) one.
+"""Starts (spawns) and stops (despawns) agent terminals, which the protocol calls rows or workspaces.
 
-A terminal is named after its repository, not its task (NAM-01). A project root has at most one terminal, which the
-protocol calls a workspace (NAM-15). An address (handle) that is still in the registry is not reused (NAM-17). A process
-whose identity was refused cannot start or stop terminals (SUB-12). If the registry is unreadable, both operations fail
-before the daemon is asked to change anything.
+A terminal is named after its repository, not its task (NAM-01). A project root has at most one terminal (NAM-15). An
+address that is still in the registry is not reused (NAM-17). A process that may not act as a session cannot start or
+stop terminals (SUB-12). If the registry is unreadable, both operations fail before the daemon is asked to change
+anything.
 """
 
 from __future__ import annotations
@@ -135,7 +135,10 @@ def _wait_and_deliver_task(
     non_user_reason: str,
     timeout: float,
 ) -> TerminalCommandSuccess | TerminalCommandFailure:
-    """Wait for a new agent and deliver its task. `non_user_reason` is set if this process may not send prompts."""
+    """Wait until a new agent's terminal is ready, then give the agent its first task.
+
+    The task is sent as a prompt, or as mail if `non_user_reason` says why this process does not count as the user.
+    """
     notes = daemon.notes
     has_task = bool(request.task.strip()) and request.agent != catalog.SHELL.key
     if has_task and not non_user_reason:
@@ -167,7 +170,10 @@ def _wait_and_deliver_task(
 def _resolve_agent_arguments(
     daemon: DaemonTarget, environ: Mapping[str, str], project: Project, request: SpawnRequest, *, from_user: bool
 ) -> tuple[SpawnRequest, DaemonTarget] | TerminalCommandFailure:
-    """Validate the agent's extra arguments. If the user gave none, use the remembered ones and add a note."""
+    """Validate the extra arguments for a new agent. Return the updated request and daemon target, or a failure.
+
+    If the user gave no arguments, those last used in this project are filled in, with a note for stderr.
+    """
     if request.arguments is None and from_user and not request.endpoint and request.agent != catalog.SHELL.key:
         try:
             remembered = start_defaults.read_defaults(daemon.home, environ, project.root).arguments.get(request.agent)

@@ -1,8 +1,8 @@
-"""Joins the messaging system (sot-comm) when a session starts, and reports the result in one line.
+"""Registers a starting session with the messaging system (sot-comm), and reports the result in one line.
 
-An agent terminal (row) that lost its address (handle) prints `@<h> moved to row <id>` and joins again (HLD-18). A
-session outside any agent terminal skips an address that a terminal holds, without printing the protocol's MISMATCH
-notice (HLD-12). An identity file that names another project is overwritten only if `SOT_COMM_NAME` is set.
+If an agent terminal (row) has lost its address to another one, it prints `@<h> moved to row <id>` and registers again
+(HLD-18). A session outside any agent terminal skips an address that a terminal holds, without printing the protocol's
+MISMATCH notice (HLD-12). An identity file that names another project is overwritten only if `SOT_COMM_NAME` is set.
 
 Every start ends with a `BOOTSTRAP-ARM` line. Despite that name, the session has nothing to set up: the daemon notifies
 the terminal of new mail.

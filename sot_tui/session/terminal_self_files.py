@@ -29,7 +29,10 @@ _AGENT_PID_VARIABLE = "CLAUDE_PID"
 
 
 def terminal_self_files_folder(environ: Mapping[str, str], host: str) -> str:
-    """Return this machine's folder of private identity (self) files. Several machines may share a state root."""
+    """Return the folder for the identity files of single sessions or projects, each of which stores an address.
+
+    Each machine has its own folder, because several machines may share the state folder.
+    """
     return f"{paths.tui_state_folder(environ)}/terminals/{names.sanitize_name_for_handle(host, 64)}"
 
 
@@ -47,9 +50,9 @@ def agent_self_file_path(home: CommHome, environ: Mapping[str, str], host: str) 
 
 
 def has_agent_ancestor(home: CommHome, environ: Mapping[str, str]) -> bool:
-    """Return whether an agent runs this process.
+    """Return whether one of this process's ancestors is a coding agent.
 
-    This is true even for an agent whose start time is unknown, for which `agent_self_file_path` returns no path.
+    Unlike `agent_self_file_path`, this also finds an agent whose start time is unknown.
     """
     return _AGENT_PID_VARIABLE in environ or bool(handle_links.find_ancestor_agent(home.procs.pid())[0])
 
@@ -66,9 +69,9 @@ def project_self_file_path(home: CommHome, environ: Mapping[str, str], host: str
 
 
 def find_private_self_file(home: CommHome, environ: Mapping[str, str], host: str, root: str = "") -> str:
-    """Return the path of this process's private identity file; empty if none exists.
+    """Return the path of the file that stores this session's own address; empty if it has none.
 
-    The file of the agent that runs this process comes first, then the file for this terminal and project.
+    It looks first for a file of the agent that runs this process, then for one of this terminal and project.
     """
     files = _list_private_self_files(home, environ, host)
     if not any(name[0].isdecimal() and name.endswith(".txt") for name in files):
@@ -104,7 +107,10 @@ def is_joined_in_other_terminal(home: CommHome, environ: Mapping[str, str], host
 
 @contextmanager
 def hold_join_lock(home: CommHome, environ: Mapping[str, str], host: str) -> Iterator[None]:
-    """Hold the lock that serializes joins, first removing the files of exited processes. Raises OSError."""
+    """Hold the lock that lets only one session at a time register an address. Raises OSError.
+
+    Identity files left by processes that have exited are removed first.
+    """
     paths.make_folder(home.disk, terminal_self_files_folder(environ, host))
     lock = home.disk.open(f"{terminal_self_files_folder(environ, host)}/lock", os.O_RDWR | os.O_CREAT)
     try:

@@ -1,10 +1,10 @@
-"""Records a session's current turn, from its prompt until it stops, in `state/turn-<self slot>` (LAY-16).
+"""Records when a session's current turn began and who started it, in `state/turn-<self slot>` (LAY-16).
 
-`<self slot>` stands for the session's identity file. The registry shows a running turn only if the entry existed when
-the prompt arrived. A session that registers during a turn learns from the turn file that the turn is running and who
-started it. The turn-end hook reads the start time from the same file.
+`<self slot>` stands for the session's identity file. The turn file is needed because the registry shows a running turn
+only if the session was registered when the prompt arrived. A session that registers during a turn reads the turn file
+instead. The turn-end hook reads the start time from it too.
 
-Sessions outside agent terminals (rows) share one identity file, and so one turn file. The record therefore includes the
+Sessions outside agent terminals share one identity file, and so one turn file. The record therefore includes the
 agent's session id: nothing is recorded without an id, and another session's record is ignored.
 """
 

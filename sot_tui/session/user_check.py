@@ -60,9 +60,10 @@ def _is_agent_command(argv: Sequence[str], table: AgentDefinition) -> bool:
 
 
 def _is_orphaned_process(pid: int) -> bool:
-    """Return whether a process was reparented after its parent exited.
+    """Return whether a process has been adopted by another because its original parent exited.
 
-    A process that still has its original parent either shares that parent's Unix session or leads its own.
+    This is inferred from Unix sessions: a process with its original parent is in that parent's session or leads its
+    own.
     """
     parent = next(processes.iter_ancestors(pid), 0)
     session = processes.read_session_leader_pid(pid)

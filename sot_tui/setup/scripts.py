@@ -161,13 +161,13 @@ def inspect_scripts(home: CommHome, release: str) -> ScriptsInspectionResult:
 
 
 def install(home: CommHome, release: str, *, force: bool = False, steward: bool | None = None) -> ScriptInstallResult:
-    """Write the scripts to `bin/`, and VERSION next to it. Files that are up to date are not touched.
+    """Write the `comm-*.sh` scripts to `bin/`, and VERSION next to it. Files that are up to date are not touched.
 
-    `steward` adds or removes the `steward` script; None leaves it as it is. The manifest is extended before the first
-    write and trimmed after the last, so a crash never leaves a script unlisted.
+    `steward` adds or removes the `steward` script; None leaves it as it is. The manifest, which lists the installed
+    scripts, is extended before the first write and trimmed after the last, so a crash never leaves a script unlisted.
 
     Raises RefusedError, with nothing written, if another client's scripts are present and `force` is not set. Raises
-    Unreadable if a disk operation fails.
+    UnreadableError if a disk operation fails.
     """
     try:
         ensure_comm_home(home)

@@ -164,7 +164,10 @@ def _run_hook(event: str, agent: str, *, notify: bool) -> bool:
 
 
 def _is_hook_superseded(home: CommHome, event: str, agent: str) -> bool:
-    """Return whether this hook was passed on the agent's command line, and an installed hook now replaces it."""
+    """Return whether this hook should be skipped because the same hook is now installed in the agent's settings.
+
+    This applies only to hooks that sot-tui passed on the agent's command line.
+    """
     if "SOT_WORKSPACE_ID" not in os.environ or not (event == "stop-gently" or "CLAUDE_PLUGIN_ROOT" in os.environ):
         return False
     from sot_tui.hooks import installed_hooks  # noqa: PLC0415  (each event imports only what it needs)
@@ -370,7 +373,7 @@ def _handle_session_event(home: CommHome, call: _HookInvocation) -> bool:
 
 
 def _record_event_in_registry(home: CommHome, caller: SessionIdentity, call: _HookInvocation) -> str:
-    """Record the event in the registry. Return an error message for stderr, or ""."""
+    """Update the session's status in the registry for a hook event. Return an error message for stderr, or ""."""
     from sot_tui.hooks import hook_events  # noqa: PLC0415  (as above)
 
     tool, is_main = call.input.get_str("tool_name"), not call.input.get_str("agent_id")
@@ -466,9 +469,9 @@ def _handle_turn_end(home: CommHome, caller: SessionIdentity, call: _HookInvocat
 
 
 def _will_engine_queue_mail_notice(home: CommHome, call: _HookInvocation) -> bool:
-    """Return whether the engine will queue the new-mail notice, so that this hook need not deliver it.
+    """Return whether the engine will tell the agent about new mail with a queued prompt, so this hook need not.
 
-    Codex shows "Blocked by hook" whenever a hook keeps a turn from ending.
+    That is preferred, because Codex shows "Blocked by hook" whenever a hook keeps a turn from ending.
     """
     from sot_tui.wire import hook_to_engine  # noqa: PLC0415  (as above)
 
@@ -494,7 +497,10 @@ def _build_continue_turn_response(call: _HookInvocation, reason: str) -> dict[st
 
 
 def _deny_subagent_mail(event: HookInput) -> None:
-    """Deny a subagent's command if it sends or reads mail. Needs no message folder or registered session."""
+    """Block a subagent's shell command if it sends or reads mail.
+
+    This works even if there is no message folder, or the session is not registered.
+    """
     from sot_tui.hooks import subagent  # noqa: PLC0415  (as above)
 
     reason = subagent.subagent_denial_reason(event)

@@ -1,6 +1,7 @@
 """`sot-tui lock-clear`: clear the registry lock if this machine can prove that its holder is dead (FLD-12).
 
-It uses the protocol's reclaim steps instead of deleting the lock, and never clears a holder that may be alive.
+It follows the protocol's steps for taking over a dead holder's lock, instead of just deleting it. A lock whose holder
+may be alive is never cleared.
 """
 
 from __future__ import annotations

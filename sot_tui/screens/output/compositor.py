@@ -14,9 +14,9 @@ if TYPE_CHECKING:
 
 
 class CroppingCompositor(Compositor):
-    """Skips the widgets that lie beside the changed area or are hidden behind others there.
+    """A compositor that renders only the widgets that are visible in the changed area of the screen.
 
-    Textual (pinned) renders every widget whose parent touches that area, which is nearly all of them.
+    Textual's own, in the pinned version, renders every widget whose parent touches that area, which is nearly all.
     """
 
     def _get_renders(self, crop: Region | None = None) -> Iterator[tuple[Region, Region, list[Strip]]]:

@@ -34,7 +34,10 @@ _MIN_SCROLLED_LINES = 3
 
 
 def has_background_colour_erase(environ: Mapping[str, str]) -> bool:
-    """Return whether erased cells get the current background colour. By default they do not in GNU Screen."""
+    """Return whether the terminal fills erased cells with the current background colour.
+
+    GNU Screen does not by default.
+    """
     return "STY" not in environ and ("TMUX" in environ or not environ.get("TERM", "").startswith("screen"))
 
 

@@ -76,7 +76,7 @@ def simulate_scroll(screen: Lines, region: ScrollRegion) -> list[list[OutputCell
 
 
 def is_worth_scrolling(unscrolled: Lines, scrolled: Lines, wanted: Lines) -> bool:
-    """Return whether scrolling first probably reduces the bytes needed to draw the `wanted` lines."""
+    """Return whether scrolling first would probably let the `wanted` lines be drawn with fewer bytes."""
     return _SCROLL_BYTES + _estimate_redraw_bytes(scrolled, wanted) < _estimate_redraw_bytes(unscrolled, wanted)
 
 

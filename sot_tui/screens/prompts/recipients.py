@@ -1,11 +1,11 @@
 """Pure functions that convert between agents in the list and recipients, the strings that say whom a draft is for.
 
-For an agent that takes prompts, the recipient is its prompt queue's key (`fleet.prompts.get_prompt_queue_key`). For one
-that only has an inbox, it is its address (handle). A queue key belongs to one agent, whereas an address passes on to
-the next agent in the same folder.
+A recipient has one of two forms. For an agent that takes prompts, it is the key of its prompt queue
+(`fleet.prompts.get_prompt_queue_key`). For an agent that only has an inbox, it is its address. A queue key belongs to
+one agent, whereas an address passes on to the next agent in the same folder.
 
-A queue key that names a process is followed by a space and the conversation's key, so that a draft still finds the
-agent after a restart. A recipient on another machine starts with that machine's name (`fleet/machine_keys.py`).
+If a queue key names a process, a space and the conversation's key are appended, so that a draft still finds the agent
+after a restart. If the agent is on another machine, that machine's name comes first (`fleet/machine_keys.py`).
 """
 
 from __future__ import annotations
@@ -34,9 +34,9 @@ def recipient_for_agent(fleet: Fleet, line: AgentListEntry) -> str:
 
 
 def refresh_recipient(window_state: WindowState, recipient: str) -> str:
-    """Return an up-to-date recipient string for the agent that a stored one refers to.
+    """Return the current recipient string for the agent that a draft's stored `recipient` refers to.
 
-    A mail address, or the recipient of an agent that is no longer listed, is returned unchanged.
+    A mail address is returned unchanged, and so is the recipient of an agent that is no longer listed.
     """
     line = None if is_mail_recipient(recipient) else find_recipient_entry(window_state, recipient)
     return recipient_for_agent(window_state.machine_state_for_entry(line).fleet, line) if line else recipient

@@ -66,12 +66,10 @@ class PullRequestDialog(YesNoDialog[None]):
         *,
         was_chosen: bool = True,
     ) -> None:
-        """`key` identifies the agent in the agent list.
+        """Create the dialog for the agent whose key in the agent list is `key`.
 
-        `merge_locally` is a callback that opens the local merge dialog.
-
-        `was_chosen` is false if the user did not explicitly ask for a pull request. In that case a project that is not
-        on GitHub goes straight to the local merge dialog.
+        `merge_locally` is a callback that opens the local merge dialog. `was_chosen` says whether the user explicitly
+        asked for a pull request. If not, a project that is not on GitHub goes straight to the local merge dialog.
         """
         super().__init__(window_state)
         self._was_chosen = was_chosen
@@ -274,7 +272,10 @@ class PullRequestDialog(YesNoDialog[None]):
         self.app.run_worker(send_fix_prompt_to_agent(self._fix_prompt), exit_on_error=False)
 
     def _close_or_show_error(self, outcome: CommandOutcome) -> None:
-        """Return to the agent list after a success. After a failure, show the error and keep the title and body."""
+        """Return to the agent list if the command succeeded. Otherwise show the error in the dialog.
+
+        The pull request's title and body stay as the user typed them.
+        """
         if self.is_open and not outcome.good:
             self._progress, self._error = "", outcome.sentence
             self._update_display()

@@ -40,7 +40,7 @@ _LINK_DEFINITION = re.compile(r"^[\W\d]*\[[^\]]*\]:", re.MULTILINE)
 
 
 def render_plan(source: str, width: int) -> list[Content]:
-    """Return the plan as rendered lines, or no lines if rendering would hide some of its text."""
+    """Render an agent's plan from Markdown. Return an empty list if that would hide any of its text."""
     if _LINK_DEFINITION.search(source):
         return []
     lines = EntryRenderer(RenderOptions(width + len(INDENT), 0, _STYLES), "").render_markdown(source)

@@ -60,7 +60,7 @@ def _sanitize_line(line: str) -> str:
 
 
 def _render_plain(lines: Sequence[str], room: int, style: str = "") -> list[Content]:
-    """Wrap plain text. Only horizontal rules and long runs of padding are shortened."""
+    """Wrap plain text to `room` cells. No words are dropped, but horizontal rules and padding are shortened."""
     wrapped: list[str] = []
     for line in map(_sanitize_line, lines):
         short = re.sub(r"(?<=\S) {8,}", "    ", line.removesuffix("│")).rstrip()
@@ -133,7 +133,10 @@ def _prefix_with_key(key: str, label: Content) -> Content:
 
 
 def render_footer(question: AgentQuestion, width: int) -> list[QuestionRow]:
-    """Render the rows below an agent's own dialog: extra answer keys, and which answers need confirmation."""
+    """Render the rows to show below a dialog in an agent's terminal.
+
+    They list answer keys that the dialog does not show, and say which answers need confirmation.
+    """
     if question.dialog and question.dialog.labels:
         return render_answers(question, width)
     lacks_no = question.answers_to_display == question.answers

@@ -31,7 +31,7 @@ def is_question_still_open(window_state: WindowState, line: AgentListEntry, ques
 
 
 def make_question_closed_outcome(line: AgentListEntry) -> CommandOutcome:
-    """Return the outcome for a question that is no longer waiting."""
+    """Return the "Too late" error for an answer to a question that has been settled or has changed."""
     return CommandOutcome(
         good=False, sentence=f"Too late: {line.name}'s question was settled or changed. Nothing was sent"
     )

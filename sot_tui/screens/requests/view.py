@@ -117,7 +117,10 @@ class RequestView(show.SafeText):
         return self._question is not None and all(answer.key in shown for answer in self._question.answers_to_display)
 
     def mark_seen(self) -> None:
-        """Record the question's visible rows as read, unless rows above them were skipped. Call after drawing."""
+        """Record how much of the question has been on the screen. Call this after drawing.
+
+        The visible rows count as seen only if all rows above them have been seen too.
+        """
         end = self.top + self.page_rows
         if self._question and self.top <= self._seen_rows < end and not self.all_seen:
             self._seen_rows, self.seen_at = end, monotonic()

@@ -30,7 +30,11 @@ class TerminalPalette(NamedTuple):
     ansi_colours: tuple[Color, ...]
 
     def resolve_cell_colours(self, text: int | Color | None, ground: int | Color | None) -> tuple[Color, Color]:
-        """Return a cell's readable (foreground, background). Arguments are ANSI numbers, exact colours or None."""
+        """Return the (foreground, background) colours to draw a cell with, adjusted so that the text is readable.
+
+        `text` and `ground` are the colours that the program asked for: an ANSI number, an exact colour, or None for the
+        default.
+        """
         if isinstance(ground, int):
             below = self.bars if ground in ({0} if self.dark else {7, 15}) else self.ansi_colours[ground]
         else:

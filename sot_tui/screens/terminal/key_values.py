@@ -83,7 +83,10 @@ def _parse_character(char: str) -> KeyPress | None:
 
 
 def _apply_modifiers(key: KeyPress, modifiers: int) -> KeyPress | None:
-    """Apply a sequence's modifier parameter to a key. Return None if a modifier cannot be sent to an agent."""
+    """Add the modifiers that an escape sequence encodes, such as Ctrl or Alt, to a key.
+
+    Return None if one of them cannot be sent to an agent.
+    """
     bits = (max(1, modifiers) - 1) & ~_LOCKS
     if bits & ~_SUPPORTED_MODIFIERS:
         return None

@@ -18,10 +18,11 @@ if TYPE_CHECKING:
 
 
 def refresh_changed_lines(widget: Widget, painted: Sequence[Hashable], changed: Mapping[int, Hashable]) -> list[int]:
-    """Refresh the lines in `changed`, and return the numbers of those that were reused from Textual's cache.
+    """Repaint a widget's changed lines, reusing cached lines that have only moved. Return the reused line numbers.
 
-    Reused lines skip `render_line`. Both mappings go from a line number to a value that determines the line's look:
-    `painted` has the values last rendered, and `changed` the new ones. The widget must have no top border or padding.
+    `painted` and `changed` each map a line number to a value that determines how the line looks: `painted` as last
+    rendered, and `changed` as it should be now. Reused lines skip `render_line`. The widget must have no top border or
+    padding.
     """
     cache = widget._styles_cache  # noqa: SLF001
     strips, dirty = cache._cache, cache._dirty_lines  # noqa: SLF001

@@ -1,8 +1,10 @@
-"""The pane beside the list: the selected agent's header, its terminal or conversation, and its question.
+"""The pane beside the agent list: the selected agent's header, its terminal or conversation, and its question.
 
-A question is never shown twice. One that came through the agent's hook or server is drawn in place of the agent's own
-dialog, unless the user is typing in that terminal. Any other dialog stays as the agent drew it if it fits, and is
-rewrapped if not. The divider beside a question turns thick once the whole question has been on the screen.
+A question is never shown twice. If sot-tui received it through the agent's hook or server, the pane draws it in place
+of the agent's own dialog, unless the user is typing in that terminal. Any other dialog is shown as the agent drew it,
+and rewrapped only if it does not fit.
+
+The divider beside a question turns thick once the whole question has been on the screen.
 """
 
 from __future__ import annotations
@@ -58,7 +60,10 @@ class ShownQuestion(NamedTuple):
 
     @property
     def request(self) -> Request | None:
-        """The hook or server request behind the question. None for a terminal dialog that is answered by keys."""
+        """The request that the agent sent through its hook or server to ask this question.
+
+        None if the question was only read from the terminal's screen, and is answered by sending keys.
+        """
         return self.question.request if self.question else None
 
 
@@ -392,7 +397,10 @@ class AgentPane(Horizontal):
 
     @on(TerminalView.Clicked)
     def _answer_by_click(self, event: TerminalView.Clicked) -> None:
-        """Answer with the clicked option of the agent's own dialog. Any other click focuses the terminal."""
+        """If the user clicked an option of a dialog in the agent's terminal, answer with that option.
+
+        Any other click is passed on, and focuses the terminal.
+        """
         key = self._keys_by_row.get(event.screen_row)
         if key and event.on_text and not self.view.is_typing:
             event.stop()

@@ -49,7 +49,7 @@ CellRow = tuple["Cell", ...]
 
 
 class CellPosition(NamedTuple):
-    """A cell position: the line in the widget, and the column in the row."""
+    """The position of a character cell in the terminal widget: its line and column."""
 
     line: int
     column: int
@@ -241,7 +241,7 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
 
     @property
     def _hidden_top_row_count(self) -> int:
-        """How many top rows of the terminal are hidden: the fewest that keep its last drawn row visible."""
+        """How many top rows of a terminal taller than the widget are cut off, so that its last output shows."""
         screen, height = self._screen, self.outer_size.height  # it has no border, and `size` is slow
         if screen is None or screen.lines <= height:
             return 0

@@ -42,7 +42,10 @@ class ReservedKeys(NamedTuple):
         return (self.next_need_key,) if self.next_need_key else ()
 
     def match_key(self, key: KeyPress | None) -> KeyPress | None:
-        """Return the reserved key that a pressed key stands for, or None if it is not reserved."""
+        """Return the dashboard shortcut that a key press triggers, or None if the key should go to the agent.
+
+        A shortcut may have alternative keys, so the result can differ from `key`.
+        """
         if key in self.next_waiting_agent_keys:
             return self.next_need_key
         if key in _ALSO_BRACKET and key not in self:

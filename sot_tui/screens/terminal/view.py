@@ -128,7 +128,7 @@ class TerminalView(LiveTerminal):
 
     @property
     def _uses_real_cursor(self) -> bool:
-        """Whether the user's real cursor stands in for the agent's, so that its shape and input methods work."""
+        """Whether the real terminal cursor shows the agent's cursor, so that its shape and input methods work."""
         return self._is_typing and not self.app.is_headless
 
     def _place_cursor(self) -> None:

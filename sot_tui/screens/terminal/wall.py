@@ -64,7 +64,10 @@ def _can_show_agent_as_tile(machine: WindowState, line: AgentListEntry) -> bool:
 def choose_agents_for_tiles(
     window_state: WindowState, previous: Sequence[str], capacity: int, selected: str
 ) -> list[str]:
-    """Return the identities of the agents to show in the terminal grid, in tile order. `selected` keeps its tile."""
+    """Return the ids of the agents to show in the terminal grid, one for each tile, in order.
+
+    `previous` lists the agents shown now. Those that stay keep their position, and `selected` is preferred.
+    """
     lines = (
         line
         for line in window_state.all_agents.entries.values()
@@ -99,7 +102,7 @@ class _ConversationTile(ConversationView, can_focus=False):
 
 
 class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
-    """A grid of agent terminals. Its result is the agent that the user picked, and the list of all agents shown."""
+    """A grid of agent terminals. It returns the agent that the user picked, and all agents that it showed."""
 
     WHERE = KeyContext.WALL
     OFFERS = BLANK = True
@@ -218,7 +221,7 @@ class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
         )
 
     def get_key_hint_label(self, action: UserAction) -> str:
-        """Return a key hint's label. "Open" becomes "read" if the selected tile shows a conversation, not a terminal."""
+        """Return a key hint's label. Enter is labelled "read" if the selected tile shows a conversation."""
         line = self.window_state.find_entry(self.selected)
         return (
             "read"

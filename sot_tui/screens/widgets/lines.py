@@ -290,11 +290,11 @@ class LineList(ScrollKeysMixin, ScrollView, can_focus=True):
 
     @property
     def _row_keys(self) -> Sequence[str | None]:
-        """The key on each row, or None for a row that is not a list entry."""
+        """The key of the line on each row of the list. None stands for a row that is not a list entry."""
         return self._keys
 
     def visible_row_for_key(self, key: str) -> int:
-        """Return a line's row, counted from the top of the widget."""
+        """Return the row on which the line with this key appears, counted from the top of the widget."""
         return self._row_keys.index(key) - self.scroll_offset.y
 
     def _update_virtual_size(self) -> None:

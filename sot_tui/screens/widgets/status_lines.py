@@ -79,7 +79,10 @@ class StuckLockBanner(show.SafeText):
         return self.app.size.width - self.gutter.width
 
     def _format_stuck_lock(self) -> tuple[Content, Content]:
-        """Return the long and the short banner text. The host name is truncated before the key hint is."""
+        """Return a long and a short text for the banner about a stuck registry lock.
+
+        If the short one does not fit, the name of the lock's machine is cut, so that the key hint stays visible.
+        """
         fleet = self._window_state.fleet
         lock, host = fleet.lock, show.sanitize(fleet.lock.holder.partition(" pid ")[0])
         key = show.fill_markup_template(

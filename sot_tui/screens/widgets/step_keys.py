@@ -11,7 +11,7 @@ else:
 
 
 class ScrollKeysMixin(_Base):
-    """Implements up, down, page up and page down (`KeyContext.LISTS`) for a widget that defines `step`."""
+    """Implements up, down, page up and page down (`KeyContext.LISTS`) for a widget that defines `move_by_lines`."""
 
     def move_by_lines(self, lines: int) -> None:
         """Move down, or up for a negative number."""

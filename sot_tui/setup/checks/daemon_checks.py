@@ -109,7 +109,7 @@ def format_machine_role(role_name: str) -> str:
 
 
 def assess_topology(path: str, host: str, machines: Topology | NoRoute | None) -> tuple[DoctorFinding, ...]:
-    """Report whether `hosts.toml` is valid and lists this machine. Without that, the hub cannot be reached."""
+    """Report whether `hosts.toml` is valid and lists this machine. Both are needed to message other machines."""
     what, edit = "topology", f"${{EDITOR:-vi}} {quote_for_shell(path)}"
     if isinstance(machines, NoRoute):
         return (DoctorFinding(FindingLevel.FAULT, what, machines.reason, edit),)

@@ -78,9 +78,9 @@ def check_state_root(subject: CheckContext) -> list[DoctorFinding]:
 
 
 def assess_home_folder(path: str, info: PathInfo, uid: int, *, anothers: bool = False) -> DoctorFinding:
-    """Report on the existence, type, owner and permissions of the message folder (comm home).
+    """Report on the existence, type, owner and permissions of the message folder.
 
-    `anothers` is true if the folder holds unrelated files, in which case `chmod` must not be suggested.
+    Pass `anothers` if the folder holds files that are not sot-tui's. `chmod` is then not suggested as a fix.
     """
     what, quoted = "comm home", quote_for_shell(path)
     if info.broken_symlink:
@@ -118,7 +118,7 @@ def assess_home_folder(path: str, info: PathInfo, uid: int, *, anothers: bool = 
 
 
 def assess_permissions(home: CommHome, open_entries: Sequence[str]) -> DoctorFinding:
-    """Warn about files whose permissions admit other users, even though the message folder itself keeps them out."""
+    """Warn about files in the message folder that are open to other users, although the folder itself is private."""
     if not open_entries:
         return DoctorFinding(FindingLevel.OK, "modes", "every entry is closed to others")
     top_level = sorted({name.partition("/")[0] for name in open_entries})
@@ -195,9 +195,9 @@ def assess_stale_lock_detection(me: ProcessRecord, mount: Mount | None, *, fresh
 
 
 def assess_registry(home: CommHome, snapshot: Registry | RegistryReadFailed, *, dangling: str = "") -> DoctorFinding:
-    """Report whether the registry can be read. `dangling` is a broken symlink at its path.
+    """Report whether the agent registry file can be read. `dangling` names a broken symlink at its path, if any.
 
-    Moving it away is suggested only if it is known to be invalid: a file that could not be read may be intact.
+    The suggested fix moves the file aside only if its contents are invalid, since an unreadable file may be intact.
     """
     if isinstance(snapshot, Registry):
         handles = len(snapshot.agents)
@@ -306,9 +306,9 @@ def assess_delivery_without_daemon(
 
 
 def report_invalid_cursors(home: CommHome, handles: Sequence[str]) -> tuple[DoctorFinding, ...]:
-    """Warn about a damaged read cursor: one that is neither a line count nor a timestamp.
+    """Warn if an inbox's read cursor, the file that says how much of it has been read, is damaged.
 
-    `handles` lists the addresses with such a cursor. Only the first is reported.
+    A valid cursor is a line count or a timestamp. `handles` lists the affected addresses; only the first is reported.
     """
     if not handles:
         return ()

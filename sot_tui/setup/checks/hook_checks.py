@@ -47,10 +47,10 @@ def check_agents(subject: CheckContext) -> list[DoctorFinding]:
 
 
 def _check_agent(home: CommHome, table: AgentDefinition) -> list[DoctorFinding]:
-    """Check one agent and all its accounts.
+    """Check the setup of one kind of agent, for each of its accounts.
 
-    The line on how the agent can be answered and messaged is shown only if no problem was found. An account without
-    hooks gets no warnings about other missing parts, because `sot-tui setup` installs them all.
+    If no problem is found, a finding says how the agent can be answered and messaged. An account without hooks gets no
+    warnings about other missing parts, because `sot-tui setup` installs them all.
     """
     targets = install_targets.list_targets_for_agent(table, os.environ) if table.hooks else ()
     accounts = [(target, _read_hook_status(home, target)) for target in targets]

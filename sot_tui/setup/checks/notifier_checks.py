@@ -42,9 +42,9 @@ def check_notifications(subject: CheckContext) -> list[DoctorFinding]:
 
 
 def assess_sender_settings_mismatch(process: SenderWithDifferentSettings, *, here: bool) -> DoctorFinding:
-    """Report a running push sender whose settings differ from this shell's.
+    """Report that the running process that sends phone notifications has different settings from this shell.
 
-    It is not a problem if the sender has an ntfy topic and this shell has none.
+    This is not a problem if that process has an ntfy topic and this shell has none.
     """
     facts = []
     if not process.same:

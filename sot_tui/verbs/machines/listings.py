@@ -59,7 +59,7 @@ def build_empty_agent_listing(home: CommHome) -> dict[str, Any]:
 
 
 def describe_machines(replies: Sequence[MachineReply]) -> list[dict[str, Any]]:
-    """Return the value of `machines` in the output of `list --json` and `needs --json`: each machine's connection."""
+    """Return each machine's name and connection state, for the `machines` field of `list --json` and `needs --json`."""
     return [
         {
             "name": reply.machine.name,

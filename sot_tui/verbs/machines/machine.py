@@ -131,8 +131,8 @@ def _print_machines(home: CommHome, *, as_json: bool) -> int:
 def _bridge_stdio_to_daemon(home: CommHome, *, may_start: bool) -> int:
     """Connect standard input and output to the daemon, starting it if needed.
 
-    As an SSH key's forced command, it never runs the command that the client asked for. It refuses unless that command
-    was `machine serve` or `sotd stdio-bridge`.
+    When this runs as an SSH key's forced command, the SSH client must have asked for `machine serve` or `sotd
+    stdio-bridge`. Any other command is refused. The client's command itself is never run.
     """
     asked = os.environ.get("SSH_ORIGINAL_COMMAND", "machine serve")
     if not asked.removesuffix(" --no-start").endswith(("machine serve", "sotd stdio-bridge")):

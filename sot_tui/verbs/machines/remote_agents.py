@@ -39,14 +39,17 @@ def explain_why_caller_is_not_user(home: CommHome) -> str:
 
 
 def open_remote_daemon_session(home: CommHome, machine: RemoteMachine) -> RemoteDaemonSession:
-    """Return a session with a remote daemon. The session sends commands only if this process counts as the user."""
+    """Return a client for the daemon on another machine.
+
+    The client refuses to send commands unless this process acts for the user, and not for an agent.
+    """
     return RemoteDaemonSession(home, os.environ, machine, lambda: explain_why_caller_is_not_user(home))
 
 
 def split_name_and_machine(home: CommHome, text: str, on: RemoteMachine | None) -> tuple[str, RemoteMachine | None]:
-    """Split `NAME@machine` into (name, machine), if the suffix is a machine that the user has added.
+    """Split `NAME@machine` into the name and the machine, if the user has added a machine of that name.
 
-    Otherwise return (`text`, `on`). `on` is the machine given with `--on`, and None means this machine.
+    Otherwise return `text` unchanged with `on`, which is the machine given with `--on`, or None for this machine.
     """
     name, _, suffix = text.rpartition("@")
     if not name.lstrip("@"):

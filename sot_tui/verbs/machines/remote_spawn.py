@@ -21,7 +21,10 @@ if TYPE_CHECKING:
 
 
 def split_folder_and_machine(home: CommHome, text: str, on: RemoteMachine | None) -> tuple[str, RemoteMachine | None]:
-    """Split `machine:FOLDER` as scp does. A local folder with such a name takes precedence."""
+    """Split scp-style `machine:FOLDER` text into the folder and the machine.
+
+    Return `text` and `on` unchanged if `on` is set, if `text` is an existing local path, or if the machine is unknown.
+    """
     name, colon, folder = text.partition(":")
     if on or not colon or "/" in name or os.path.lexists(text):
         return text, on

@@ -56,7 +56,10 @@ class MultiMachineQuery:
         self._threads = [self._start_query_thread(machine) for machine in self.machines]
 
     def collect_replies(self) -> list[MachineReply]:
-        """Wait for all machines, and return their replies. Raises SotError if only `on` was asked and it failed."""
+        """Wait for every machine that was asked, and return their replies, including failures.
+
+        If the query was limited to one machine (`--on`) and that machine failed, raise SotError instead.
+        """
         for thread in self._threads:
             thread.join()
         if self._on and (error := self._replies[self._on].error):
