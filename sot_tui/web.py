@@ -57,7 +57,10 @@ _NOT_ADMITTED = "This page is opened once, by the address that sot-tui web print
 
 
 def main(argv: list[str]) -> int:
-    """Serve until a signal arrives. Exit codes: 0, 1 (extra missing, or cannot listen), 2 (usage)."""
+    """Run `sot-tui web`: serve the dashboard to a browser until a signal arrives.
+
+    Exit codes: 0, 1 (the `web` extra is not installed, or the port cannot be opened), 2 (usage).
+    """
     args = options.parse_args(argv, USAGE)
     values, operands, usage_error = args.values, args.positionals, args.error
     port = values.get("--port", "0")

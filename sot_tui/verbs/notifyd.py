@@ -38,7 +38,7 @@ the service manager. $STEWARD_HELPER_BIN names a program that summarises each fi
 
 
 def main(argv: list[str]) -> int:
-    """Run the notification server. Exit codes: 0 (stopped by a signal), 1 (failed), 2 (usage)."""
+    """Run `sot-tui notifyd`, the push notification server. Exit codes: 0 (signalled), 1 (failed), 2 (usage)."""
     options = parse_notify_options(argv, USAGE)
     if isinstance(options, str) or options.positionals:
         return report_usage_error(
@@ -52,9 +52,9 @@ def main(argv: list[str]) -> int:
 
 
 def _will_daemon_notify_about_dialog(home: CommHome, target: PushTarget | None, session: str) -> bool:
-    """Return whether the engine itself sends a push about this session's dialog, to the same ntfy topic.
+    """Return whether the engine sends its own phone notification about this session's open dialog.
 
-    The engine's push has answer buttons.
+    That is true only if it goes to the same ntfy topic as `target`. The engine's notification has answer buttons.
     """
     from sot_tui.notify.phone import switch  # noqa: PLC0415  (only needed once the server runs)
     from sot_tui.wire.local_engine import LocalEngineClient  # noqa: PLC0415

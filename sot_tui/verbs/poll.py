@@ -44,7 +44,10 @@ Exit code 75 means that a message is being delivered right now; run it again.
 
 
 def main(argv: list[str]) -> int:
-    """Print new messages. Exit codes: 0, 1 (nothing read), 75 (inbox being written; try again)."""
+    """Run `sot-tui poll`: print this session's unread messages.
+
+    Exit codes: 0, 1 (nothing read), 75 (the inbox is being written; try again).
+    """
     args = options.parse_args(argv, USAGE)
     if args.error_for_options_only_command:
         return report_usage_error(USAGE, f"comm-poll: {args.error_for_options_only_command}")

@@ -24,7 +24,10 @@ Using the same NAME again reuses the shell. To see it, select it in the dashboar
 
 
 def main(argv: list[str]) -> int:
-    """Start the shell and print which terminal (row) it runs in. Exit codes: 0, 1 (failed), 2 (usage)."""
+    """Run `sot-tui probe`: start a shell, and print which of the daemon's terminals it runs in.
+
+    Exit codes: 0, 1 (failed), 2 (usage).
+    """
     args = options.parse_args(argv, USAGE)
     values, operands, error = args.values, args.positionals, args.error
     if error or not operands or not operands[0]:

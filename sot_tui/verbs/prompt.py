@@ -45,7 +45,7 @@ def text_after(_argv: list[str]) -> int:
 
 
 def main(argv: list[str], on: RemoteMachine | None = None) -> int:
-    """Send or queue the prompt. Exit codes: 0, 1 (refused), 2 (usage)."""
+    """Run `sot-tui prompt`: send a prompt to an agent, or queue it. Exit codes: 0, 1 (refused), 2 (usage)."""
     args = options.parse_args(argv, USAGE, text_after(argv))
     text, path, resumes = " ".join(args.positionals[1:]), args.values.get("--file", ""), args.has_option("--resume")
     if args.error or not args.positionals or [bool(text.strip()), bool(path), resumes].count(True) != 1:

@@ -37,7 +37,10 @@ _CHUNK = 1 << 16
 
 
 def main(argv: list[str]) -> int:
-    """Relay until the plugin closes stdin. Exit codes: 0, 2 (usage)."""
+    """Run `sot-tui prompt-channel`: relay lines between Claude Code's plugin and the engine until stdin closes.
+
+    Exit codes: 0, 2 (usage).
+    """
     if stray := options.parse_args(argv, USAGE).error_for_options_only_command:
         return report_usage_error(USAGE, f"sot-tui prompt-channel: {stray}")
     preload.import_reachable_modules(__name__)
@@ -64,7 +67,7 @@ class _PluginLineReader:
         self._partial = b""
 
     def read(self) -> bytes:
-        """Return the complete lines received. Raises EOFError when the session has ended."""
+        """Read from the plugin and return its complete lines. Raises EOFError when the Claude Code session ends."""
         data = os.read(_STDIN, _CHUNK)
         if not data:
             raise EOFError

@@ -34,7 +34,10 @@ _SHORT_USAGE = 'usage: comm-relay.sh send @to "msg" | --all "msg"'
 
 
 def main(argv: list[str]) -> int:
-    """Send the message or notice. Exit codes: 0, 1 (failed), 2 (usage)."""
+    """Run `sot-tui relay`: send a message to an agent, or a notice to every dashboard.
+
+    Exit codes: 0, 1 (failed), 2 (usage).
+    """
     args = options.parse_args(argv, USAGE, text_after(argv))
     if args.error or (args.has_option("--all") and text_after(argv) > 1):
         return report_usage_error(USAGE, f"comm-relay.sh: {args.error or 'give one recipient, or --all'}")
@@ -56,7 +59,7 @@ def text_after(argv: list[str]) -> int:
 def _publish_notice_through_hub(is_send: bool, text: str) -> ExitCode:
     """Publish a notice to every dashboard through the daemon on the main machine (hub).
 
-    If the daemon is missing and the message is empty too, the daemon is reported, as in the protocol's shell scripts.
+    A missing daemon is reported in preference to an empty message, to match the protocol's shell scripts.
     """
     home = get_current_comm_home()
     host = names.get_configured_host_name(os.environ, home.procs)

@@ -1,4 +1,4 @@
-"""`sot-tui self-audit`: find session identity files whose project differs from their terminal's (VRB-06)."""
+"""`sot-tui self-audit`: find sessions whose identity file names another project than their terminal (VRB-06)."""
 
 from __future__ import annotations
 
@@ -28,7 +28,10 @@ _HINT = (
 
 
 def main(argv: list[str]) -> int:
-    """Print mismatches and totals. Exit codes: 0, 1 (a mismatch was found), 2 (usage)."""
+    """Run `sot-tui self-audit`: print the sessions whose recorded project differs from their terminal's.
+
+    Exit codes: 0, 1 (a mismatch was found), 2 (usage).
+    """
     args = options.parse_args(argv, USAGE)
     if args.error_for_options_only_command:
         error = args.error or f"unknown argument '{args.positionals[0]}'"

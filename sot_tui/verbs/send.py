@@ -36,7 +36,10 @@ BODY_LIMIT = 64 << 20
 
 
 def main(argv: list[str]) -> int:
-    """Send, and print `filed -> @h` or `FAILED -> @h: <reason>`. Exit codes: 0, 1 (failed), 2 (usage)."""
+    """Run `sot-tui send`: send a message, and print `filed -> @name` or `FAILED -> @name: <reason>`.
+
+    Exit codes: 0, 1 (failed), 2 (usage).
+    """
     args = options.parse_args(argv, USAGE, text_after(argv))
     if args.error:
         return report_usage_error(USAGE, f"comm-send: {args.error}")

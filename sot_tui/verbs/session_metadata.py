@@ -1,7 +1,7 @@
 """`sot-tui session-metadata`: print the title used in a session's push notifications.
 
-The output is always one JSON line, for other programs. It writes no files and does not read stdin. A record that cannot
-be read safely is reported as unavailable, never as missing.
+The output is always one JSON line, for other programs. It writes no files and does not read stdin. If the session's
+stored metadata cannot be read safely, it is reported as unavailable, never as missing.
 """
 
 from __future__ import annotations

@@ -23,7 +23,10 @@ another name; an earlier line says how to get it back. FAIL means that it did no
 
 
 def main(argv: list[str]) -> int:
-    """Register the session. Exit codes: 0 (even on failure, so that the session still starts), 2 (usage)."""
+    """Run `sot-tui session-start`: register an agent session that is starting.
+
+    Exit codes: 0 (even on failure, so that the session still starts), 2 (usage).
+    """
     if options.parse_args(argv, USAGE).error_for_options_only_command:
         print_stderr("usage: comm-session-start.sh")
         return ExitCode.USAGE

@@ -65,9 +65,10 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
 
 
 def split_agent_arguments(argv: list[str], args: options.ParsedArgs) -> tuple[list[str], tuple[str, ...] | None]:
-    """Return this command's positional arguments, and the agent's arguments after `--` (None without `--`).
+    """Split the command line into positional arguments for `spawn` and the agent's arguments after `--`.
 
-    For compatibility, in `spawn -- WORD` the one word is this command's folder argument, unless it is an option.
+    The agent's arguments are None if there is no `--`. For compatibility, `spawn -- WORD` takes WORD as the folder to
+    start in, unless it looks like an option.
     """
     if "--" not in argv or args.values.get("--task") == "--":
         return args.positionals, None
@@ -79,7 +80,7 @@ def split_agent_arguments(argv: list[str], args: options.ParsedArgs) -> tuple[li
 
 
 def report_outcome(outcome: spawning.TerminalCommandSuccess | spawning.TerminalCommandFailure) -> ExitCode:
-    """Print the result to stdout and any errors to stderr, and return the exit code."""
+    """Print whether starting an agent or shell succeeded, and return the exit code. Errors go to stderr."""
     print_stderr(*outcome.notes)
     if isinstance(outcome, spawning.TerminalCommandFailure):
         if outcome.started_message:

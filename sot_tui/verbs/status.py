@@ -47,7 +47,7 @@ _VERBS = "|".join(verb.value for verb in StatusSubcommand)
 
 
 def main(argv: list[str]) -> int:
-    """Write the status to the registry. Exit codes: 0, 1 (update discarded), 2 (usage)."""
+    """Run `sot-tui status`: record this session's status. Exit codes: 0, 1 (update discarded), 2 (usage)."""
     _, operands, error = options.parse_args(argv, USAGE, text_after(argv))
     if error:
         print_stderr(f"comm-status.sh: {error}")
@@ -73,7 +73,7 @@ def main(argv: list[str]) -> int:
 
 
 def text_after(_argv: list[str]) -> int:
-    """Return how many arguments precede the status text: one, the name of the status or event."""
+    """Return 1: the status text starts after one argument, the name of the status or event."""
     return 1
 
 
@@ -112,7 +112,7 @@ def _record_turn_boundary(home: CommHome, caller: SessionIdentity, verb: StatusS
 
 
 def _update_terminal_status(home: CommHome, handle: str, verb: StatusSubcommand, text: str | None) -> ExitCode:
-    """Record a dialog event that a daemon detected on the screen of an agent terminal (row)."""
+    """Record that a dialog opened or closed in an agent's terminal, as reported by the daemon."""
     if verb not in ROW_EVENTS:
         print_stderr(f"comm-status.sh: SOT_COMM_ROW_HANDLE takes only dialog and resumed, not {verb.value}")
         return ExitCode.USAGE

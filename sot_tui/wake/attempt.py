@@ -33,7 +33,10 @@ class WaitStep(NamedTuple):
 
 
 class TypeWakeLineStep(NamedTuple):
-    """A step in waking an agent: type the new-mail notice, unless the screen has changed since `revision`."""
+    """A step in waking an agent: type a line that says it has new mail.
+
+    The line must not be typed if the screen has changed since `revision`.
+    """
 
     revision: int
 
@@ -75,7 +78,10 @@ class WakeAttempt:
     def __init__(
         self, goal: WakeAttemptGoal, row: TerminalWakeContext, now: float, rest: ScreenStillnessTracker = UNSEEN
     ) -> None:
-        """Start an attempt. `rest` is how long the screen has been unchanged, carried over from earlier attempts."""
+        """Start an attempt to wake an agent.
+
+        `rest` tracks how long its screen has been unchanged, and is carried over from earlier attempts.
+        """
         self._goal, self._row = goal, row
         self.rest = rest
         """How long the screen has been unchanged, across all attempts."""
@@ -137,7 +143,7 @@ class WakeAttempt:
         return StopStep("Enter did not send the line; it is owed")
 
     def roll_back_unperformed_step(self) -> None:
-        """Roll back the last step, which was not performed because the screen had changed."""
+        """Undo the state change of the last step, because the screen changed and the caller did not perform it."""
         if self._stage is _WakeStage.TYPED:
             self._stage, self._typed_at, self.enter_pending = _WakeStage.LOOKS, None, False
         elif self._stage is _WakeStage.SENT:

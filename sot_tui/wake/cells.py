@@ -49,7 +49,7 @@ NAMED_COLORS = (*_NAMES, *(f"bright{name}" for name in _NAMES))
 
 
 def join_cell_text(cells: tuple[Cell, ...]) -> str:
-    """Return the characters of a screen row. This is faster than a generator expression."""
+    """Return the text of a screen row's cells as one string."""
     return "".join(map(attrgetter("data"), cells))
 
 
@@ -110,20 +110,23 @@ class CellPalette:
         self.plain = self.get_style(PLAIN)
 
     def get_and_cache_style_after_sgr(self, style: CellStyle, params: str, attributes: CellAttributes) -> CellStyle:
-        """Return the style for `attributes`, and remember that the SGR codes `params` turn `style` into it."""
+        """Return the shared style for `attributes`, and cache it as the result of applying SGR `params` to `style`."""
         self.count_cached_cells(style)
         target = style.transitions[params] = self.get_style(attributes)
         return target
 
     def style_with_hyperlink(self, style: CellStyle, address: str) -> CellStyle:
-        """Return `style` with `address` as its hyperlink. A longer URL uses up more of the cache's size limit."""
+        """Return `style` with its hyperlink set to `address`.
+
+        The URL's length counts towards the cache's size limit, so that long URLs cannot use unbounded memory.
+        """
         attributes = (*style.attributes[:-1], address)
         if attributes not in self._styles:
             self.count_cached_cells(style, 1 + len(address) // _CELL_BYTES)
         return self.get_style(attributes)
 
     def count_cached_cells(self, style: CellStyle, cells: int = 1) -> None:
-        """Count newly cached screen cells, and clear the caches if they have grown too large."""
+        """Add `cells` to the running count of cached screen cells, and clear the caches if it exceeds the limit."""
         self.cells_created += cells
         self._cached_cells += cells
         if self._cached_cells > _MAX_CACHED_CELLS:

@@ -90,7 +90,10 @@ class ScreenGrid(CursorMovements):
         return [GridRow([cell] * self.columns) for _ in range(count)]
 
     def snapshot_rows(self, earlier: tuple[tuple[Cell, ...], ...]) -> tuple[tuple[Cell, ...], ...]:
-        """Return the rows as immutable tuples. Unchanged rows reuse their tuples from the last result, `earlier`."""
+        """Return the screen's rows as immutable tuples.
+
+        `earlier` is what the previous call returned. Rows that have not changed reuse their tuples from it.
+        """
         return tuple([row.frozen or snapshot_row(row, earlier, y) for y, row in enumerate(self.rows)])
 
     @property

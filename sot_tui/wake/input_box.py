@@ -111,7 +111,7 @@ def input_box_contains_only(screen: ScreenSnapshot, style: InputBoxStyle, text: 
 
 
 def is_text_gone_from_input_box(screen: ScreenSnapshot, style: InputBoxStyle, text: str) -> bool:
-    """Return whether `text` is no longer in the input box. The user may have started typing something else."""
+    """Return whether `text` has left the agent's input box, even if the box now holds something else."""
     box = find_input_box(screen, style)
     if box is None or _is_input_box_empty(screen, style, box):
         return True

@@ -1,6 +1,7 @@
 """Sanitizes what a program may pass to the user's real terminal: links (OSC 8) and clipboard writes (OSC 52).
 
-Both are untrusted, so the terminal host process filters them on input and the dashboard filters them again on output.
+Both are untrusted, so they are filtered twice: by the process that hosts the program's terminal, and again by the
+dashboard.
 """
 
 from __future__ import annotations

@@ -21,9 +21,9 @@ def sanitize_prompt(prompt: str) -> str:
 
 
 def list_slash_command_name_and_alias(text: str, style: InputBoxStyle) -> set[str]:
-    """Return the names under which an agent's command menu may list the command in this prompt.
+    """Return the name and alias of the slash command in `text`, as the agent's completion menu may show them.
 
-    The result is empty if typing the prompt opens no menu.
+    The result is empty if typing `text` opens no menu.
     """
     if not re.fullmatch(style.menu_for, text):
         return set()
@@ -32,7 +32,11 @@ def list_slash_command_name_and_alias(text: str, style: InputBoxStyle) -> set[st
 
 
 def split_into_pastes(text: str, style: InputBoxStyle) -> list[str]:
-    """Return the strings to paste, in order, for text that `sanitize_prompt` has cleaned."""
+    """Split a prompt into the pieces to paste into an agent's terminal, in order.
+
+    `text` must already be cleaned by `sanitize_prompt`. Raises UntypablePrompt if it is empty or would run as a shell
+    command.
+    """
     if not text:
         raise UntypablePrompt("the prompt is empty")
     if text.lstrip().startswith("!"):

@@ -1,10 +1,12 @@
 """Decides whether an agent should be woken for unread mail, and whether typing into its terminal is safe.
 
 WAK-01 to WAK-12 require a Claude Code terminal with an empty input box, 1.5 s without a change above the box's lower
-border, and no Stop hook started in the last minute (`stop_at`). That is not enough: the box can look idle for 19 s
-while a turn is streaming. So any sign that the agent is working also prevents the wake. The signs were chosen by
-measuring false positives and negatives on recorded sessions (docs/internals/terminals.md). A sign can only forbid a
-wake, never allow one. Signs that can stay on an idle screen expire. No I/O: the caller passes in the time and screen.
+border, and no Stop hook started in the last minute (`stop_at`).
+
+That is not enough: the box can look idle for 19 s while the agent streams a reply. So nothing is typed while there is
+any other sign that the agent is working. These signs were chosen by measuring false positives and negatives on recorded
+sessions (docs/internals/terminals.md). They can only forbid typing, never allow it. Those that can stay on an idle
+screen are ignored after a while. No I/O: the caller passes in the time and screen.
 """
 
 from __future__ import annotations
@@ -57,7 +59,7 @@ _QUEUED_HINT = "edit queued messages"
 
 
 class WakeAction(Enum):
-    """What may be typed into an agent's terminal to wake it. The value is the word that `sot-tui screen` prints."""
+    """What may be typed into an idle agent's terminal to announce new mail. `sot-tui screen` prints the value."""
 
     TYPE = "type"
     ENTER = "enter"
@@ -268,10 +270,11 @@ class ScheduledWakeAction(Enum):
 
 
 def next_wake_action(unread: int, newest: int, last_wake: LastWakeRecord | None, now: float) -> ScheduledWakeAction:
-    """Return what to do next to wake an agent that has `unread` messages, the newest on inbox line `newest`.
+    """Decide the next step in telling an agent about its `unread` messages by typing a new-mail notice.
 
-    If the new-mail notice was typed but not submitted, pressing Enter takes priority, even if the mail has since been
-    read (WAK-09). The notice is then not typed again for ten minutes, even if new mail arrives.
+    `newest` is the inbox line number of the newest message. If a notice was typed but not submitted, the next step is
+    to press Enter, even if the mail has since been read (WAK-09). No second notice is typed for ten minutes in that
+    case, even if new mail arrives.
     """
     if last_wake is not None and last_wake.enter_pending and now - last_wake.at < REMIND_SECS:
         return ScheduledWakeAction.COMPLETE if now >= last_wake.not_before else ScheduledWakeAction.NOTHING

@@ -1,10 +1,12 @@
-"""Checks whether an agent's input box is free (empty), or holds exactly the new-mail notice (the wake line).
+"""Checks whether an agent's input box is empty, or holds only the line that sot-tui types to announce new mail.
 
-Under WAK-02, the box is free if the cursor is at the start of the input line and there is no draft. The input line
-starts with the prompt glyph and a no-break space, and lies between two horizontal rules. Any text that is not dim is a
-draft, wherever the cursor is. A box that is not clearly free is refused with a reason (docs/internals/terminals.md
-lists the ambiguous cases). A streaming turn can show a free box for seconds, so `policy` makes further checks before
-anything is typed. No I/O.
+Under WAK-02, the box is free (empty) if the cursor is at the start of the input line and there is no draft. The input
+line starts with the prompt symbol and a no-break space, and lies between two horizontal rules. Any text that is not dim
+is a draft, wherever the cursor is. If in doubt, the box is reported as not free, with a reason
+(docs/internals/terminals.md lists the ambiguous cases).
+
+The box can look empty for seconds while the agent streams a reply, so `policy` makes further checks before anything is
+typed. No I/O.
 """
 
 from __future__ import annotations
@@ -253,10 +255,10 @@ def _read_input_box_text(screen: ScreenSnapshot, box: InputBoxPosition) -> str:
 
 
 def _remove_drawn_cursor(cells: list[Cell], column: int) -> list[Cell]:
-    """Return a screen row without the block cursor that Claude Code draws itself.
+    """Return a screen row with Claude Code's self-drawn block cursor blanked, if it is on a dim suggestion.
 
-    The character under that cursor is never dim, so it does not show whether it starts a dim suggestion or the user's
-    draft. It is treated as part of a suggestion only if the next cell is dim. A space stays a space either way.
+    The character under that cursor is never dim, so it would look like the user's draft. It counts as part of a
+    suggestion only if the next cell is dim.
     """
     after = cells[column + 1] if column + 1 < len(cells) else None
     if cells[column].reverse and after is not None and after.dim:

@@ -38,7 +38,7 @@ _ANY_AGENT = terminal_status.ANY_AGENT._replace(progress=copilot.TABLE.progress)
 
 
 class ReplaySnapshot(NamedTuple):
-    """The screen at one point in a recording, with its prompt state, open dialog and wake decision."""
+    """The screen at one point in a recording, with the input box's state, any dialog, and whether to wake the agent."""
 
     at: float
     screen: ScreenSnapshot

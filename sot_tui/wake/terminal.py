@@ -130,9 +130,9 @@ class TerminalEmulator(SequenceInterpreter):
         return rows
 
     def count_wrapped_cells_per_history_row(self, start: int, stop: int) -> list[int]:
-        """For each scrollback row in a range, return how many cells it filled before it wrapped, or 0 if it did not.
+        """Return, for each scrollback row from `start` to `stop`, how many cells it filled before wrapping.
 
-        A row that is wider than the screen is now also gives 0.
+        The count is 0 for a row that did not wrap, or that is wider than the screen's current width.
         """
         history, columns = self._grid.history, self._grid.columns
         joined = [history[index][2] for index in range(max(0, start), min(stop, len(history)))]

@@ -71,7 +71,7 @@ class OutputTokenizer:
 
     @property
     def is_inside_sequence(self) -> bool:
-        """Whether the last chunk ended in the middle of a sequence."""
+        """Whether the last chunk of output ended in the middle of an escape sequence."""
         return bool(self._state)
 
     def feed(self, data: bytes) -> None:
@@ -111,7 +111,7 @@ class OutputTokenizer:
         self._buffer_length = 0
 
     def _buffer_partial_sequence(self, text: str, limit: int) -> bool:
-        """Buffer part of an unfinished sequence. Return whether it is still within `limit`."""
+        """Buffer part of an unfinished escape sequence. Return False if it has grown longer than `limit`."""
         self._buffer_length += len(text)
         if self._buffer_length > limit:
             return False
@@ -119,7 +119,7 @@ class OutputTokenizer:
         return True
 
     def _resume_escape_sequence(self, text: str, offset: int) -> int:
-        """Continue an unfinished sequence until it or the text ends. Return the new offset."""
+        """Read the rest of an unfinished escape sequence from `text`. Return the offset where reading stopped."""
         while self._state and offset < len(text):
             if self._state in _STRING_INTRODUCERS.values():
                 offset = self._consume_string_sequence(text, offset)
@@ -141,7 +141,7 @@ class OutputTokenizer:
         return offset
 
     def _consume_sequence_char(self, char: str) -> None:
-        """Process one printable character inside a sequence."""
+        """Process one printable character of an unfinished escape sequence."""
         if self._state in {"csi", "skip"}:
             within = self._buffer_partial_sequence(char, _MAX_SEQUENCE_CHARS)
             if "@" <= char <= "~":

@@ -216,10 +216,10 @@ def encode_hello(identity: ClientIdentity, client_id: str = "sot-comm") -> bytes
 
 
 def _read_until_response(frames: Iterator[DaemonFrame], op: str) -> DaemonResponse | NoResponse | None:
-    """Read frames until the response to the request `op` arrives; None if the stream ends first.
+    """Read frames until the daemon's response to the request `op` arrives, and return it.
 
-    A refusal of the opening hello frame is returned too. An older daemon refuses the hello with a protocol mismatch but
-    still answers, so reading continues in that case.
+    Returns NoResponse if the daemon refused the opening hello frame, and None if the stream just ends. An older daemon
+    refuses the hello with a protocol mismatch but still answers, so reading continues after that refusal.
     """
     refused: NoResponse | None = None
     try:

@@ -139,7 +139,10 @@ def read_last_lock_holder(home: CommHome, environ: Mapping[str, str]) -> DaemonL
 
 
 def find_current_lock_holder(home: CommHome, environ: Mapping[str, str]) -> DaemonLockHolder:
-    """Return the verified current holder of the lock. The recorded pid alone may have been reused."""
+    """Return the process that holds the daemon lock now, or an empty holder if none can be confirmed.
+
+    The pid in the lock file is checked with the kernel, because another process may have reused it.
+    """
     recorded = read_last_lock_holder(home, environ)
     return recorded if recorded.pid and is_held_by_process(home, environ, int(recorded.pid)) else DaemonLockHolder("")
 

@@ -66,7 +66,11 @@ def parse_endpoint(endpoint: str) -> UnixEndpoint | SshEndpoint | None:
 
 
 def find_local_daemon(home: CommHome, environ: Mapping[str, str], explicit: str = "") -> EndpointLookupResult:
-    """Find the local daemon's endpoint. If the user set an unsupported one, no other endpoint is tried."""
+    """Find the local daemon's endpoint.
+
+    An endpoint that the user configured is the only one considered. If it is unsupported, the result has only a
+    warning.
+    """
     configured = explicit or environ.get("SOT_SPAWN_ENDPOINT", "")
     if configured:
         return (
@@ -114,7 +118,7 @@ def read_route_to_hub(home: CommHome, environ: Mapping[str, str], host: str) -> 
 
 
 def read_route_to_machine(home: CommHome, environ: Mapping[str, str], host: str, name: str) -> str | NoRoute:
-    """Return the endpoint through which `host` reaches the daemon on machine `name`, from the topology file."""
+    """Return the endpoint through which machine `host` reaches the daemon on machine `name`, from `hosts.toml`."""
     hosts = topology.read_topology(environ, home.disk)
     if isinstance(hosts, topology.Topology):
         return topology.find_route_to_machine(hosts, host, name.lower(), topology.default_runtime_dir())
@@ -144,7 +148,11 @@ def socket_path_for_label(home: CommHome, environ: Mapping[str, str], label: str
 
 
 def local_socket_path(home: CommHome, environ: Mapping[str, str]) -> str:
-    """Return the local daemon's socket path, from `$SOT_SOCKET` or the daemon's label. Return "" if it is invalid."""
+    """Return the local daemon's socket path, or "" if it is invalid.
+
+    It is `$SOT_SOCKET` if that is set. Otherwise it is derived from the daemon's name, `$SOT_BACKEND_LABEL` or the
+    default.
+    """
     configured = environ.get("SOT_SOCKET", "")
     if configured:
         return configured if parse_endpoint(f"unix:{configured}") else ""
@@ -173,7 +181,10 @@ def _is_socket(home: CommHome, path: str) -> bool:
 
 
 def _is_stale_socket(path: str) -> bool:
-    """Return whether no process has the socket open. A datagram probe checks this without connecting."""
+    """Return whether a socket file is left over, with no process listening on it.
+
+    The check uses a datagram socket, so a live daemon sees no connection.
+    """
     import _socket  # noqa: PLC0415  (only needed where a socket exists)
 
     probe = _socket.socket(_socket.AF_UNIX, _socket.SOCK_DGRAM)

@@ -26,10 +26,10 @@ CONNECT_SECS = 2.0
 
 
 def find_engine_environ_for_process(pid: int, environ: Mapping[str, str]) -> Mapping[str, str]:
-    """Return the environment with which to find the state directory of the engine that manages process `pid`.
+    """Return the environment variables that locate the state directory of the engine that manages process `pid`.
 
-    If the process runs in an agent terminal, the result is only `XDG_STATE_HOME`, taken from the command line of the
-    process that hosts the terminal. Otherwise `environ` is returned.
+    If the process runs in an agent terminal, that is just `XDG_STATE_HOME`, derived from the command line of the
+    terminal's host process. Otherwise `environ` is returned unchanged.
     """
     for ancestor in processes.iter_ancestors(pid):
         argv = processes.read_cmdline(ancestor)

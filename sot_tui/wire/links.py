@@ -66,9 +66,10 @@ def parse_link_response(payload: object) -> DeliveredOverLink | LinkRefusal | No
 def combine_link_responses(
     to: str, answers: Iterable[DeliveredOverLink | LinkRefusal | LinkTimeout], timeout: float, missing: Sequence[str]
 ) -> DeliveredOverLink | LinkRefusal:
-    """Combine the responses of all linked machines into one result, ranked as in RT2-03.
+    """Combine the linked machines' responses to one message delivery into a single result (RT2-03).
 
-    `answers` are in order of arrival. `missing` names the machines that should be linked but are not.
+    A delivery wins, then the first refusal, then a timeout. `answers` are in order of arrival. `missing` names the
+    machines that should be connected to the hub but are not.
     """
     refusal: LinkRefusal | None = None
     timed_out: LinkTimeout | None = None
@@ -94,9 +95,9 @@ def combine_link_responses(
 
 
 def find_hub_link_endpoint(hosts: Topology | NoRoute | None, host: str) -> SshEndpoint | None:
-    """Return the ssh endpoint of the link from `host` to its hub, or None if it needs no link.
+    """Return the ssh endpoint that machine `host` stays connected to in order to reach the main machine (hub).
 
-    See docs/reference/socket.md.
+    Returns None if `host` needs no such connection. See docs/reference/socket.md.
     """
     if not isinstance(hosts, topology.Topology):
         return None
@@ -106,9 +107,10 @@ def find_hub_link_endpoint(hosts: Topology | NoRoute | None, host: str) -> SshEn
 
 
 def find_unlinked_machines(hosts: Topology | NoRoute | None, host: str, linked: Iterable[str]) -> tuple[str, ...]:
-    """Return the machines that should have a link to the hub `host` but are not in `linked`.
+    """Return the machines that `hosts.toml` expects to be connected to the hub `host` but that are not in `linked`.
 
-    Empty unless `hosts.toml` names `host` as the hub, even if it acts as one because its messaging folder is local.
+    The result is empty unless the file names `host` as the hub. It is not enough that `host` acts as the hub because
+    the messaging folder is on its disk.
     """
     if not isinstance(hosts, topology.Topology) or hosts.hub != host:
         return ()
@@ -138,7 +140,10 @@ class ExpectedHubLinks(NamedTuple):
 
 
 def find_expected_hub_links(hosts: Topology | NoRoute | None, host: str) -> ExpectedHubLinks | None:
-    """Return the connections to or from the hub that `hosts.toml` requires of `host`, or None if it needs none."""
+    """Return the connections that `host` should have with the main machine (hub), or None if it needs none.
+
+    They come from `hosts.toml`. If `host` is the hub itself, they are the other machines' connections to it.
+    """
     address = find_hub_link_endpoint(hosts, host)
     others = find_unlinked_machines(hosts, host, ())
     return (

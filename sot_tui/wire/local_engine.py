@@ -49,7 +49,7 @@ class LocalEngineClient:
         return outcome
 
     def fetch_attention_items(self) -> dict[str, Any]:
-        """Fetch all pages of the items that need the user's attention, and whether away mode is on."""
+        """Return `{"away": ..., "needs": [...]}`: whether away mode is on, and all items awaiting the user."""
         all_needs: list[dict[str, Any]] = []
         while True:
             page = self.send_request("tui.needs", have=[need["id"] for need in all_needs])

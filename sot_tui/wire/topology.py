@@ -87,10 +87,10 @@ def find_route_to_hub(hosts: Topology, host: str, runtime_dir: str) -> str | NoR
 
 
 def format_routes(hosts: Topology, host: str, runtime_dir: str, local_endpoint: str) -> tuple[str, ...]:
-    """Return the lines that list a machine's routes to the hub and the other machines (docs/reference/socket.md).
+    """Return text lines that list how the machine `host` reaches the main machine (hub) and each other machine.
 
-    A machine with a link (a lasting connection) to the hub reaches other machines through the hub. The hub reaches that
-    machine through the link's socket. Raises RefusedError if `host` is not listed.
+    A machine that keeps a connection (link) open to the hub reaches the others through the hub, and the hub reaches it
+    through that link's socket (docs/reference/socket.md). Raises RefusedError if `host` is not listed.
     """
     route = find_route_to_hub(hosts, host, runtime_dir)
     if isinstance(route, NoRoute):
@@ -131,7 +131,10 @@ def default_runtime_dir() -> str:
 
 
 def _parse_topology(document: dict[str, Any], locate: Callable[..., str]) -> Topology | str:
-    """Build a topology from parsed TOML, or return the first error. `locate` formats a key's line number."""
+    """Return the machines and hub listed in a parsed `hosts.toml`, or a message for its first error.
+
+    `locate` returns the text that gives a key's line number in such a message.
+    """
     for key, value in document.items():
         if key not in {"hub", *_SECTIONS} or (key in _SECTIONS) is not isinstance(value, dict):
             return f'{quote_and_truncate(key)} is not known there{locate(key)}; use hub = "NAME" and [host.NAME]'

@@ -34,7 +34,7 @@ def is_engine_older_than_client(engine: daemon_lock.DaemonLockHolder) -> bool:
 
 
 def is_upgrade_due(home: CommHome, environ: Mapping[str, str]) -> bool:
-    """Return whether an older engine is running, or another command is in the middle of replacing one."""
+    """Return whether the running engine is older than this program, or is being upgraded right now."""
     return is_engine_older_than_client(daemon_lock.find_current_lock_holder(home, environ)) or os.path.exists(
         paths.upgrade_marker_path(environ)
     )

@@ -98,8 +98,8 @@ def read_changes(
 ) -> GitSnapshot:
     """Take a snapshot of a folder's git state and changed files.
 
-    The new tree's objects are kept in the folder `store`, if given. With a `last` snapshot that is not outdated, only
-    the files that were changed at that time are read again.
+    The working files are written as a git tree, whose objects are kept in the folder `store` if one is given. If the
+    previous snapshot `last` is still valid, only the files that it lists as changed are read again.
     """
     import tempfile  # noqa: PLC0415  (slow to import)
 

@@ -131,7 +131,7 @@ def _filter_conflicts_between_checkouts(
 
 
 class _TrialMerger:
-    """Runs the trial merges of one forecast in a temporary object folder, unless their result is already known."""
+    """Merges git trees in a temporary object folder to predict conflicts. Known results are reused."""
 
     def __init__(self, known_results: dict[object, _TrialMergeOutcome]) -> None:
         self._known_results = known_results

@@ -127,7 +127,10 @@ def expand_collapsed_lines(fold: DiffLine, hidden: Sequence[str]) -> list[DiffLi
 
 
 def pair_changed_lines(rows: list[DiffLine]) -> dict[int, int]:
-    """Pair each removed line with the added line that replaces it. The result maps indexes in both directions."""
+    """Pair each removed diff line with the added line that replaces it.
+
+    The result maps the index of each paired line in `rows` to the index of its partner.
+    """
     pairs: dict[int, int] = {}
     for change in re.finditer(r"(-+)\\?(\+*)", "".join([row.sign[0] for row in rows])):
         for removed, added in zip(range(*change.span(1)), range(*change.span(2)), strict=False):
@@ -136,9 +139,9 @@ def pair_changed_lines(rows: list[DiffLine]) -> dict[int, int]:
 
 
 def mark_changed_words(text: str, other: str) -> list[bool]:
-    """Return, for each character of `text`, whether its word is missing from `other`.
+    """Return one flag per character of the line `text`: True if it is in a word that differs from the line `other`.
 
-    Empty if the lines are dissimilar.
+    Returns an empty list if the lines are too different, or too long, to compare by word.
     """
     from difflib import SequenceMatcher  # noqa: PLC0415  (only the changes screen needs it)
 

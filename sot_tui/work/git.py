@@ -185,9 +185,10 @@ def count_files_hidden_from_status(path: str) -> int | None:
 
 
 def find_process_in_folder(path: str, ignored_rows: Collection[str] = ()) -> str:
-    """Return the pid of a process that works inside `path`, or "" if there is none.
+    """Return the pid of a process whose working directory is inside `path`, or "" if there is none.
 
-    Returns `UNKNOWN_PROCESS` if the system cannot tell. Processes in the agent terminals `ignored_rows` do not count.
+    Returns `UNKNOWN_PROCESS` if the system cannot tell. `ignored_rows` holds the ids of agent terminals whose processes
+    do not count.
     """
     pids = processes.find_processes_in_folder(path)
     if pids is processes.UNKNOWN:

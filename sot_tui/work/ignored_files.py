@@ -42,10 +42,10 @@ def copy_worktreeinclude_files(source: str, top: str) -> tuple[str, ...]:
 
 
 def copy_ignored_files(source: str, top: str, names: Sequence[str]) -> tuple[str, ...]:
-    """Copy the files in `names` that are git-ignored and missing in the worktree `top`.
+    """Copy the git-ignored files in `names` from the checkout `source` to the worktree `top`, if it lacks them.
 
-    The copies are recorded, so that they can later be deleted with the worktree. Returns an error for each file that
-    could not be copied. Raises OSError or SotError if none could.
+    The copies are recorded, so that they can later be deleted with the worktree. Returns an error message for each file
+    that could not be copied. Raises OSError or SotError if copying fails as a whole.
     """
     top, errors = os.path.realpath(top), []
     # Skip paths that pass through a symlink in the branch, and nested repositories, whose names end in a slash.
@@ -96,9 +96,9 @@ def _copy_file(source: str, copy: str) -> None:
 
 
 def find_files_blocking_removal(top: str, ignored: Sequence[str]) -> tuple[str, ...]:
-    """Return a description of each `ignored` path that would be lost with the worktree.
+    """Describe the git-ignored files among `ignored` that removing the worktree at `top` would lose.
 
-    Raises RefusedError if git fails.
+    Generated folders and unchanged copies made by sot-tui do not count. Raises RefusedError if git fails.
     """
     generated, copied = project.read_settings(top).generated, {}
     with suppress(OSError), open(f"{git.find_git_folder(top)}/{COPIED_LIST_FILE}", "rb") as record:

@@ -93,7 +93,10 @@ def find_pending_setup_command(top: str) -> tuple[str, str]:
 
 
 def build_setup_command_prefix(top: str) -> tuple[str, ...]:
-    """Return the arguments to put before an agent's command so that a pending set-up runs first in its terminal."""
+    """Return arguments to put before an agent's command, so that the project's set-up command runs first.
+
+    The result is empty unless the worktree at `top` still needs its set-up.
+    """
     command, flag_file = find_pending_setup_command(top)
     return (
         (
@@ -112,7 +115,7 @@ def build_setup_command_prefix(top: str) -> tuple[str, ...]:
 
 
 def confirm_setup_command(command: str, flag_file: str) -> bool:
-    """Return whether a pending set-up command may run, asking the user in this terminal if it is new."""
+    """Return whether the project's set-up command may run. If it is not yet approved, ask the user in this terminal."""
     import subprocess  # noqa: PLC0415  (slow to import)
 
     return not subprocess.call(
@@ -147,10 +150,11 @@ def run_program(
     *,
     stop_children: bool = False,
 ) -> int:
-    """Run a program without a terminal or time limit, and return its exit code. Raises RefusedError if it cannot start.
+    """Run a program without a terminal or time limit, and return its exit code.
 
-    `on_output` is called at least ten times a second with any new output. If it raises, or this process is killed, the
-    program and its children are stopped. `stop_children` also stops those that still run when the program has ended.
+    Raises RefusedError if it cannot start. `on_output` is called at least ten times a second with any new output. If
+    `on_output` raises, or this process is killed, the program and its children are stopped. With `stop_children`,
+    children that outlive the program are stopped too.
     """
     import signal  # noqa: PLC0415  (slow to import)
     import subprocess  # noqa: PLC0415  (slow to import, and few verbs start a process)

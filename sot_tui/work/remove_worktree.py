@@ -42,9 +42,10 @@ def read_worktree_state_for_removal(
 
 
 def find_stacked_worktree_blocker(repo: Repository, tree: Worktree, target: str) -> str:
-    """Return why `tree` must be kept after its merge into `target` because another worktree is based on it, or "".
+    """Return a reason to keep the merged worktree `tree` if another worktree is based on it, or "".
 
-    Removing `tree` moves that other worktree onto the base of `tree`. This is correct only if `target` is that base.
+    After a removal, the other worktree would inherit the base branch of `tree`. That is correct only if `tree` was
+    merged into that base, so "" is also returned if `target` is that base.
     """
     try:
         if worktree_state.find_base_branch(repo, tree).name == target:
@@ -85,9 +86,10 @@ def save_commit_as_backup_ref(folder: str, prefix: str, branch: str, commit: str
 
 
 def remove_worktree_and_branch(repo: Repository, tree: Worktree) -> str:
-    """Remove a worktree that was found safe to remove, and then its branch.
+    """Remove a worktree and then its branch. The caller has already checked that this loses no work.
 
-    Returns the reason if only the branch could not be deleted, otherwise "". Raises SotError if the folder stays.
+    Returns "" on success, or an error message if the worktree is gone but the branch is not. Raises SotError if the
+    worktree could not be removed.
     """
     top = repo.main.path
     with worktree_journal.lock_journal(repo, worktrees.shortname_from_path(tree.path, repo.project_path)) as journal:

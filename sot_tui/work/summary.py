@@ -51,7 +51,7 @@ def format_age(at: float, now: float) -> str:
 
 
 def describe_git_status_notes(status: GitStatus) -> list[str]:
-    """Return a checkout's status notes for display, with the short `NO_BASE` note spelled out."""
+    """Return a checkout's git status notes for display, with `NO_BASE` replaced by "no branch to merge into"."""
     return ["no branch to merge into" if note == NO_BASE else note for note in status.notes]
 
 

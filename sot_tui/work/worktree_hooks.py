@@ -13,7 +13,10 @@ from sot_tui.work import git, ignored_files, worktrees
 
 
 def install_hooks(source: str, top: str) -> tuple[str, ...]:
-    """Copy the ignored files of the hooks folder from the checkout `source`. Return warnings if hooks will not run."""
+    """Copy a repository's git-ignored hook files from the checkout `source` into the new worktree `top`.
+
+    Returns warnings about hooks that will not run in the new worktree.
+    """
     folder = git.read_output_or_empty(top, "config", "--path", "core.hooksPath")
     if not folder or os.path.isabs(folder):
         return ()

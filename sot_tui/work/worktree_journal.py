@@ -37,7 +37,7 @@ class JournalEntry(NamedTuple):
 
 
 def list_journaled_worktree_names(common: str) -> list[str]:
-    """Return the names of the worktrees that have a record in a repository's shared git folder."""
+    """Return the names of the worktrees whose creation or removal is recorded as unfinished."""
     try:
         return sorted(filter(worktrees.is_valid_worktree_name, os.listdir(f"{common}/{JOURNAL_FOLDER}")))
     except (FileNotFoundError, NotADirectoryError):
@@ -45,7 +45,10 @@ def list_journaled_worktree_names(common: str) -> list[str]:
 
 
 def find_unfinished_operation(common: str, top: str, head: str) -> str:
-    """Return `creation` or `removal` if one is unfinished for the worktree at `top` and `head`, otherwise ""."""
+    """Return `creation` or `removal` if the journal has that operation as unfinished for a worktree, or "".
+
+    `top` is the worktree's folder. The journal entry counts only if it was made at the commit `head`.
+    """
     for name in list_journaled_worktree_names(common):
         if top.endswith(f"-wt-{name}") and (entry := _read_entry(f"{common}/{JOURNAL_FOLDER}/{name}")):
             return entry.operation if entry.commit == head else ""

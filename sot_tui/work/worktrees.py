@@ -274,9 +274,10 @@ def sort_for_removal(states: Iterable[WorktreeState]) -> list[WorktreeState]:
 
 
 def find_reason_to_keep_base_worktree(state: WorktreeState, others: Iterable[WorktreeState]) -> str:
-    """Return a reason to keep a worktree whose branch is another worktree's base, or "".
+    """Return a reason to keep this worktree if one of `others` is based on its branch, or "".
 
-    Two worktrees that were merged into each other are each other's base, and removing both would lose their commits.
+    This protects two worktrees that were merged into each other: both look merged, but removing both would lose their
+    commits.
     """
     branch = state.tree.branch
     dependent = next((other for other in others if other.base == branch and other.tree.path != state.tree.path), None)

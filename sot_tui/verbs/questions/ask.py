@@ -41,7 +41,10 @@ USER_UNREACHABLE = (
 
 
 def main(argv: list[str]) -> int:
-    """Send the question. Exit codes: 0, 1 (not sent), 2 (usage), or with `--wait` those of `sot-tui wait`."""
+    """Run `sot-tui ask`, which sends a question to an agent or the user.
+
+    Exit codes: 0, 1 (not sent), 2 (usage). With `--wait`, the exit codes are those of `sot-tui wait`.
+    """
     args = options.parse_args(argv, USAGE)
     target, text = parse_recipient(args.positionals), " ".join(args.positionals[1:]).strip()
     choices = tuple(" ".join(value.split()) for name, value in args.options if name == "--choice")

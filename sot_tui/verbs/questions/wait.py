@@ -1,7 +1,7 @@
-"""`sot-tui wait`: wait for an answer or the end of an agent's turn, as the dashboard would detect it.
+"""`sot-tui wait`: wait until an agent answers a question or ends its turn, as the dashboard would detect it.
 
-It always has a timeout, wakes no agent and marks no mail as read. Its only write keeps the calling session listed as
-online, because an answer cannot be delivered to a session that looks offline.
+It always has a timeout, types nothing into any agent and marks no mail as read. It writes only to keep the calling
+session listed as online, because an answer cannot be delivered to a session that looks offline.
 """
 
 from __future__ import annotations
@@ -85,7 +85,10 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
 
 
 def _create_waiter_by_display_name(home: CommHome, snapshot: registry.Registry, target: str) -> AgentWaiter | None:
-    """Return a waiter for the agent with this display name, or None if the name is an address or unknown."""
+    """Return an object that waits for the agent whose display name is `target`.
+
+    Returns None if `target` is a messaging address instead, or matches no agent.
+    """
     name = handle_spelling.resolve_handle_spelling(home, snapshot, target)
     if name in snapshot.agents or is_operator_alias(target):
         return None
@@ -140,7 +143,7 @@ class AgentWaiter:
         self._state = "not known"
 
     def wait_and_report(self, seconds: float, *, as_json: bool) -> int:
-        """Wait, print the outcome, and return the exit code."""
+        """Wait for the agent, print how the wait ended, and return the exit code for `sot-tui wait`."""
         gc.enable()  # subcommands start with it disabled, as most exit at once
         result, question_id = self._poll_until_finished(seconds), self._question.id if self._question else None
         if as_json:

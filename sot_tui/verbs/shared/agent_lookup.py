@@ -33,9 +33,10 @@ def find_matching_agents(home: CommHome, fleet: Fleet, name: str) -> list[Agent]
 
 
 def run_on_agents_machine(home: CommHome, command: list[str], names: Sequence[str]) -> int | None:
-    """If `names` have the form `NAME@machine`, run `command` on that machine and return its exit code.
+    """Run `command` on a remote machine if the agent `names` have the form `NAME@machine`, and return its exit code.
 
-    Returns None if the caller should look the agents up locally. Raises UsageError if they are on different machines.
+    Returns None if the agents should be looked up on this machine. Raises UsageError if the agents are on different
+    machines.
     """
     qualified = [name for name in names if "@" in name[1:]]
     if qualified and os.path.lexists(home.registry_path) and (fleet := fleet_snapshot.read_fleet(home)):

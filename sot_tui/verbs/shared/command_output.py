@@ -26,7 +26,7 @@ class CommandOutputForwarder:
         self.feed(b"\n")
 
     def feed(self, data: bytes) -> None:
-        """Print the complete lines, and buffer the rest."""
+        """Print the complete lines in a chunk of command output, and keep an unfinished last line for later."""
         complete, _, self._buffer = (self._buffer + data + b"\n" * (len(self._buffer) > _MAX_LINE_BYTES)).rpartition(
             b"\n"
         )

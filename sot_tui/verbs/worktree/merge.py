@@ -243,7 +243,7 @@ class _MergeCommand:
         return merge
 
     def _dry_run_merge(self, merge: _PlannedMerge, rehearsed: dict[tuple[str, str], str]) -> MergeResult:
-        """Dry-run a merge on top of the dry runs for the agents named earlier on the command line.
+        """Dry-run one agent's merge, as if the agents named before it on the command line were already merged.
 
         `rehearsed` maps (repository, target branch) to the commit that the last dry run produced, and is updated here.
         """
@@ -338,7 +338,10 @@ def _describe_requester(home: CommHome, caller: SessionIdentity) -> str:
 
 
 def _send_task_as_prompt(home: CommHome, handle: str, task: str) -> bool:
-    """Send the task as a prompt from the user. Return False if no engine runs or the caller is not the user."""
+    """Type `task` into an agent as the user's prompt, through the engine. Return whether it was sent.
+
+    Nothing is sent if no engine is running, or if this command was not run by the user.
+    """
     engine = LocalEngineClient(home, os.environ)
     if not engine.endpoint or user_check.explain_why_caller_is_not_user(home, os.environ, home.procs.pid()):
         return False
@@ -347,9 +350,10 @@ def _send_task_as_prompt(home: CommHome, handle: str, task: str) -> bool:
 
 
 def _send_task_as_message(home: CommHome, caller: SessionIdentity, handle: str, task: str) -> None:
-    """Send the agent its task as a message.
+    """Send `task` to an agent as a mail message.
 
-    The sender is this session, or the user if this session is not registered or is itself the recipient.
+    The sender is the session that runs this command. If that session is not registered, or is itself the recipient, the
+    sender is the user.
     """
     if caller.name and caller.name != handle:
         send.send_message(f"@{handle}", task)

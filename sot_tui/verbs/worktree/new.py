@@ -100,7 +100,7 @@ def main(argv: list[str]) -> int:
 
 
 def _run_setup_command(path: str) -> str:
-    """Run the project's setup command in a new worktree that gets no agent. Return an error, or "" on success."""
+    """Run the project's setup command in a worktree created without an agent. Return an error, or ""."""
     command, note = projects.find_pending_setup_command(path)
     if command and (not os.isatty(0) or projects.confirm_setup_command(command, note)):
         print_stderr(f"Setting up: {command}")

@@ -1,4 +1,4 @@
-"""The pull request half of `sot-tui merge`: open, update, merge on GitHub, or clean up.
+"""The part of `sot-tui merge` that opens, updates or merges a GitHub pull request, and cleans up afterwards.
 
 Without a terminal the user cannot confirm, so a force push and a merge on GitHub each need an explicit option.
 """
@@ -83,10 +83,10 @@ def run_pull_request_flow_if_needed(context: MergeContext, agent: AgentBeingMerg
 
 
 def _should_use_pull_request(context: MergeContext, folder: str, args: ParsedArgs, method: str) -> bool:
-    """Return whether to handle the branch as a pull request although `--pr` was not given.
+    """Return whether `sot-tui merge` should use a pull request even without `--pr`.
 
-    That is so if its pull request is already merged, or if the project's merge method is `pr` and the branch has a pull
-    request or work to push.
+    It should if the branch's pull request is already merged. It also should if the project's merge method is `pr` and
+    the branch has a pull request or commits to push.
     """
     try:
         source = checkout.find_checkout(folder)

@@ -37,7 +37,10 @@ _REGISTRY_UNREADABLE = "FAILED: the registry could not be read; nobody was remin
 
 
 def main(argv: list[str]) -> int:
-    """Send reminders, or merge. Exit codes: 0, 1 (partly or wholly failed), 2 (usage)."""
+    """Run `sot-tui worktree-sync`: remind agents that are behind their base branch, or with `--merge` merge it in.
+
+    Exit codes: 0, 1 (partly or wholly failed), 2 (usage).
+    """
     args = options.parse_args(argv, USAGE)
     if args.error_for_options_only_command:
         return report_usage_error(USAGE, f"{_PREFIX} {args.error_for_options_only_command}")

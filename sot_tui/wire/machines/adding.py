@@ -42,8 +42,8 @@ def add_machine(
     """Add a remote machine, or check one that was added before. Nothing is stored unless its daemon answers.
 
     With `may_prompt`, ssh may prompt on the terminal. With `install`, the running version of sot-tui is installed on
-    the machine first. Raises NotInstalledThere if installing would help, LoginFailed if prompting might, and otherwise
-    SotError or OSError.
+    the machine first. Raises NotInstalledOnMachine if a retry with `install` would help, LoginFailed if one with
+    `may_prompt` might, and otherwise SotError or OSError.
     """
     listed = stored.list_machines(home, environ)
     stored.raise_if_machine_cannot_be_added(listed, machine)

@@ -50,6 +50,6 @@ def log_command(home: CommHome, environ: Mapping[str, str], machine: RemoteMachi
 
 
 def describe_lost_command_outcome(fate: object) -> str:
-    """Return the log text that says whether a remote command ran before its connection was lost, if that is known."""
+    """Return the log text for a remote command whose connection was lost: it ran, did not run, or is unknown."""
     outcome = "it ran" if fate == "ran" else "it did not run" if fate == "not_run" else "whether it ran is unknown"
     return f"cut off; {outcome}"

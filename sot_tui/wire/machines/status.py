@@ -57,4 +57,4 @@ class MachineNeedsUpgrade(MachineUnreachable):
 
 
 class NotInstalledOnMachine(MachineNeedsUpgrade):
-    """The other machine has no sot-tui, or one that predates remote machines. Installing this version fixes it."""
+    """The remote machine has no sot-tui, or a version too old for remote access. Installing this version fixes it."""

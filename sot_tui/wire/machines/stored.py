@@ -74,7 +74,10 @@ def parse_machine(target: str, name: str = "") -> RemoteMachine:
 
 
 def list_machines(home: CommHome, environ: Mapping[str, str]) -> tuple[RemoteMachine, ...]:
-    """Return the added machines, then the hub that this machine is linked to. Raises UnreadableError."""
+    """Return the remote machines that the user added, followed by the main machine (hub) if connected to one.
+
+    Raises UnreadableError if the stored list cannot be read.
+    """
     stored = _open_machines_file(home, environ).load(_parse_machines_file, _StoredMachines())
     hub = _find_linked_hub(home, environ)
     if hub is None or hub.name in stored.hidden_hubs or find_machine(stored.added, hub.name):

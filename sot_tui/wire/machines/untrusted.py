@@ -61,9 +61,10 @@ def sanitize_json_value(value: Any, depth: int = 0) -> Any:
 
 
 def validate_json_object_list(value: Any, fields: Mapping[str, Any]) -> list[dict[str, Any]]:
-    """Return a list of objects that all have these fields and types. Raises MachineUnreachable for anything else.
+    """Check that `value` is a list of JSON objects with the given fields, and return it.
 
-    A nested mapping in `fields` stands for a list of such objects.
+    `fields` maps each field's name to its type, or to a nested mapping if the field is itself a list of objects. Raises
+    MachineUnreachable if the check fails.
     """
     if not isinstance(value, list) or not all(isinstance(record, dict) for record in value):
         raise MachineUnreachable("what it sent is not understood: a list of objects was expected")

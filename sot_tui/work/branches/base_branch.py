@@ -47,7 +47,7 @@ def read_worktree_origin(git_folder: str) -> WorktreeOrigin | None:
 
 
 def write_worktree_origin(git_folder: str, origin: WorktreeOrigin) -> None:
-    """Record a worktree's origin atomically. May raise OSError."""
+    """Atomically record the branch and commit that a worktree was created from. May raise OSError."""
     path = f"{git_folder}/{worktrees.ORIGIN_FILE}"
     with open(f"{path}.new", "w", encoding="utf-8", errors="surrogateescape") as file:
         file.write(worktrees.format_worktree_origin(origin))
@@ -173,7 +173,10 @@ class BaseFinder:
         return "" if ref.startswith("refs/tags/") else ref.removeprefix(refs.HEADS)
 
     def _list_main_checkout_branches(self, at: int) -> list[str]:
-        """Return the branches that the main checkout was on during the one second at timestamp `at`, earliest first."""
+        """Return the branches that the main checkout had checked out at timestamp `at`, earliest first.
+
+        There can be several, because the reflog records times only to the second.
+        """
         names = [refs.read_checked_out_branch(self._reader, self._common)]
         if not self._reader.read_output_text(f"--git-dir={self._common}", "rev-parse", "-q", "--verify", "HEAD"):
             return []

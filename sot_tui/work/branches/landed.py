@@ -110,9 +110,9 @@ def compare_with_target(
 
 
 def has_commit_made_on_branch(reader: GitReader, branch: str) -> bool | None:
-    """Return whether a branch holds a commit that was made on it. None if its reflog does not go back to its creation.
+    """Return whether any commit was made on `branch` itself, or None if its reflog is too short to tell.
 
-    This distinguishes a merged branch from a new one with no work yet. Comparing either with its target shows nothing.
+    This tells a fully merged branch from a new one with no work yet. Neither has commits that its target branch lacks.
     """
     reflog = refs.read_reflog(reader, refs.HEADS + branch) if branch else []
     if reflog and _list_merged_commits_made_on_branch(reader, branch, reflog[0].commit):
@@ -127,7 +127,10 @@ def _list_commits(reader: GitReader, tip: str, excluded: Sequence[str]) -> tuple
 
 
 def _list_merged_commits_made_on_branch(reader: GitReader, branch: str, fork: str) -> list[str]:
-    """Return the ancestors of `fork` that were committed on `branch`, oldest first."""
+    """Return the commits up to `fork` that were originally made on `branch`, according to its reflog.
+
+    They are listed oldest first.
+    """
     reflog = refs.read_reflog(reader, refs.HEADS + branch)
     own = {entry.identity for entry in reflog if entry.action.startswith(_COMMIT_ACTIONS)}
     if not own or reflog[-1].commit == fork:
@@ -171,7 +174,10 @@ def find_reverted_commits(reader: GitReader, head: str, commits: Sequence[str]) 
 def _find_squashed_commits(
     reader: GitReader, head: str, tip: str, unmerged: Sequence[str], known_squashes: Mapping[str, str]
 ) -> list[str]:
-    """Return commits from `unmerged` whose work, with all work before it, was squashed or rebased onto `head`."""
+    """Return the `unmerged` commits that the target `head` already contains in squashed or rebased form.
+
+    A commit counts only if the work of all commits before it is there too.
+    """
     if not unmerged:
         return []
     if found := _find_squashed_ancestors(reader, head, tip, unmerged, known_squashes):
@@ -212,7 +218,10 @@ def _find_squashed_ancestors(
 def _find_newest_commit_copied_to_target(
     reader: GitReader, head: str, tip: str, known_squashes: Mapping[str, str]
 ) -> str:
-    """Return the newest commit up to which all of a branch's work was copied to `head` and not reverted, or ""."""
+    """Return the last commit of the branch `tip` whose work was squashed or rebased onto the target `head`, or "".
+
+    The work of all earlier commits must be in the target too, and must not have been reverted.
+    """
     fork, commits = reader.read_output_text("merge-base", tip, head), _list_commits(reader, tip, [head])
     if not fork or not commits:
         return ""
@@ -246,10 +255,11 @@ def _find_newest_commit_copied_to_target(
 def _find_squashed_or_rebased_tips(
     reader: GitReader, fork: str, changed: dict[str, set[str]], squashes: dict[str, str], *, is_whole_branch: bool
 ) -> Iterator[_SquashedOrRebasedTip]:
-    """Yield each commit of a branch that was squashed or rebased onto the target, newest first.
+    """Yield each commit up to which a branch was squashed or rebased onto its target branch, newest first.
 
-    `changed` has the paths that differ between `fork` and each commit, oldest first. `squashes` has the target's
-    commits to those paths, newest first, each with the tip that it claims to have squashed, if any.
+    `changed` maps each of the branch's commits, oldest first, to the paths changed since `fork`. `squashes` maps each
+    target commit that touches those paths, newest first, to the branch commit that it is recorded as squashing, or to
+    "".
     """
     commits, paths = list(changed), set().union(*changed.values())
     copies = list(squashes)[-MAX_COMPARED_COMMITS:]

@@ -106,9 +106,10 @@ class _MergeCommitBuilder:
         return BuiltCommit(commit, changes, self._used_rerere)
 
     def _run_setup_command_for_hooks(self) -> str:
-        """Run the project's set-up command on the predicted merge result, so that git hooks find their tools.
+        """Run the project's set-up command in the scratch worktree, so that git hooks find the tools they need.
 
-        Returns the predicted tree's id, or "" if there is no set-up command or no predicted tree.
+        The command runs on the files that the merge is predicted to produce. Returns the git tree id of those files, or
+        "" if there is no set-up command or no prediction.
         """
         plan, scratch = self._plan, self._scratch
         if not plan.settings.setup:
@@ -166,9 +167,9 @@ class _MergeCommitBuilder:
 
     @contextmanager
     def _treat_earlier_squashes_as_merges(self) -> Iterator[None]:
-        """Temporarily make git treat the branch's earlier squashes into the target as real merges.
+        """Temporarily make git treat earlier squash merges of this branch as real merges.
 
-        Otherwise the branch could conflict with its own squashed work.
+        Otherwise the branch could conflict with its own squashed work in the target branch.
         """
         plan, scratch = self._plan, self._scratch
         if plan.commits.earlier_tips:
@@ -210,9 +211,10 @@ class _MergeCommitBuilder:
         )
 
     def _validate_commit_differing_from_plan(self, commit: str) -> list[inspection.ChangedPath]:
-        """Check a merge commit that differs from the plan's prediction, and return the paths that it changes.
+        """Check a merge commit whose files differ from what the plan predicted, and return the paths that it changes.
 
-        A hook, a merge option or a rebase can cause the difference. Raises MergeStoppedError if the commit is unfit.
+        A hook, a merge option or a rebase can cause the difference. Raises MergeStoppedError if the commit has conflict
+        markers or unpushed submodule commits, or if a rebase would drop changes made in merge commits.
         """
         plan, top = self._plan, self._plan.source.path
         changes = inspection.list_changed_paths(top, plan.onto, commit)

@@ -74,7 +74,10 @@ class MergeStoppedError(RefusedError):
 
 
 class MergeContext(NamedTuple):
-    """The messaging folder and callbacks that the engine or the CLI gives a merge. The callbacks may raise SotError."""
+    """What a merge needs from its caller (the engine or the CLI): the messaging folder and callbacks.
+
+    The callbacks may raise SotError.
+    """
 
     home: CommHome
     list_occupants: Callable[[], Sequence[FolderOccupant]]

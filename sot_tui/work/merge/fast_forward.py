@@ -58,8 +58,8 @@ def advance_branch(
 ) -> None:
     """Fast-forward a checkout's branch from `old` to `new`. Raises RefusedError or OSError on failure.
 
-    The paths that `changes` lists must have no local edits. Signatures and merge options were applied when `new` was
-    built, so they are turned off here.
+    The paths that `changes` lists must have no local edits. Git's signature check and the branch's merge options are
+    turned off, because they were already applied when `new` was built.
     """
     settings = ("-c", f"branch.{branch}.mergeOptions=", "-c", "pull.twohead=recursive")
     options = ("--ff-only", "--no-squash", "--no-autostash", "--no-overwrite-ignore", "--no-verify-signatures")
@@ -126,9 +126,9 @@ def undo_interrupted_fast_forward(top: str) -> None:
 
 @contextmanager
 def _lock_journal(git_folder: str) -> Iterator[int]:
-    """Lock the fast-forward journal file and yield its descriptor.
+    """Lock the file that records an unfinished fast-forward, and yield its descriptor.
 
-    The caller holds the repository's merge lock, so only readers of the journal can delay this.
+    The caller holds the repository's merge lock, so only processes that are reading the file can delay this.
     """
     journal = os.open(f"{git_folder}/{JOURNAL_FILE}", os.O_RDWR | os.O_CREAT, 0o666)
     try:

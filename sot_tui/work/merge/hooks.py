@@ -65,9 +65,9 @@ def find_hooks(
 
 
 def write_hook_wrappers(folder: str, hooks: Sequence[Hook], *, announce: bool = False) -> None:
-    """Create a folder for `core.hooksPath` with a script for each hook, which runs it and records a failure.
+    """Create a folder for `core.hooksPath`, with one script per git hook that runs it and records if it fails.
 
-    Only hooks that run before a commit are wrapped, unless `announce` is set, which wraps all of them.
+    By default only the hooks that run before a commit are included. With `announce`, all of `hooks` are.
     """
     os.mkdir(folder)
     for hook in hooks:
@@ -79,7 +79,7 @@ def write_hook_wrappers(folder: str, hooks: Sequence[Hook], *, announce: bool = 
 
 
 def read_failed_hook(folder: str) -> str | None:
-    """Return the name of the hook that failed last among the wrappers in `folder`, if any did."""
+    """Return the name of the last git hook that failed, as recorded by the wrapper scripts in `folder`, or None."""
     try:
         with open(f"{folder}/{_FAILED_FILE}", encoding="ascii") as file:
             return file.read().strip()

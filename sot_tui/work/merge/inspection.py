@@ -49,9 +49,10 @@ def list_changed_paths(folder: str, old: str, new: str, *options: str) -> list[C
 
 
 def find_merge_result_defects(source: str, checkout: str, onto: str, result: str) -> MergeResultDefects:
-    """Return the conflict markers and unpushed submodule commits that `result` adds to `onto`.
+    """Return the conflict markers and unpushed submodule commits that a merge would introduce.
 
-    `source` is the agent's worktree, and `checkout` is the user's.
+    The merge's `result` is compared with `onto`, the target branch's commit. `source` is the agent's worktree, and
+    `checkout` is the user's.
     """
     submodules = [change for change in list_changed_paths(source, onto, result) if change.mode == SUBMODULE_MODE]
     return MergeResultDefects(

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 def log_merge_event(context: MergeContext, project: str, text: str, *, good: bool) -> None:
-    """Log what happened in a project. A log that cannot be written does not change the merge's result."""
+    """Write a line about a merge in `project` to the event log. A failure to write it is ignored."""
     line = f"asked by {context.requester}, in {project}: {text}"
     if context.log:
         context.log(line, good)

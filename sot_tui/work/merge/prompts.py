@@ -41,7 +41,7 @@ def build_restore_reverted_work_prompt(plan: MergePlan) -> str:
 
 
 def build_fix_defects_prompt(plan: MergePlan, defects: MergeResultDefects) -> str:
-    """Ask the agent to remove conflict markers, or to publish the submodule commits that its branch points at."""
+    """Return a prompt that asks the agent to remove conflict markers, or to push the submodule commits it uses."""
     if defects.files_with_markers:
         return (
             f"Your branch {plan.source.branch} adds conflict markers "

@@ -45,7 +45,10 @@ def read_records(home: CommHome, common: str) -> list[MergeRecord]:
 
 
 def add_record(home: CommHome, common: str, record: MergeRecord) -> None:
-    """Record a merge. A damaged list is replaced, since it must not stop all merging. Raises UnreadableError."""
+    """Add a merge to the repository's list of recent merges. Raises UnreadableError.
+
+    A damaged list is replaced, so that it cannot block all later merges.
+    """
     file = _open_records_file(home, common)
     earlier: list[MergeRecord] = file.read_or_default(_parse_records, [])
     merges = [*earlier, record][-MAX_RECORDS:]

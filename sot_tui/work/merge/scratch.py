@@ -94,10 +94,10 @@ class ScratchWorktree:
         self.restore_files()
 
     def restore_files(self, *, keep_untracked: bool = False, is_outdated: bool = False) -> None:
-        """Reset the files to HEAD. Folders listed in the `sot-tui.made` setting are kept, as a build cache.
+        """Reset the scratch worktree's files to HEAD, and delete untracked ones unless `keep_untracked` is set.
 
-        `keep_untracked` keeps all untracked files. `is_outdated` means that files are known to differ, so the
-        comparison is skipped.
+        Folders listed in the `sot-tui.made` setting are always kept, as a build cache. Pass `is_outdated` if the files
+        are known to differ from HEAD, to skip checking that.
         """
         if os.path.lexists(f"{self.path}/.gitmodules") and not keep_untracked:
             self._empty_submodule_folders()
@@ -253,7 +253,10 @@ class ScratchWorktree:
         )
 
     def _list_missing_config_files(self) -> list[str]:
-        """List the git config files that apply to the user's checkout by its path, and so not to this worktree."""
+        """List the git config files that apply in the user's checkout but not in the scratch worktree.
+
+        Such files are selected by the checkout's path, for example with `includeIf "gitdir:..."`.
+        """
         plan = self._plan
         if not any(key.startswith(("includeif.gitdir", "extensions.worktreeconfig")) for key in plan.config):
             return []

@@ -103,10 +103,10 @@ def _raise_if_blocked(plan: MergePlan, options: MergeOptions) -> None:
 
 
 def _replan_if_outdated(context: MergeContext, shown: MergePlan, *, repair: bool) -> MergePlan:
-    """Return the plan, recomputed if the target branch has moved or was blocked, or if git's settings changed.
+    """Return the merge plan that the user confirmed, or a recomputed one if it may be out of date.
 
-    Raises MergeStoppedError if the new plan has more commits, or different set-up or check commands, than the one that
-    the user confirmed.
+    It is recomputed if the target branch has moved or was blocked, or if git's settings changed. Raises
+    MergeStoppedError if the new plan has more commits, or different set-up or check commands.
     """
     _raise_if_source_changed(shown)
     plan = shown

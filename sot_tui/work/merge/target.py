@@ -57,7 +57,10 @@ def find_checkouts_of_branch(repo: Repository, branch: str) -> list[Worktree]:
 def inspect_target_checkout(
     repo: Repository, branch: str, changes: Sequence[ChangedPath], all_occupants: Sequence[FolderOccupant]
 ) -> TargetCheckout:
-    """Decide whether a branch can be moved to a commit that makes `changes`. Edits to other files do not matter."""
+    """Find where a merge's target `branch` is checked out, and whether anything there prevents updating it.
+
+    `changes` lists the paths that the merge changes. Local edits to other files do not prevent the update.
+    """
     trees = find_checkouts_of_branch(repo, branch)
     if not trees:
         return TargetCheckout()

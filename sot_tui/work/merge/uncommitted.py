@@ -32,7 +32,7 @@ class UncommittedFiles(NamedTuple):
 
 
 class FailedCommit(NamedTuple):
-    """How `git commit` ended, and the hook that refused the commit, if one did."""
+    """A failed `git commit`: its exit code and output, and the hook that refused the commit, if any."""
 
     outcome: CommandExit
     hook: str | None
@@ -57,7 +57,10 @@ def read_uncommitted_files(top: str) -> UncommittedFiles:
 def commit_all_files(
     context: MergeContext, tree: Worktree, message: str, installed_hooks: Sequence[hooks.Hook], *, verify: bool
 ) -> FailedCommit | None:
-    """Run `git add --all` and `git commit` in a worktree, with the user's hooks even if the worktree lacks them."""
+    """Run `git add --all` and `git commit` in a worktree. Return None on success, or the failure.
+
+    The git hooks in `installed_hooks` run even if the worktree itself does not have them.
+    """
     if read_uncommitted_files(tree.path).partly_staged:
         staged = git.read_output(tree.path, "write-tree")
         saved = git.read_output(tree.path, "commit-tree", "-p", tree.head, "-m", "Staged changes", staged)
@@ -76,7 +79,7 @@ def commit_all_files(
 
 
 def preview_commit(tree: Worktree, message: str) -> str:
-    """Return a commit with all of a worktree's files, without putting it on the branch or running hooks."""
+    """Create a commit of all of a worktree's files and return its id. The branch does not move, and no hook runs."""
     with _stage_all_in_temporary_index(tree.path) as index:
         files = git.read_output(tree.path, "write-tree", extra_env={"GIT_INDEX_FILE": index})
     sign = ["-S"] * (git.read_output_or_empty(tree.path, "config", "--bool", "commit.gpgSign") == "true")

@@ -1,4 +1,4 @@
-"""Describes a merge plan, and what blocks it, for the dialog and the shell. No I/O."""
+"""Describes a merge plan, and what blocks it, for the dashboard and the command line. No I/O."""
 
 from __future__ import annotations
 

@@ -60,7 +60,10 @@ def summarize_conversation(session: Session | None) -> ConversationSummary:
 def suggest_title_and_body(
     folder: str, branch: str, commits: Sequence[CommitSummary], conversation: ConversationSummary, template: str
 ) -> PullRequestText:
-    """Suggest a title and body. Without a conversation they come from the commits, skipping ones such as "wip"."""
+    """Suggest a pull request's title and body from the agent's conversation.
+
+    Without a conversation, the commit messages are used, except placeholders such as "wip".
+    """
     telling = [commit for commit in commits if not _PLACEHOLDER_SUBJECT.fullmatch(commit.subject)]
     from_branch = re.sub(r"[-_]+", " ", branch.rpartition("/")[2]).capitalize()
     has_own_title = conversation.title and not conversation.title_is_prompt

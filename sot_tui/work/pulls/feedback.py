@@ -51,10 +51,10 @@ class FeedbackPrompt(NamedTuple):
 
 
 def build_feedback_prompt(tracker: PullRequestTracker, folder: str, checkout: Checkout) -> FeedbackPrompt:
-    """Build a prompt from the feedback on a pull request that the user has not yet handled.
+    """Build a prompt that asks the agent to address a pull request's failed checks, reviews and comments.
 
-    If all of it has been handled, all of it is used. Raises RefusedError if there is no open pull request or no
-    feedback.
+    Items that the user has already handled are left out, unless that would leave none. Raises RefusedError if there is
+    no open pull request or no feedback.
     """
     layout = remotes.read_remote_layout(checkout.top)
     pull, reply = tracker.fetch_pull_request(checkout, layout, with_text=True)
@@ -98,7 +98,7 @@ def _format_feedback_item(item: FeedbackItem, log: list[str]) -> str:
 
 
 def quote_lines(lines: Iterable[str]) -> str:
-    """Prefix each line with `> `, and make visible any character that an agent would read but the user cannot see."""
+    """Prefix each line with `> `, and spell out invisible characters, which could hide instructions for an agent."""
     visible = (  # a long line is split, because the screen would show only its start
         sanitize_line(line[at : at + _MAX_LINE_CHARS])
         for line in (line.expandtabs(4) for line in lines)

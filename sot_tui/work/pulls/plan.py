@@ -238,7 +238,7 @@ def _block_plan_for_empty_branch(plan: PullRequestPlan) -> PullRequestPlan:
 
 
 def _block_unsafe_push(plan: PullRequestPlan, push_plan: push.PushPlan) -> PullRequestPlan:
-    """Block a push that would replace commits which are not the agent's own."""
+    """Return `plan`, marked as blocked if its push would overwrite commits that the agent did not make."""
     is_foreign = plan.pull is not None and plan.pull.is_open and plan.pull.by_someone_else
     if not push_plan.replaced or (push_plan.may_replace and not is_foreign):
         return plan
@@ -260,9 +260,10 @@ def _block_unsafe_push(plan: PullRequestPlan, push_plan: push.PushPlan) -> PullR
 def _plan_for_changes_since_merge(
     plan: PullRequestPlan, merged: PullRequest, base_tip: str, fetch: str
 ) -> PullRequestPlan | None:
-    """Plan for a branch that has changed since its pull request was merged.
+    """Return the next step for a branch that has changed since its pull request was merged.
 
-    Returns None if a new pull request can be opened for the branch as it is.
+    That is clean-up if it has no new work, or a blocked plan if it must be rebased first. Returns None if a new pull
+    request can be opened for the branch as it is.
     """
     top, head = plan.checkout.top, plan.checkout.head
     if git.run(top, "cat-file", "-e", merged.head).ok and not push.list_commits(

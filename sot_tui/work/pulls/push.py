@@ -38,7 +38,7 @@ class CommitSummary(NamedTuple):
 
 
 class TargetRepositoryTips(NamedTuple):
-    """The commits that a pull request's target repository already has: its base branch's tip, and all its tips."""
+    """The commits at the branch tips of the repository that a pull request goes to: its base branch, and all."""
 
     base_tip: str
     all_tips: set[str]
@@ -93,8 +93,9 @@ def download_missing_commits(
 ) -> set[str]:
     """Fetch the commits of `remote_refs` that the clone lacks, without updating any ref.
 
-    Returns the ids of those remote tips that the clone has afterwards. A failed fetch is not an error: the push plan
-    merely lists too many commits. A shallow clone fetches only the refs in `essential`.
+    Returns the commit ids in `remote_refs` that are available locally afterwards. A failed fetch is not an error: it
+    only makes the push plan list more commits than will be pushed. A shallow clone fetches only the refs in
+    `essential`.
     """
     present = _filter_locally_available_commits(folder, remote_refs.values())
     missing = sorted(
@@ -149,7 +150,7 @@ def plan_push(
 
 
 def _is_force_push_safe(checkout: Checkout, remote_tip: str, base_tip: str) -> bool:
-    """Return whether a force push would replace only commits that were made on the local branch.
+    """Return whether a force push would overwrite only commits that were originally made on this local branch.
 
     The local branch must also have contained `remote_tip` at some point. Commits are matched by author time and
     subject, which a rebase keeps. The author's name is not used, since it proves nothing.

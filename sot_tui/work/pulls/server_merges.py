@@ -27,7 +27,7 @@ _FETCH_TIMEOUT_S = 120
 
 
 def record_server_merge(checkout: Checkout, pull: PullRequest) -> None:
-    """Record in a git ref that the pull request's merge commit contains the work up to the checkout's head."""
+    """Record in a git ref that a pull request merged on GitHub contains the checkout's commits up to its head."""
     if pull.merge_commit.isalnum():
         git.run(checkout.top, "update-ref", f"{SERVER_MERGE_REFS}/{pull.merge_commit}", checkout.head)
 

@@ -60,9 +60,10 @@ def fingerprint_plan(plan: PullRequestPlan) -> str:
 def execute_plan(
     context: MergeContext, shown: PullRequestPlan, options: PullRequestOptions, *, is_fresh: bool = False
 ) -> MergeResult:
-    """Carry out the plan that the user was shown, after verifying that it is still accurate. Never raises.
+    """Carry out the pull request plan that the user was shown, if it is still accurate. Never raises.
 
-    `is_fresh` means that the plan was just made. It is then verified only after the project's check command has run.
+    Pass `is_fresh` if the plan was just made. Its accuracy is then checked only after the project's check command has
+    run.
     """
     result = _validate_and_run_planned_action(context, shown, options, is_fresh=is_fresh)
     if not shown.blocker:
@@ -161,7 +162,10 @@ def _open_pull_request(plan: PullRequestPlan, pushed: push.PushPlan, options: Pu
 def _mark_ready_or_merge_pull_request(
     context: MergeContext, plan: PullRequestPlan, pull: PullRequest, options: PullRequestOptions
 ) -> str:
-    """Mark a draft as ready, merge or enable auto-merge. GitHub refuses a merge if the branch has moved."""
+    """Mark a draft pull request as ready, merge it, or enable auto-merge, as planned. Return a message for the user.
+
+    GitHub refuses the merge if the branch has moved since the plan was made.
+    """
     args = ["ready"]
     if plan.step is not PullRequestStep.MARK_READY:
         args = ["merge", f"--{options.method or plan.merge_methods[0]}", f"--match-head-commit={pull.head}"]

@@ -93,7 +93,10 @@ class PullRequestTracker:
         return matching.find_pull_request(checkout, pulls), reply
 
     def refresh_now(self, folder: str, checkout: Checkout) -> PullRequestStatus:
-        """Return a checkout's pull request, asking GitHub now if it may be open. Falls back to the cache on failure."""
+        """Return a checkout's pull request status, asking GitHub first unless the cache rules out an open one.
+
+        If the request fails, the cached status is returned.
+        """
         if not _may_have_open_pull_request(status := self.find_cached_pull_request(checkout), checkout):
             return status
         try:
@@ -130,10 +133,10 @@ class PullRequestTracker:
             )
 
     def _reserve_next_github_request(self, git_dir: str, address: GitHubRepository | None) -> CacheContents | None:
-        """Reserve the next GitHub request for a clone by recording the time, and return the cache's contents.
+        """Record that a GitHub request for a clone is about to be made, and return the cache's contents.
 
-        Returns None if the last request was too recent. `address` is the clone's GitHub repository, or None to use the
-        cached one.
+        Returns None, and records no request, if the last one was too recent. `address` is the clone's GitHub
+        repository, or None to use the cached one.
         """
         now = self._clock.now()
         with self.cache.edit_under_lock() as contents:
@@ -145,11 +148,12 @@ class PullRequestTracker:
         return contents
 
     def poll_repository(self, git_dir: str, unlinked: Collection[Checkout] = (), timeout: float = gh.TIMEOUT_S) -> bool:
-        """Refresh a clone's open pull requests, and look for new ones for the checkouts in `unlinked`.
+        """Refresh a clone's cached open pull requests from GitHub, and look for new ones, in one request.
 
-        This takes one request. Returns False, without sending it, if the last one was too recent. A failed request is
-        recorded in the cache. Without `unlinked`, git is not run. Raises RefusedError if the clone is not on GitHub,
-        and OSError if the cache cannot be written.
+        `unlinked` lists the checkouts that have no pull request yet. If it is empty, git is not run. Returns False, and
+        sends nothing, if the last request was too recent. A failed request is recorded in the cache.
+
+        Raises RefusedError if the clone is not on GitHub, and OSError if the cache cannot be written.
         """
         layout = remotes.read_remote_layout(next(iter(unlinked)).top) if unlinked else None
         if (contents := self._reserve_next_github_request(git_dir, layout.project if layout else None)) is None:
@@ -224,7 +228,7 @@ def _may_have_open_pull_request(status: PullRequestStatus, checkout: Checkout) -
 
 
 def _set_cached_repository_address(cached: CachedRepository, address: GitHubRepository) -> CachedRepository:
-    """Return the cache entry with `address` as its GitHub repository. An entry for another repository is emptied."""
+    """Return `cached` with its GitHub repository set to `address`, or a new entry if it was for another one."""
     is_same = not cached.address.host or cached.address.is_same_as(address)
     return cached._replace(address=address) if is_same else CachedRepository(address)
 

@@ -1,4 +1,4 @@
-"""Describes a pull request plan for the dialog and the shell. No I/O."""
+"""Describes a pull request plan for the dashboard and the command line. No I/O."""
 
 from __future__ import annotations
 
@@ -52,14 +52,17 @@ def needs_force_push(plan: PullRequestPlan) -> bool:
 
 
 def build_fix_prompt(plan: PullRequestPlan) -> str:
-    """Return a prompt that asks the agent to fix what blocks the pull request or to commit its work, or ""."""
+    """Return a prompt that asks the agent to fix what blocks its pull request, or to commit its work.
+
+    Returns "" if there is nothing to ask for.
+    """
     has_leftovers = plan.uncommitted.changed or plan.uncommitted.untracked
     request = f"Please commit your work on {plan.checkout.branch}, so that it can be pushed."
     return plan.fix_prompt or (request if has_leftovers else "")
 
 
 def describe_plan(plan: PullRequestPlan, *, check: bool = True, clean: bool = True) -> list[tuple[str, str]]:
-    """Return everything that the step will do, as (label, text) pairs. Every commit that becomes public is listed."""
+    """Describe a pull request plan for the user, as (label, text) pairs. Every commit to be pushed is listed."""
     pull = plan.pull
     details: list[tuple[str, str]] = []
     if plan.checking and check:

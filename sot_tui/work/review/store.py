@@ -34,7 +34,10 @@ class StoredComments(NamedTuple):
 
 
 class _WorktreeIdentity(NamedTuple):
-    """Distinguishes successive worktrees at the same path, by a file that git writes only when it creates one."""
+    """Tells a worktree from an earlier or later one at the same path.
+
+    It records the modification time of a file that git writes only when it creates a worktree.
+    """
 
     folder: str = ""
     marker: str = ""
@@ -149,7 +152,7 @@ class ReviewStore:
             self._disk.unlink(f"{self._review_folder}/{name}")
 
     def _identify_current_worktree(self) -> _WorktreeIdentity | None:
-        """Identify the worktree that is in the folder now. None if that is not possible."""
+        """Identify the folder's current worktree, to tell it from earlier ones. Return None if it is unreadable."""
         if not os.path.lexists(self.folder):
             return _WorktreeIdentity(self.folder)
         git_folder = git.find_git_folder(self.folder)

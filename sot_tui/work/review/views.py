@@ -1,8 +1,8 @@
 """Builds the three diffs of a code review: since the user last looked, since the base, and not committed.
 
-If the agent has merged or rebased since the user last looked, the version that the user saw is first merged with the
-newer base. Comparing with that merge shows only the agent's own changes, including anything that it dropped while
-resolving a conflict (decision 0073).
+If the agent has merged or rebased since the user last looked, the first diff would include the base branch's new
+changes. To avoid that, the version that the user saw is merged with the newer base before comparing. The diff then
+shows only the agent's own changes, including anything that it dropped while resolving a conflict (decision 0073).
 """
 
 from __future__ import annotations
@@ -26,7 +26,10 @@ CONFLICT_NOTE = "had a conflict"
 
 
 def build_diff(reader: GitReader, snapshot: GitSnapshot, diff_range: DiffRange, seen: ReviewedVersion) -> ReviewDiff:
-    """Compare a snapshot with an earlier version. Raises UnreadableError if git fails."""
+    """Build the diff for a code review: the files in `snapshot` against the version that `diff_range` selects.
+
+    Raises UnreadableError if git fails.
+    """
     if snapshot.files is None:
         raise UnreadableError(snapshot.notes[-1])
     result = _build_diff_for_range(reader, snapshot, diff_range, seen)
