@@ -39,7 +39,10 @@ Agents keep running when the daemon stops. On Linux both end at your last logout
 
 
 def main(argv: list[str]) -> int:
-    """Run the subcommand. Exit with 1 if it fails or `status` finds no current file, and 2 on a usage error."""
+    """Run `sot-tui service`: install, remove or show the daemon's systemd or launchd service file.
+
+    Exit codes: 0, 1 (failed, or `status` found no up-to-date file), 2 (usage).
+    """
     args = options.parse_args(argv, USAGE)
     if args.error:
         return report_usage_error(USAGE, f"sot-tui service: {args.error}")

@@ -59,7 +59,7 @@ def main(argv: list[str]) -> int:
 
 
 def _parse_command_line_options(argv: list[str]) -> tuple[str, str, str] | None:
-    """Return (harness, session id, state folder), or None if an option is invalid or repeated."""
+    """Return (kind of agent, session id, state folder), or None if an option is invalid or repeated."""
     args = options.parse_args(argv, USAGE)
     values = args.values
     if args.error_for_options_only_command or len(values) < len(args.options):

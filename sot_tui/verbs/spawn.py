@@ -38,7 +38,10 @@ The command waits up to 90 seconds for the agent to start; set $SOT_COMM_SPAWN_C
 
 
 def main(argv: list[str], on: RemoteMachine | None = None) -> int:
-    """Start the agent and print which terminal (row) it runs in. Exit codes: 0, 1 (failed), 2 (usage)."""
+    """Run `sot-tui spawn`: start an agent, and print which of the daemon's terminals it runs in.
+
+    Exit codes: 0, 1 (failed), 2 (usage).
+    """
     args = options.parse_args(argv, USAGE)
     values, error = args.values, args.error
     operands, agent_args = split_agent_arguments(argv, args)

@@ -69,7 +69,7 @@ class ParsedDialog(NamedTuple):
 
     @property
     def refusal_option_index(self) -> int | None:
-        """The 0-based index of the option that only says No. None if there is no such option, so Esc must be used."""
+        """The 0-based index of the option that declines and does nothing else, or None if Esc must be used instead."""
         noes = (
             choice
             for choice, effect in enumerate(self.option_effects)

@@ -209,8 +209,9 @@ def decide_wake(
 ) -> WakeDecision:
     """Decide what may be typed into the terminal of an agent that has unread mail.
 
-    `still_s` is how many seconds its screen has been unchanged. `rest_s` measures the same with polls that are seconds
-    apart and can miss a change. So `rest_s` only expires old signs that the agent is working, and never allows typing.
+    `still_s` is how many seconds its screen has been unchanged. `rest_s` is the same time as estimated from occasional
+    polls, which can miss a change. It is therefore used only to dismiss stale signs that the agent is working, never as
+    proof that the screen is still.
     """
     prompt_state = prompt.read_claude_input_box_state(observation.screen)
 

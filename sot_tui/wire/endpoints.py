@@ -110,7 +110,10 @@ def find_hub(home: CommHome, environ: Mapping[str, str], host: str) -> EndpointL
 
 
 def read_route_to_hub(home: CommHome, environ: Mapping[str, str], host: str) -> str | NoRoute:
-    """Return the hub endpoint that the topology file gives for `host`, or "" if `host` is its own hub."""
+    """Return the endpoint through which `host` reaches the main machine (hub), according to `hosts.toml`.
+
+    Returns "" if `host` is the hub itself.
+    """
     hosts = topology.read_topology(environ, home.disk)
     if isinstance(hosts, topology.Topology):
         return topology.find_route_to_hub(hosts, host, topology.default_runtime_dir())

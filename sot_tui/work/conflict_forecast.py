@@ -125,7 +125,7 @@ class ConflictForecaster:
 def _filter_conflicts_between_checkouts(
     result: _TrialMergeOutcome, one: _ChangedPaths, other: _ChangedPaths, with_base: tuple[str, ...]
 ) -> _TrialMergeOutcome:
-    """Narrow a conflict between two checkouts to files that both changed and that do not conflict with the base."""
+    """Keep only the conflicting files that both checkouts changed and that do not also conflict with the base."""
     shared = ((one.files | one.folders) & (other.files | other.folders)).difference(with_base)
     return result._replace(paths=tuple(path for path in result.paths if path in shared))
 

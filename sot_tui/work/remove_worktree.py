@@ -60,9 +60,10 @@ def find_stacked_worktree_blocker(repo: Repository, tree: Worktree, target: str)
 
 
 def find_blocker_not_shown_by_git_status(path: str, ending: Collection[str] = ()) -> str:
-    """Return a reason to keep a worktree that neither `git status` nor the registry shows, or "".
+    """Return a reason not to remove a worktree that `git status` would miss, or "".
 
-    Processes in the agent terminals listed in `ending` are ignored.
+    The reasons are files hidden from git's status, submodules, and a process running in the folder. Processes in the
+    agent terminals listed in `ending` are ignored.
     """
     hidden = git.count_files_hidden_from_status(path)
     if hidden is None:
@@ -148,10 +149,10 @@ def _save_unreachable_commits(top: str, tree: Worktree) -> None:
 
 
 def _plan_new_bases_of_stacked_worktrees(repo: Repository, tree: Worktree) -> dict[str, worktrees.WorktreeOrigin]:
-    """Return updated origin records for the worktrees that are based on `tree`, keyed by their git folder.
+    """Work out the new base branch of each worktree that is based on `tree`, which is about to be removed.
 
-    Each record replaces the branch of `tree`, which is being deleted, with that branch's own base. Otherwise a later
-    branch with the same name would become the base of those worktrees.
+    They inherit the base of `tree`. Otherwise a later branch with the same name as the deleted one would become their
+    base. Returns the updated origin records, keyed by each worktree's git folder.
     """
     stacked = {}
     for git_folder in filter(None, (worktrees.read_git_folder_link(other.path) for other in repo.linked)):

@@ -46,7 +46,7 @@ def describe_conflict(conflict: PredictedConflict) -> str:
 
 
 def format_age(at: float, now: float) -> str:
-    """Format a timestamp's age no more precisely than in minutes, so that an idle screen does not keep changing."""
+    """Format how long ago `at` was, or "just now" under a minute, so that an idle screen does not keep changing."""
     return f"{format_duration(now - at)} ago" if now - at >= 60 else "just now"
 
 

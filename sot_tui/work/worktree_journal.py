@@ -121,7 +121,7 @@ class WorktreeJournal:
         os.ftruncate(self.lock, 0)
 
     def discard_interrupted_worktree(self) -> None:
-        """Delete the folder, git's record and the branch that an interrupted attempt left, if there was one.
+        """Delete the folder, git metadata and branch left by an interrupted worktree creation or removal, if any.
 
         Raises RefusedError, and deletes nothing, if somebody has since worked in that folder or on that branch.
         """
@@ -151,7 +151,7 @@ class WorktreeJournal:
         return deleted.ok and not deleted.out
 
     def describe_work_at_risk(self, entry: JournalEntry) -> str:
-        """Describe work that would be lost by deleting an interrupted attempt's leftovers, or return "".
+        """Describe the work that deleting a half-created or half-removed worktree would lose, or return "".
 
         Raises RefusedError or OSError.
         """

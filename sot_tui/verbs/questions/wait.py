@@ -52,7 +52,7 @@ class WaitResult(NamedTuple):
 
 
 def main(argv: list[str], on: RemoteMachine | None = None) -> int:
-    """Wait and print the outcome. The exit code is one of `EXIT_CODES`, or 2 (usage)."""
+    """Run `sot-tui wait`: wait for an agent and print the outcome. Exits with one of `EXIT_CODES`, or 2 (usage)."""
     args = options.parse_args(argv, USAGE)
     if args.error or len(args.positionals) != 1 or (args.has_option("--done") and args.has_option("--reply")):
         return report_usage_error(

@@ -75,7 +75,10 @@ def print_help_if_requested(argv: list[str], usage: str, text_after: int | None 
 
 
 def report_failure(message: str, *, advise: bool = False) -> ExitCode:
-    """Print an error and return the failure exit code. With `advise`, or on a terminal, also print advice."""
+    """Print an error and return the failure exit code.
+
+    For a known error, a hint on how to fix it is printed too if stderr is a terminal or `advise` is set.
+    """
     print_stderr(
         message, *(advice for phrase, advice in _ADVICE.items() if phrase in message and (advise or os.isatty(ERR)))
     )

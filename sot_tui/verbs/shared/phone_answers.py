@@ -29,7 +29,10 @@ _DAEMON_SECS = 15.0
 
 
 def main(argv: list[str]) -> int:
-    """Change or print the setting. Raises RefusedError if it cannot be enabled, and UsageError for bad arguments."""
+    """Run `sot-tui notify answers`: turn answering from a phone on or off, or print whether it is on.
+
+    Raises RefusedError if it cannot be turned on, and UsageError for bad arguments.
+    """
     home, share_login = get_current_comm_home(), SHARE_LOGIN in argv
     enable = user_input.parse_bool(" ".join(arg for arg in argv if arg != SHARE_LOGIN))
     target = settings.read_push_target(home, os.environ)

@@ -230,9 +230,9 @@ class _MergeCommand:
         return _PlannedMerge(agent, plan, choices)
 
     def _replan_if_base_changed(self, merge: _PlannedMerge) -> _PlannedMerge:
-        """Return `merge` unchanged, unless an earlier merge changed its branch's base.
+        """Plan a merge again if an earlier merge in this run changed its base branch, and return the plan to use.
 
-        In that case, plan it again and ask the user to confirm. Raises RefusedError if the user declines.
+        The user must confirm a new plan. Raises RefusedError if the user declines.
         """
         folder = merge.plan.source.path
         if self._args.has_option("--into") or checkout.find_checkout(folder).base == merge.plan.target:

@@ -192,7 +192,10 @@ class RemoteDaemonSession:
             raise
 
     def _read_line(self, started: float, seconds: float) -> bytes:
-        """Return the next line, while sending the request and collecting ssh's error output."""
+        """Return the next line from the remote daemon.
+
+        While waiting, it also writes any unsent part of the request and collects ssh's error output.
+        """
         process = self._process
         assert process and process.stdin and process.stdout and process.stderr  # noqa: S101, PT018  (for mypy)
         while (remaining := started + seconds - self._home.clock.monotonic()) > 0:

@@ -113,7 +113,7 @@ def find_machine(machines: tuple[RemoteMachine, ...], name_or_target: str) -> Re
 
 
 def raise_if_machine_cannot_be_added(machines: tuple[RemoteMachine, ...], new: RemoteMachine) -> None:
-    """Raise RefusedError if the name belongs to another destination, or the list is full."""
+    """Raise RefusedError if the new machine's name is used for another ssh destination, or the list is full."""
     others = [machine for machine in machines if machine.target != new.target and not machine.is_hub]
     if taken := next((machine for machine in others if machine.name == new.name), None):
         raise RefusedError(f"the name {new.name} already stands for {taken.target}; choose another with --name")

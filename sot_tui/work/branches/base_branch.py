@@ -115,9 +115,9 @@ class BaseFinder:
     def _choose_base_skipping_merged_parent(
         self, parent: refs.BranchRefs, head: str, above: frozenset[str]
     ) -> BaseBranch:
-        """Choose between the branch `parent` and that branch's own base.
+        """Return the branch `parent` as a worktree's base, unless it is a short-lived branch that is already merged.
 
-        Returns the latter if `parent` is a short-lived branch that has already been merged into it.
+        In that case, return the branch that `parent` was merged into (its own base).
         """
         unchanged = BaseBranch(parent.name, parent.preferred_ref)
         self.consulted_refs |= {refs.HEADS + parent.name, *parent.remotes}

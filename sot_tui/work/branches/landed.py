@@ -269,7 +269,7 @@ def _find_squashed_or_rebased_tips(
     copy_patches: dict[str, patches.Patch] = {}
 
     def find_equivalent_commit(old: str, new: str, work_paths: set[str]) -> str:
-        """Return the target's newest commit that makes all the edits between two commits of the branch, or ""."""
+        """Return the newest target branch commit that contains all the edits from `old` to `new`, or ""."""
         candidates = [copy for copy in copies if work_paths and work_paths <= copy_paths[copy]]
         if not candidates:
             return ""

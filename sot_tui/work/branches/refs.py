@@ -72,7 +72,10 @@ def _list_refs(reader: GitReader, *refs: str) -> dict[str, tuple[str, str, str]]
 
 
 def find_default_branch(reader: GitReader) -> str:
-    """Return origin's default branch, else `main` or `master`, if exactly one such local branch exists."""
+    """Return the name of origin's default branch.
+
+    If that is unknown, fall back to the local `main` or `master`, provided that only one of the two exists.
+    """
     origin = f"{REMOTES}origin/"
     named = reader.read_output_text("symbolic-ref", "-q", f"{origin}HEAD").removeprefix(origin)
     existing = list(_list_refs(reader, *(HEADS + name for name in ((named,) if named else ("main", "master")))))

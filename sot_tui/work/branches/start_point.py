@@ -33,10 +33,10 @@ class StartPoint(NamedTuple):
 
 
 def choose_start_point(folder: str, requested: str) -> StartPoint:
-    """Resolve a local branch, a remote one such as `origin/main`, or a full commit id. Raises SotError.
+    """Return the point from which a new worktree's branch starts. Raises SotError.
 
-    If a local branch is only behind its remote branch, the remote one is used. If it has commits of its own, the local
-    one is used.
+    `requested` is a local branch, a remote one such as `origin/main`, or a full commit id. If a local branch is only
+    behind its remote branch, the remote one is used. If it has commits of its own, the local one is used.
     """
     not_found = RefusedError(f"there is no branch {requested} to start from; nothing was made")
     if git.to_full_ref_name(requested) == requested:

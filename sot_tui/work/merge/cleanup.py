@@ -77,9 +77,10 @@ def find_reason_to_keep_worktree(
 def remove_merged_worktree(
     context: MergeContext, source: Worktree, target: str, confirmed: Sequence[FolderOccupant]
 ) -> str:
-    """End the agents and shells that the user `confirmed`, and remove their worktree and its branch.
+    """Remove a merged worktree and its branch, after stopping the agents and shells in it.
 
-    Returns a message for the user. Raises RefusedError with the reason if the worktree stays.
+    `confirmed` lists those that the user agreed to stop. Returns a message for the user. Raises RefusedError with the
+    reason if the worktree is kept.
     """
     confirmed_rows = {occupant.row for occupant in confirmed}
     if busy := [

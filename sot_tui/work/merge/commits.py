@@ -31,8 +31,8 @@ def select_commits_to_merge(
 ) -> CommitsToMerge:
     """Select the commits of `branch` to merge onto the commit `onto`.
 
-    With `is_current`, `onto` is the tip of `target`. Otherwise it is the tip that `target` would have after other
-    planned merges.
+    `is_current` says that `onto` is the present tip of the branch `target`. Otherwise it is the tip that `target` would
+    have after other planned merges.
     """
     reader = GitReader(folder)
     comparison = landed.compare_with_target(reader, target, tip, branch)

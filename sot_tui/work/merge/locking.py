@@ -19,7 +19,10 @@ _POLL_SECS = 0.1
 
 
 def merge_data_folder(common: str) -> str:
-    """Return the folder for the lock, the list of merges and the scratch repository, given the shared git folder."""
+    """Return the folder in which sot-tui keeps a repository's merge lock, merge records and scratch repository.
+
+    `common` is the git folder that the repository's worktrees share.
+    """
     return f"{common}/sot-tui"
 
 

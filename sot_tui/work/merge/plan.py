@@ -283,7 +283,10 @@ def _is_target_moving_or_moved(folder: str, target: str, onto: str) -> bool:
 
 
 def find_repository(folder: str) -> Repository:
-    """Return a folder's repository, correcting the main path: for a submodule, git lists its git folder instead."""
+    """Return the repository that contains `folder`, with the right main worktree path even in a submodule.
+
+    For a submodule, git reports its git folder as the main worktree.
+    """
     repo = git.find_repository(folder)
     if repo.main.bare or os.path.isdir(f"{repo.main.path}/.git"):
         return repo

@@ -67,10 +67,10 @@ def list_refs_containing_commit(folder: str, commit: str) -> list[str]:
 
 
 def find_record_of_completed_merge(home: CommHome, folder: str, merge_id: str) -> MergeRecord | None:
-    """Return the record of the merge with this id, or None unless its target branch contains the result.
+    """Return the record of the merge `merge_id` if its target branch contains the result, otherwise None.
 
-    First waits for the git process of a killed merge, which may still be moving the target. `folder` is any checkout of
-    the repository. Raises SotError if the answer is not known.
+    If that merge was killed, its git process may still be moving the branch, so this waits for it first. `folder` is
+    any checkout of the repository. Raises SotError if the answer cannot be determined.
     """
     common = git.find_common_git_folder(folder)
     attempts = [record for record in read_records(home, common) if record.id == merge_id]

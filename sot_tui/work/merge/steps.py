@@ -39,7 +39,10 @@ if TYPE_CHECKING:
 
 
 def execute_plan(context: MergeContext, shown: MergePlan, options: MergeOptions) -> MergeResult:
-    """Execute the merge plan that the user was shown, on the target as it is now. Failures are returned, not raised."""
+    """Carry out the merge plan that the user was shown, updating it first if the target branch has moved.
+
+    Failures are returned, not raised.
+    """
     try:
         with locking.lock_repository(context, shown.common, shown.target_folder):
             plan = _replan_if_outdated(context, shown, repair=True)

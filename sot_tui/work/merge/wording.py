@@ -167,7 +167,7 @@ def _list_merge_summary_fields(plan: MergePlan, options: MergeOptions) -> list[t
 
 
 def list_checks_disabled_by_options(plan: MergePlan, options: MergeOptions) -> list[str]:
-    """Name the project's check command and the git hooks that the user's merge options turn off."""
+    """Return display names for what the user's merge options skip: the project's check command and git hooks."""
     would_run = plan.hooks_to_run(options._replace(hooks=True))
     unverified = [name for name in would_run if name not in plan.hooks_to_run(options)]
     return ["the check"] * bool(plan.settings.check and not options.check) + [_format_hook_names(unverified)] * bool(

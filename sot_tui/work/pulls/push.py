@@ -38,7 +38,7 @@ class CommitSummary(NamedTuple):
 
 
 class TargetRepositoryTips(NamedTuple):
-    """The commits at the branch tips of the repository that a pull request goes to: its base branch, and all."""
+    """The tip commits of the repository that a pull request targets: that of its base branch, and all of them."""
 
     base_tip: str
     all_tips: set[str]

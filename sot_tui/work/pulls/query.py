@@ -246,7 +246,10 @@ def _parse_pull_request(node: Any) -> tuple[PullRequest, tuple[FeedbackItem, ...
 
 
 def _tally_checks(rollup: Any, head: str) -> tuple[int, int, list[FeedbackItem]]:
-    """Return the numbers of passed and running checks, and the failed ones. A check that was rerun counts once."""
+    """Return (number passed, number running, list of failures) for a pull request's checks.
+
+    A check that was rerun counts once.
+    """
     latest = {}
     # Unfinished runs sort last, because a queued run has no start time.
     for run in sorted(
@@ -311,7 +314,7 @@ def _list_review_feedback(node: Any, verdicts: list[Any]) -> Iterator[FeedbackIt
 
 
 def _list_comment_feedback(node: Any) -> Iterator[FeedbackItem]:
-    """Yield the unresolved threads that await an answer, then other people's general comments."""
+    """Yield a pull request's unresolved review threads that await a reply, then other people's general comments."""
     for thread in _get_graphql_nodes(node, "reviewThreads"):
         comments = _get_graphql_nodes(thread, "comments")
         if thread.get("isResolved") or not comments or comments[-1].get("state") == "PENDING":

@@ -234,9 +234,9 @@ def _set_cached_repository_address(cached: CachedRepository, address: GitHubRepo
 
 
 def _preserve_feedback_handled_state(pull: PullRequest, previous: PullRequest | None, now: float) -> PullRequest:
-    """Return a freshly fetched pull request with the cached record of which feedback the user has handled.
+    """Copy the record of which feedback the user has handled from the cached pull request to a freshly fetched one.
 
-    `feedback_at` is set to `now` if there is new feedback.
+    Returns the fresh pull request, with `feedback_at` set to `now` if it has new feedback.
     """
     if previous is None:
         return pull._replace(feedback_at=now)
