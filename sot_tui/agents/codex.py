@@ -85,6 +85,7 @@ TABLE = AgentDefinition(
     closed_doors="can be answered in any terminal, and gets messages once it is idle",
     without_hooks="it learns of messages only once it is idle",
     trial=("--sandbox", "read-only", "--ask-for-approval", "on-request"),
+    restart_advice="Codex needs no restart to be answered or prompted.",
     after_install="At its next start, Codex asks you to review the new hooks: trust them.",
 )
 

@@ -164,6 +164,8 @@ class AgentDefinition(NamedTuple):
     """Dotted keys, each with the value that switches hooks off."""
     managed_hooks_off: tuple[tuple[str, object], ...] = ()
     """Like `hooks_off`, but only effective in managed settings."""
+    restart_advice: str = ""
+    """What works without a restart in a session that ran before the setup. Empty if nothing does."""
     after_install: str = ""
     """Instructions shown to the user after hooks are installed."""
     timeouts_per_second: int = 1

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from sot_tui.agents import catalog
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.fleet import state as rules
-from sot_tui.fleet.values import PromptQueue
+from sot_tui.fleet import needs, state as rules
+from sot_tui.fleet.values import MAIL, PromptQueue, State
 
 if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session
@@ -59,6 +59,18 @@ def lacks_our_hooks(fleet: Fleet, agent: Agent) -> bool:
     """
     session = rules.find_session(fleet, agent)
     return session is not None and not session.door and is_queue_tied_to_process(get_prompt_queue_key(fleet, agent))
+
+
+def must_be_answered_before_prompt(fleet: Fleet, agent: Agent, now: float) -> bool:
+    """Return whether an agent shows a dialog, which holds up prompts. A question asked in plain text does not."""
+    verdict = rules.get_state_with_source(fleet, agent, now)
+    is_text_question = verdict.fact == "question" or verdict.source == MAIL
+    # Outside our terminals, rejecting Codex's plan leaves no trace. Only the next prompt clears the request.
+    requests = rules.list_pending_non_dialog_requests(fleet, agent)
+    is_text_question |= bool(requests) and all(
+        request.door == needs.KEYS and not request.options for request in requests
+    )
+    return verdict.state is State.BLOCKED and not is_text_question
 
 
 def accepts_prompts(fleet: Fleet, agent: Agent) -> bool:

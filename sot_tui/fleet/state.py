@@ -353,6 +353,11 @@ def is_starting(fleet: Fleet, agent: Agent, now: float) -> bool:
         return False
     if row and (row.phase == "starting" or 0 <= now - row.started < START_SECS):
         return True
+    return is_newly_registered(agent, now)
+
+
+def is_newly_registered(agent: Agent, now: float) -> bool:
+    """Return whether `spawn` added an agent to the registry so recently that it may not have reported yet."""
     registered = parse_timestamp(agent.joined) if agent.status == "spawning" else None
     limit = START_SECS if agent.last_seen else FIRST_HEARTBEAT_SECS
     return registered is not None and -CLOCK_SLACK_SECS <= now - registered < limit

@@ -457,7 +457,12 @@ _ACTIONS = (
     UserAction(KeyContext.MERGE, "commit", ("S",), "commit", "Commit the uncommitted work first, or leave it out."),
     UserAction(KeyContext.MERGE, "target", ("B",), "target", "Choose the branch to merge into."),
     UserAction(
-        KeyContext.MERGE, "undo", ("backspace",), "undo", "Undo the project's last merge. Asks first.", writes=True
+        KeyContext.MERGE,
+        "undo",
+        ("backspace",),
+        "undo last merge",
+        "Undo the project's last merge. Asks first.",
+        writes=True,
     ),
     UserAction(KeyContext.MERGE, "reload", ("R",), "refresh", "Look at both branches again."),
     UserAction(KeyContext.MERGE, "previous_button", ("left",), "", "Go to the button or choice on the left."),

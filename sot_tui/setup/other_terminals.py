@@ -287,8 +287,9 @@ def _install_or_remove_scripts(home: CommHome, environ: Mapping[str, str], plann
 
 def _list_manual_steps(home: CommHome, environ: Mapping[str, str], done: list[AccountChange]) -> tuple[str, ...]:
     """Return the manual steps left for the user, such as trusting the new hooks."""
-    steps = [change.target.table.after_install for change in done if SetupComponent.HOOKS in change.parts]
-    for target, _ in done:
+    steps = []
+    for target, parts in done:
+        steps += install_targets.list_steps_after_install(target, has_new_hooks=SetupComponent.HOOKS in parts)
         switches = disabled_hooks.find_hook_blockers(home, target.environ, target.table)
         steps += [f"{off.reason}; next: {off.fix}" for off in switches]
     if done and not program.find_on_path(program.NAME, environ):

@@ -145,9 +145,8 @@ def _install_hooks(
     if isinstance(outcome, SettingsChanged):
         print_result(f"{target.title}: {_format_hook_count(count)} installed in {path}{_format_backup_note(outcome)}")
         print_result(f"  they run {program} on {', '.join(dict.fromkeys(entry.event for entry in entries))}")
-        print_result("  restart running agents to use them")
-        if WITH_HOOKS[agent].after_install:
-            print_result(f"  {WITH_HOOKS[agent].after_install}")
+        for step in install_targets.list_steps_after_install(target):
+            print_result(f"  {step}")
     else:
         print_result(f"{target.title}: {_format_hook_count(count)} already installed in {path}")
     if usage and target.table.status_line:

@@ -68,7 +68,7 @@ def test_dialog_when_a_heartbeat_wins_the_race_then_says_that_another_writer_cle
         "a heartbeat",
     )
     terminal.until(lambda: terminal.says("another writer cleared it"), "the dialog says who was first")
-    terminal.until(lambda: not terminal.says("^r clear lock"), "it is gone")
+    terminal.until(lambda: not terminal.says("Clear lock (y)"), "it is gone")
     terminal.press("Enter")
     terminal.until(lambda: not terminal.says("another writer cleared it"), "the dialog is closed")
 

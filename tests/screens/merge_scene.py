@@ -8,7 +8,9 @@ from sot_tui.engine.client import (
     MergeOutput,
     MergePreview,
     MergePreviews,
+    MergeUndoPreview,
     PlanMerges,
+    PlanMergeUndo,
     ReadMergeOutput,
 )
 from sot_tui.fleet.merges import MergeProgress, MergeState
@@ -71,6 +73,7 @@ class MergeScene(Scene):
 
         super().__init__({f"shop-wt-{name}": f"+ {text}" for name, text in WORK.items()})
         self.answers |= {PlanMerges: plan, ReadMergeOutput: read_output}
+        self.answers[PlanMergeUndo] = MergeUndoPreview(fault="There is no merge to undo")
 
     def show_running_queue(self, now):
         results = {

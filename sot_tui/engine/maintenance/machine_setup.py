@@ -107,7 +107,7 @@ def _apply_hook_setup(home: CommHome, environ: Mapping[str, str], command: Apply
     except SotError as error:
         return CommandOutcome(good=False, sentence=error.message)
     names = _format_agent_names([change.target for change in result.done])
-    done = [f"Set up {names}. Restart running agents"] if names else [] if result.problems else ["Added the scripts"]
+    done = [f"Set up {names}"] if names else [] if result.problems else ["Added the scripts"]
     problems = (*plan.problems, *result.problems)
     messages = (*done, *problems, *result.next_steps, *plan.notes)
     return CommandOutcome(not problems, ". ".join(message.removesuffix(".") for message in messages))
@@ -173,8 +173,8 @@ def _install_push_hooks(home: CommHome, targets: list[InstallTarget]) -> Command
                 f"But {off.reason}; next: {off.fix}"
                 for off in disabled_hooks.find_hook_blockers(home, target.environ, target.table)
             ]
-    added = (
-        [f"Added hooks to {_format_agent_names(installed)}. Restart running agents to use them"] if installed else []
+    added = [f"Added hooks to {_format_agent_names(installed)}"] if installed else []
+    steps = dict.fromkeys(
+        step.removesuffix(".") for target in installed for step in install_targets.list_steps_after_install(target)
     )
-    steps = dict.fromkeys(target.table.after_install for target in installed if target.table.after_install)
     return CommandOutcome(not errors, ". ".join((*added, *errors, *steps)))

@@ -13,9 +13,9 @@ from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
 from sot_tui.engine.prompts.route import PromptReadiness
 from sot_tui.engine.prompts.routes import BY_KEYS, SETTLE_SECS
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.needs import KEYS
+from sot_tui.fleet.prompts import must_be_answered_before_prompt
 from sot_tui.fleet.queue_file import AGENT_ENDED, UNDELIVERED
-from sot_tui.fleet.values import MAIL, State
+from sot_tui.fleet.values import State
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -106,11 +106,7 @@ class PromptQueueWorker:
         It can only if it has no open dialog and its delivery method (`prompt_route`) reports that it is ready.
         """
         verdict = rules.get_state_with_source(self._core.fleet, agent, self._clock.now())
-        is_text_question = verdict.fact == "question" or verdict.source == MAIL
-        # Outside our terminals, rejecting Codex's plan leaves no trace. Only the next prompt clears the request.
-        requests = rules.list_pending_non_dialog_requests(self._core.fleet, agent)
-        is_text_question |= bool(requests) and all(request.door == KEYS and not request.options for request in requests)
-        if verdict.state is State.BLOCKED and not is_text_question:
+        if must_be_answered_before_prompt(self._core.fleet, agent, self._clock.now()):
             return PromptReadiness(busy=True, obstacle="a question is open")
         readiness = await prompt_route.check_readiness()
         if readiness.busy:

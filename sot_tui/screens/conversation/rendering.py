@@ -19,6 +19,7 @@ from rich.theme import Theme
 from textual.strip import Strip
 
 from sot_tui.agents.transcripts.reading import entries
+from sot_tui.agents.transcripts.reading.entries import TRIED
 from sot_tui.screens import show
 
 if TYPE_CHECKING:
@@ -138,9 +139,7 @@ class EntryRenderer:
 
     def render_tool_call(self, call: TranscriptEntry, result: TranscriptEntry | None) -> list[Strip]:
         """Render an expanded tool call, with the first and last lines of its output."""
-        lines = self._render_plain_text(
-            f"{call.verb} {call.text}", "failed" if result and result.failed else "", depth=2
-        )
+        lines = self._render_plain_text(f"{call.verb} {call.text}", "failed" if call.verb == TRIED else "", depth=2)
         output = self._render_plain_text(result.text, "note", depth=3) if result and result.text.strip() else []
         if len(output) > OUTPUT_LINES + 1:
             output[OUTPUT_LINES // 2 : -OUTPUT_LINES // 2] = self._render_plain_text("…", "note", depth=3)

@@ -136,9 +136,7 @@ class LockRecoveryDialog(YesNoDialog[None]):
         clear_button.disabled = self._busy
         cancel.set_text("Cancel" if can_clear else "Close")
         self.get_cached_child("keys", KeyHintLine).show(
-            action
-            for action in list_actions_for_key_hints(KeyContext.CLEAR_LOCK)
-            if can_clear or action.name != "confirm"
+            action for action in list_actions_for_key_hints(KeyContext.CLEAR_LOCK) if action.name != "confirm"
         )
 
     def _format_explanation(self) -> Content:

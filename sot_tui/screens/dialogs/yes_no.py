@@ -126,6 +126,10 @@ class YesNoDialog(Dialog[T]):
         for frame in self.query("YesNoDialog > Vertical"):
             frame.border_subtitle = Content(text)
 
+    def should_show_key_hint(self, name: str) -> bool:
+        """Leave the confirm key to its button, except in a text field, where the button's letter would be typed."""
+        return (name != "confirm" or self.is_in_text_field) and super().should_show_key_hint(name)
+
     def update_key_hint_line(self) -> None:
         """Update the key hints and the keys in the button labels. Remove the buttons' padding if they do not fit."""
         super().update_key_hint_line()

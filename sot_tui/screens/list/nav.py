@@ -181,6 +181,8 @@ class NavScreen(BaseScreen[None]):
         return self._availability.list_most_useful_actions() if self.list_has_focus() else ()
 
     def get_key_hint_label(self, action: UserAction) -> str:
+        if action.name == "send" and self.prompt_bar.list_recipients_with_open_dialog():
+            return "queue"
         return self._availability.get_key_hint_label(action)
 
     def get_extra_leading_key_hints(self) -> list[tuple[Content, str]]:

@@ -190,9 +190,13 @@ def explain_how_to_answer_question(fleet: Fleet, line: AgentListEntry, now: floa
         return f"Press {key_label_for('open')} to answer in its terminal"
     session = rules.find_session(fleet, line.agent)
     if session and session.missing_step in {SET_UP, RESTART}:
-        set_up = f"press {key_label_for('set_up_terminals')}, then " if session.missing_step == SET_UP else ""
+        advice = (
+            f"To answer here next time, press {key_label_for('set_up_terminals')}"
+            if session.missing_step == SET_UP
+            else "If you cannot answer its next question here either, restart it"
+        )
         place = f" ({session.attach or session.place})" if session.attach or session.place else ""
-        return f"Answer in its own terminal{place}. To answer here next time, {set_up}restart it"
+        return f"Answer in its own terminal{place}. {advice}"
     return f"Answer in its own terminal. {describe_where_agent_runs(fleet, line)}"
 
 

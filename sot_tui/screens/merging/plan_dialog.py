@@ -14,7 +14,15 @@ from textual.containers import Horizontal, Vertical, VerticalScroll
 from textual.content import Content
 from textual.widgets import Button, Input
 
-from sot_tui.engine.client import CancelMerges, CommandOutcome, MergeOutput, PlanMerges, QueueMerges, ReadMergeOutput
+from sot_tui.engine.client import (
+    CancelMerges,
+    CommandOutcome,
+    MergeOutput,
+    PlanMerges,
+    PlanMergeUndo,
+    QueueMerges,
+    ReadMergeOutput,
+)
 from sot_tui.fleet.merges import MergeState
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
@@ -69,6 +77,7 @@ class MergeDialog(YesNoDialog[bool]):
         """The batch of the single merge that this dialog is following."""
         self._output = MergeOutput()
         self._plan_rows = 0
+        self._has_merge_to_undo = False
         self._source = os.urandom(8).hex()
         """Idempotency key: a retry from this dialog counts as the same prompt."""
 
@@ -112,6 +121,9 @@ class MergeDialog(YesNoDialog[bool]):
             self._proposal.method = MERGE
         self._busy_text, self._error = "", self._error or result.fault
         self._update_display()
+        if self._proposal.is_for_single_agent and (folder := self._proposal.previews[0].folder):
+            self._has_merge_to_undo = not (await self.window_state.client.run_command(PlanMergeUndo(folder))).fault
+            self.update_key_hint_line()
 
     def _handle_choice_changed(self) -> None:
         if not self._running_batch:
@@ -198,7 +210,7 @@ class MergeDialog(YesNoDialog[bool]):
     def should_show_key_hint(self, name: str) -> bool:
         """Return whether to show an action's key hint. While a text field has focus, only confirm and back get one."""
         is_typing = isinstance(self.focused, Input) and name not in {"confirm", "back"}
-        return not is_typing and super().should_show_key_hint(name)
+        return not is_typing and (name != "undo" or self._has_merge_to_undo) and super().should_show_key_hint(name)
 
     def _explain_why_merge_cannot_start(self) -> str:
         """Return why the merge cannot start, or "" if it can.

@@ -13,7 +13,7 @@ from textual import work
 from textual.containers import Vertical
 from textual.content import Content
 
-from sot_tui.fleet.prompts import NO_QUEUE, get_prompt_queue, lacks_our_hooks
+from sot_tui.fleet.prompts import NO_QUEUE, get_prompt_queue, lacks_our_hooks, must_be_answered_before_prompt
 from sot_tui.fleet.values import State
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
@@ -94,6 +94,23 @@ class PromptBar(Vertical):
             self._queue_line.set_content(Content(" · ").join(filter(None, parts)))
         if self._box and self.draft:
             self._box.set_labels(*self._format_title_and_hint(self.draft))
+            self._box.show_warning(self._format_open_question_warning(self.draft))
+
+    def list_recipients_with_open_dialog(self) -> list[AgentListEntry]:
+        """Return the draft's recipients that take no prompt until the user has answered them."""
+        state, asking = self._window_state, []
+        for recipient in self.draft.recipients if self.draft else ():
+            if not is_mail_recipient(recipient) and (line := find_recipient_entry(state, recipient)):
+                machine = state.machine_state_for_entry(line)
+                asking += [line] * must_be_answered_before_prompt(machine.fleet, line.agent, machine.now())
+        return asking
+
+    def _format_open_question_warning(self, draft: Draft) -> str:
+        if not (asking := self.list_recipients_with_open_dialog()):
+            return ""
+        whom = ", ".join(line.name for line in asking) if draft.recipients[1:] else "its question"
+        send, back = (key_label_for(name, KeyContext.PROMPT) for name in ("send", "back"))
+        return f"This will not answer {whom}: {send} queues a prompt for later. To answer, press {back} first."
 
     def _format_title_and_hint(self, draft: Draft) -> tuple[str, str]:
         if len(draft.recipients) > 1:

@@ -52,6 +52,7 @@ class PromptBox(Vertical):
         self._note = show.SafeText(id="prompt-note")
         self._save_timer: Timer | None = None
         self._labels = ("", "")
+        self._error = self._warning = ""
 
     def compose(self) -> ComposeResult:
         yield self._note
@@ -84,9 +85,20 @@ class PromptBox(Vertical):
 
     def show_error(self, error: str) -> None:
         """Show an error above the field. An empty string hides the error line."""
-        self._note.display = bool(error)
+        self._error = error
+        self._update_note()
+
+    def show_warning(self, warning: str) -> None:
+        """Show a warning above the field while there is no error. An empty string removes it."""
+        if warning != self._warning:
+            self._warning = warning
+            self._update_note()
+
+    def _update_note(self) -> None:
+        text, style = (self._error, "b $error") if self._error else (self._warning, "b $warning")
+        self._note.display = bool(text)
         self._note.set_content(
-            Content("\n").join(show.make_sanitized_content(line, "b $error") for line in error.split("\n"))
+            Content("\n").join(show.make_sanitized_content(line, style) for line in text.split("\n"))
         )
 
     def run_box_action(self, action: str) -> None:

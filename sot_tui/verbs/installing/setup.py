@@ -84,9 +84,7 @@ def _print_result(plan: SetupPlan, result: SetupResult) -> None:
     print_stderr(*result.problems)
     if result.done:
         names = ", ".join(change.title for change in result.done)
-        print_result(
-            f"Removed from {names}." if plan.removes else f"Set up {names}. Restart the agents that are running."
-        )
+        print_result(f"Removed from {names}." if plan.removes else f"Set up {names}.")
     elif not result.problems:
         print_result("Done.")
     for line in (*(f"Backup: {path}" for path in result.backups), *result.next_steps):

@@ -11,6 +11,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import registry
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.comm.registry import RegistryReadFailed
+from sot_tui.fleet import from_registry, state as rules
 from sot_tui.session import identity
 from sot_tui.verbs.shared.console import print_json, report_failure, report_usage_error, write_stdout
 from sot_tui.work import git, remove_worktree, worktrees
@@ -50,16 +51,20 @@ def main(argv: list[str]) -> int:
         entries = [_worktree_as_json(state, cwd) for state in states]
         print_json({"main": repo.main.path, "base": repo.main.branch or repo.main.head, "worktrees": entries})
     else:
+        agents = from_registry.parse_registry_agents(readable).agents if readable is not None else {}
+        starting = {handle for handle, agent in agents.items() if rules.is_newly_registered(agent, home.clock.now())}
         write_stdout(
-            "".join(_format_worktree(state) for state in states) or f"{repo.main.path} has no other worktrees\n"
+            "".join(_format_worktree(state, starting) for state in states)
+            or f"{repo.main.path} has no other worktrees\n"
         )
     return ExitCode.FAILED if any(state.error for state in states) else ExitCode.OK
 
 
-def _format_worktree(state: WorktreeState) -> str:
+def _format_worktree(state: WorktreeState, starting: set[str]) -> str:
     tree = state.tree
     location = f"{tree.path}  {tree.branch or 'no branch'}"
-    agents = "".join(f"  @{handle}{'' if handle in state.live else ' (stale)'}" for handle in state.handles)
+    notes = dict.fromkeys(starting, " (starting)") | dict.fromkeys(state.live, "")
+    agents = "".join(f"  agent @{handle}{notes.get(handle, ' (offline)')}" for handle in state.handles)
     return f"{location}{agents}\n    {', '.join(_describe_git_state(state))}\n"
 
 

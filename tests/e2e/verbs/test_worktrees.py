@@ -408,3 +408,17 @@ def test_sync_when_told_to_merge_then_only_a_clean_worktree_and_a_conflict_is_ta
     assert repo.git("rev-parse", "HEAD", at=tree) == head
     assert repo.git("status", "--porcelain", at=tree) == ""
     assert (tree / "one").read_text() == "mine"
+
+
+@pytest.mark.parametrize(
+    ("age", "last_seen", "note"), [(0, None, " (starting)"), (0, 0, ""), (3600, None, " (offline)")]
+)
+def test_status_when_an_agent_has_only_just_started_then_it_is_not_called_offline(
+    repo: Repository, age: int, last_seen: int | None, note: str
+) -> None:
+    tree, now = repo.new("x"), time.time()
+    entry = {"root": str(tree), "status": "spawning", "joined": format_timestamp(now - age)}
+    entry["last_seen"] = "" if last_seen is None else format_timestamp(now)
+    repo.box.comm.mkdir(exist_ok=True)
+    (repo.box.comm / "registry.json").write_text(json.dumps({"protocol_version": 1, "agents": {"new-box": entry}}))
+    assert repo.run("worktree-status")[0].splitlines()[0] == f"{tree}  wt/x  agent @new-box{note}"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gc
+import json
 import tracemalloc
 from itertools import count
 
@@ -189,3 +190,39 @@ def test_memory_when_a_long_log_is_scrolled_and_searched_then_it_stays_small(pat
     finally:
         tracemalloc.stop()
     assert kept < 500_000
+
+
+CLAUDE_NO = "The user doesn't want to proceed with this tool use. The tool use was rejected."
+
+
+@pytest.mark.parametrize(
+    ("output", "summary"),
+    [
+        (CLAUDE_NO, "▸ Refused: make"),
+        ("The user refused this. They say: use ninja", "▸ Refused: make"),
+        (f"{CLAUDE_NO} Correction to the text above: this call was stopped while running", "▸ Stopped: make"),
+        (f"Exit code 1\n{CLAUDE_NO}", "▸ Tried make · 1 failed"),
+    ],
+)
+def test_call_when_the_user_refused_or_stopped_it_in_claude_then_it_has_not_failed(path, output, summary):
+    assert shown(opened(path, call("Bash", output, failed=True, command="make"))) == [summary]
+
+
+@pytest.mark.parametrize(
+    ("status", "output", "summary"),
+    [
+        ("", 'exec_command failed: CreateProcess { message: "Rejected(\\"rejected by user\\")" }', "▸ Refused: make"),
+        ("", 'exec_command failed: CreateProcess { message: "Rejected(\\"The user refused this.', "▸ Refused: make"),
+        ("declined", "Wall time: 5.9 seconds\naborted by user", "▸ Refused: make"),
+        ("", "Wall time: 5.0 seconds\naborted by user", "▸ Stopped: make"),
+        ("failed", "Process exited with code 2\nOutput:\nrejected by user", "▸ Tried make · 1 failed"),
+    ],
+)
+def test_call_when_the_user_refused_or_stopped_it_in_codex_then_it_has_not_failed(path, status, output, summary):
+    payloads = (
+        {"type": "function_call", "call_id": "c", "name": "exec_command", "arguments": '{"cmd": "make"}'},
+        {"type": "item_completed", "item": {"type": "CommandExecution", "id": "c", "status": status}},
+        {"type": "function_call_output", "call_id": "c", "output": output},
+    )
+    path.write_text("".join(json.dumps({"payload": payload}) + "\n" for payload in payloads))
+    assert shown(ConversationDocument(Transcript("codex", str(path)), RenderOptions(60, 12, STYLES))) == [summary]

@@ -3,7 +3,7 @@
 import pytest
 from textual.events import Key
 
-from sot_tui.engine.client import EndRow, RecoverLock
+from sot_tui.engine.client import EndRow, MergeUndoPreview, PlanMergeUndo, RecoverLock
 from sot_tui.keys.contexts import KeyContext
 from sot_tui.keys.keymap import Keymap
 from sot_tui.keys.table import TABLE, find_action
@@ -13,6 +13,7 @@ from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.terminal import question
 from tests.screens.fleets import DEAD
 from tests.screens.list.scenes import Scene, cockpit, press
+from tests.screens.merge_scene import MergeScene
 
 
 @pytest.fixture(autouse=True)
@@ -86,3 +87,25 @@ async def test_long_confirmation_when_the_window_is_small_then_it_scrolls_and_ke
         assert "item 19." not in one.screen_text()
         await press(one, "pagedown")
         await one.until(lambda: "item 19." in one.screen_text())
+
+
+@pytest.mark.parametrize(("key", "button"), [("M", "Merge (y)"), ("ctrl+r", "Clear lock (y)")])
+async def test_confirmation_when_a_button_names_its_key_then_no_second_key_is_shown(key, button):
+    scene = MergeScene()
+    scene.show(scene.fleet._replace(lock=DEAD))
+    async with cockpit(scene) as one:
+        await press(one, key)
+        await one.until(lambda: button in one.screen_text())
+        assert "^" not in one.says("#keys")
+
+
+@pytest.mark.parametrize("fault", ["", "There is no merge to undo"])
+async def test_merge_dialog_when_opened_then_it_offers_undo_only_if_there_is_a_merge_to_undo(fault):
+    scene = MergeScene()
+    scene.answers[PlanMergeUndo] = MergeUndoPreview(fault=fault)
+    async with cockpit(scene, (200, 60)) as one:
+        await press(one, "M")
+        await one.until(
+            lambda: "Merge (y)" in one.screen_text() and not any(w.group == "plan" for w in one.app.workers)
+        )
+        assert ("undo" in one.says("#keys")) == (not fault)

@@ -250,3 +250,16 @@ async def test_draft_when_it_has_no_agent_then_it_can_be_copied_and_given_to_ano
         assert (typed(one), one.lines.selected, prompts(scene)) == ("left over!", "b-box", [])
         await press(one, "enter")
         assert (prompts(scene), kept(scene)) == ([("row:b", "left over!")], [])
+
+
+@pytest.mark.parametrize("size", [(50, 20), (80, 24), (120, 40)], ids=str)
+async def test_box_when_its_agent_is_asking_then_it_says_that_enter_queues_and_does_not_answer(size):
+    async with cockpit({"a": "? make"}, size) as one:
+        await press(one, "r", "1")
+        note = "This will not answer its question: enter queues a prompt for later. To answer, press esc first."
+        await one.until(lambda: note in " ".join(one.says("#prompt-note").split()))
+        assert "To answer, press esc first." in " ".join(one.screen_text().split())
+        assert "enter queue" in one.says("#keys")
+        one.engine.put("a", "o")
+        await one.until(lambda: "will not answer" not in one.screen_text() and "enter send" in one.says("#keys"))
+        assert not one.engine.asked_for(AnswerDialog)

@@ -88,13 +88,19 @@ async def test_pin_when_two_sessions_swap_addresses_then_it_stays_with_its_conve
         assert pinned(one) == [NEXT_ADDRESS]
 
 
-@pytest.mark.parametrize(("step", "advice"), [(SET_UP, "press H, then restart it"), (RESTART, "restart it")])
+@pytest.mark.parametrize(
+    ("step", "advice"),
+    [
+        (SET_UP, "To answer here next time, press H"),
+        (RESTART, "If you cannot answer its next question here either, restart it"),
+    ],
+)
 async def test_answer_when_a_step_is_missing_then_only_that_is_named(step, advice):
     async with cockpit({}) as one:
         await show(one, ASKING._replace(missing_step=step))
         one.nav.select(rules.session_key(ASKING))
         await press(one, "1")
-        expected = f"Answer in its own terminal (tmux 2:notes). To answer here next time, {advice}"
+        expected = f"Answer in its own terminal (tmux 2:notes). {advice}"
         assert one.app.window_state.last_outcome.sentence == expected
 
 

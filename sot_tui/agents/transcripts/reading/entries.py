@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 PROMPT, ANSWER, MAIL, CALL, RESULT, NOTE = ENTRY_KINDS = ("prompt", "answer", "mail", "call", "result", "note")
 RAN, READ, EDITED, SEARCHED, USED = "Ran", "Read", "Edited", "Searched", "Used"
-PENDING, TRIED = "Pending:", "Tried"
+PENDING, TRIED, REFUSED, STOPPED = "Pending:", "Tried", "Refused:", "Stopped:"
 INTERRUPTED, COMPACTED = "Interrupted", "The conversation was compacted"
 
 MESSAGE_CHARS, TOOL_CHARS = 200_000, 2000
@@ -42,6 +42,7 @@ class TranscriptEntry(NamedTuple):
     id: str = ""
     """Pairs a result with its call. A later entry of the same kind and id replaces an earlier one."""
     verb: str = ""
+    """For a result, `REFUSED` or `STOPPED` if the user kept the call from finishing."""
     failed: bool = False
     key: tuple[int, int] = (0, 0)
     """The position of its record in the log, and its index within the record."""
@@ -150,14 +151,18 @@ def build_tool_call_entry(call_id: str, tool: str, arguments: object) -> Transcr
     return TranscriptEntry(CALL, f"{tool} {subject}".strip() if verb == USED else subject, id=call_id, verb=verb)
 
 
-def mark_tool_call_outcome(call: TranscriptEntry, result: TranscriptEntry | None) -> TranscriptEntry:
-    """Return a tool call's entry with its leading verb (such as "Ran") changed if the call has not succeeded.
+def update_entry(earlier: TranscriptEntry, later: TranscriptEntry) -> TranscriptEntry:
+    """Return the later version of an entry, in the position of the earlier one. A refused call stays refused."""
+    if earlier.verb == REFUSED:
+        later = later._replace(verb=REFUSED, failed=True)
+    return later._replace(key=earlier.key)
 
-    The verb becomes "Pending:" if there is no result yet, and "Tried" if the call failed or was refused.
-    """
+
+def mark_tool_call_outcome(call: TranscriptEntry, result: TranscriptEntry | None) -> TranscriptEntry:
+    """Change a tool call's verb to "Pending:" if it has no result yet, or to the reason why it did not succeed."""
     if result is None:
         return call._replace(verb=PENDING) if call.id else call
-    return call._replace(verb=TRIED) if result.failed else call
+    return call._replace(verb=result.verb or TRIED) if result.failed else call
 
 
 def _summarize_tool_arguments(arguments: object) -> str:

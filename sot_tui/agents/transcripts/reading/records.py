@@ -13,7 +13,9 @@ from sot_tui.agents.transcripts.reading.entries import (
     MAIL,
     NOTE,
     PROMPT,
+    REFUSED,
     RESULT,
+    STOPPED,
     TranscriptEntry,
     build_tool_call_entry,
 )
@@ -26,6 +28,15 @@ if TYPE_CHECKING:
     Record = dict[str, Any]
 
 _EXIT_CODE = re.compile(r"^(?:Process exited with code|Exit code:) [1-9]", re.MULTILINE)
+_BY_USER = "(?:aborted|rejected) by user|The user refused this"
+_STOPPED = re.compile(
+    r"The user doesn't want to proceed.*was stopped while running|(?:Wall time: .*\n)?aborted by user"
+)
+_REFUSED = re.compile(
+    r"The user (?:doesn't want to proceed|refused this)|(?:exec command|patch) rejected by user"
+    r"""|\w+ failed.*Rejected\(\\?"(?:rejected by user|The user refused this)"""
+)
+"""Both match only at the start of a result, where the agent itself writes, and so never a command's own output."""
 
 
 def _join_message_texts(content: object) -> str:
@@ -41,7 +52,8 @@ def _build_prompt_entry(content: object, entry_id: str = "") -> TranscriptEntry:
 
 
 def _build_tool_result_entries(call_id: str, output: str, *, failed: bool) -> Iterator[TranscriptEntry]:
-    yield TranscriptEntry(RESULT, output, id=call_id, failed=failed)
+    verb = "" if not failed else STOPPED if _STOPPED.match(output) else REFUSED if _REFUSED.match(output) else ""
+    yield TranscriptEntry(RESULT, output, id=call_id, verb=verb, failed=failed)
     for _, message in events.mail_events_from_tool_output(output):
         yield TranscriptEntry(MAIL, message, id=call_id)
 
@@ -91,8 +103,11 @@ def parse_codex_record(record: Record) -> Iterator[TranscriptEntry]:
         yield build_tool_call_entry(call_id, "web_search", get_nested_value(payload, "action"))
     elif kind in {"function_call_output", "custom_tool_call_output"}:
         header, separator, output = _join_message_texts(get_nested_value(payload, "output")).partition("Output:")
-        failed = bool(_EXIT_CODE.search(header) if separator else re.search("(?:aborted|rejected) by user", header))
+        failed = bool(_EXIT_CODE.search(header) if separator else re.search(_BY_USER, header))
         yield from _build_tool_result_entries(call_id, output.strip() if separator else header, failed=failed)
+    elif kind == "item_completed" and get_nested_text(payload, "item", "status") == "declined":
+        # The output that follows may say only "aborted by user", as it does for a command stopped while running.
+        yield TranscriptEntry(RESULT, "", id=get_nested_text(payload, "item", "id"), verb=REFUSED, failed=True)
     elif kind == "turn_aborted":
         yield TranscriptEntry(NOTE, INTERRUPTED)
     elif kind == "task_complete":
