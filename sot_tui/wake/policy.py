@@ -215,28 +215,28 @@ def decide_wake(
     """
     prompt_state = prompt.read_claude_input_box_state(observation.screen)
 
-    def build_refusal(reason: str, *, waits: bool = False) -> WakeDecision:
+    def build_do_not_wake_decision(reason: str, *, waits: bool = False) -> WakeDecision:
         return WakeDecision(WakeAction.NO, reason, prompt_state, waits)
 
     refused = why_typing_is_forbidden(row)
     if refused:
-        return build_refusal(refused)
+        return build_do_not_wake_decision(refused)
     if prompt_state.vim:
-        return build_refusal(VIM)
+        return build_do_not_wake_decision(VIM)
     if observation.lag or observation.synchronizing:
-        return build_refusal(SCREEN_LAGGING, waits=True)
+        return build_do_not_wake_decision(SCREEN_LAGGING, waits=True)
     if prompt_state.verdict is InputBoxVerdict.REFUSED:
         is_open = prompt_state.box is None and (row.dialog or dialog.detect_dialog(observation.screen) is not None)
-        return build_refusal(DIALOG_OPEN if is_open else prompt_state.reason)
+        return build_do_not_wake_decision(DIALOG_OPEN if is_open else prompt_state.reason)
     work = find_sign_of_running_turn(observation, row, prompt_state, max(still_s, rest_s))
     if work:
-        return build_refusal(f"{WORKING} ({work})", waits=has_background_agents(observation, prompt_state))
+        return build_do_not_wake_decision(f"{WORKING} ({work})", waits=has_background_agents(observation, prompt_state))
     if observation.queued:
-        return build_refusal(UNREAD_KEYS, waits=True)
+        return build_do_not_wake_decision(UNREAD_KEYS, waits=True)
     if observation.user_idle_s is not None and observation.user_idle_s < USER_TYPING_SECS:
-        return build_refusal(USER_TYPING, waits=True)
+        return build_do_not_wake_decision(USER_TYPING, waits=True)
     if still_s < STILL_SECS:
-        return build_refusal(SCREEN_CHANGING, waits=True)
+        return build_do_not_wake_decision(SCREEN_CHANGING, waits=True)
     return WakeDecision(
         WakeAction.TYPE if prompt_state.verdict is InputBoxVerdict.FREE else WakeAction.ENTER, "", prompt_state
     )

@@ -37,14 +37,16 @@ def format_merge_title(plan: MergePlan, options: MergeOptions, *, done: bool = F
 def find_merge_blocker(plan: MergePlan, options: MergeOptions) -> MergeResult | None:
     """Return a failed result if the plan already shows that the merge cannot succeed, or None if it can start."""
 
-    def build_failure(failure: MergeFailure, message: str, prompt: str = "") -> MergeResult:
+    def build_failed_merge_result(failure: MergeFailure, message: str, prompt: str = "") -> MergeResult:
         return MergeResult(ok=False, message=message, fix_prompt=prompt, failure=failure)
 
     if options.method == PULL_REQUEST:
-        return build_failure(MergeFailure.BLOCKED, "A pull request is not a local merge. Use sot-tui merge --pr")
+        return build_failed_merge_result(
+            MergeFailure.BLOCKED, "A pull request is not a local merge. Use sot-tui merge --pr"
+        )
     commits_first = plan.will_commit_uncommitted_files(options)
     if commits_first and plan.working_agent:
-        return build_failure(
+        return build_failed_merge_result(
             MergeFailure.BLOCKED, f"{plan.working_agent} is still working. Commit when its turn has ended"
         )
     if plan.commits.reverted:
@@ -52,21 +54,23 @@ def find_merge_blocker(plan: MergePlan, options: MergeOptions) -> MergeResult | 
             f"{plan.target} has reverted {_pluralize(plan.commits.reverted, 'commit')} of {plan.source.branch}, which "
             f"git would not merge again. Merge {plan.target} into the branch and revert the revert there"
         )
-        return build_failure(MergeFailure.CONFLICT, message, prompts.build_restore_reverted_work_prompt(plan))
+        return build_failed_merge_result(
+            MergeFailure.CONFLICT, message, prompts.build_restore_reverted_work_prompt(plan)
+        )
     if not has_work_to_merge(plan, options):
         message = f"There is nothing to merge until the work in {plan.source.branch} is committed"
         return (
-            build_failure(MergeFailure.BLOCKED, message, prompts.build_commit_work_prompt(plan))
+            build_failed_merge_result(MergeFailure.BLOCKED, message, prompts.build_commit_work_prompt(plan))
             if plan.uncommitted_files
             else None
         )
     if not commits_first:  # otherwise the new commit may be the fix
         if not plan.result.tree and not _might_git_resolve_conflicts(plan, options):
             prompt = prompts.build_resolve_conflicts_prompt(plan, plan.result.conflicts, options.method)
-            return build_failure(MergeFailure.CONFLICT, describe_conflict(plan, ()), prompt)
+            return build_failed_merge_result(MergeFailure.CONFLICT, describe_conflict(plan, ()), prompt)
         if any(plan.defects):
             prompt = prompts.build_fix_defects_prompt(plan, plan.defects)
-            return build_failure(MergeFailure.UNFIT, describe_defects(plan, plan.defects), prompt)
+            return build_failed_merge_result(MergeFailure.UNFIT, describe_defects(plan, plan.defects), prompt)
     return _find_blocker_in_target_branch(plan, options)
 
 
