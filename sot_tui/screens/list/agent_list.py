@@ -308,13 +308,16 @@ class AgentList(LineList):
                 if slot.kind is not ListRowKind.SECOND:
                     yield self._lines.get(slot.key) if slot.kind in _LINES else None
 
-        def is_sibling(other: AgentListEntry | None) -> bool:
+        def is_branch_entry_in_same_repo(other: AgentListEntry | None) -> bool:
             return other is not None and "/" in other.name and other.repository == line.repository
 
-        parent = next(other for other in iter_entries(range(row - 1, -2, -1)) if not is_sibling(other))
+        parent = next(
+            other for other in iter_entries(range(row - 1, -2, -1)) if not is_branch_entry_in_same_repo(other)
+        )
         if parent is None or not line.is_listed_under(parent) or line.identity in self._window_state.marked:
             return line.name
-        return f"{'├' if is_sibling(next(iter_entries(range(row + 1, len(self._slots) + 1)))) else '└'} {branch}"
+        below = next(iter_entries(range(row + 1, len(self._slots) + 1)))
+        return f"{'├' if is_branch_entry_in_same_repo(below) else '└'} {branch}"
 
     # -- keyboard and mouse --------------------------------------------------------------------------------------------
 
