@@ -21,7 +21,7 @@ from sot_tui.fleet.machine_keys import prefix_key_with_machine, split_machine_an
 from sot_tui.fleet.user_marks import CONVERSATION
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable, Iterable, Mapping
 
     from sot_tui.fleet.user_marks import UserMarks
     from sot_tui.fleet.values import Agent, Fleet
@@ -69,12 +69,17 @@ def build_label(fleet: Fleet, agent: Agent, marks: UserMarks | None = None) -> A
 
     A name that the user assigned is only used if `marks` is given.
     """
-    row, session = rules.find_terminal(fleet, agent), rules.find_session(fleet, agent)
     own_name = marks.for_agent(find_user_marks_key(fleet, agent, marks)).name if marks else ""
+    return build_label_with_name(fleet, agent, display_name(fleet, agent), own_name)
+
+
+def build_label_with_name(fleet: Fleet, agent: Agent, name: str, title_from_user: str) -> AgentLabel:
+    """Build an agent's label when its unique name is already known, which saves a pass over all agents."""
+    row, session = rules.find_terminal(fleet, agent), rules.find_session(fleet, agent)
     kind = session.agent if session else (row.runs or row.agent * row.is_agent) if row else ""
     return AgentLabel(
-        display_name(fleet, agent),
-        own_name or (session.title if session else ""),
+        name,
+        title_from_user or (session.title if session else ""),
         kind,
         session.place if session and not row else "",
         "" if rules.is_local(fleet, agent) else _short_host_name(agent),
@@ -119,20 +124,24 @@ def display_names(fleet: Fleet) -> Mapping[str, str]:
     for cached_fleet, unique_names in _cached:
         if cached_fleet is fleet:
             return unique_names
-    agents = rules.list_agents(fleet)
+    unique_names = assign_unique_names(
+        fleet, ((agent, project_name(fleet, agent)) for agent in rules.list_agents(fleet))
+    )
+    _cached[:] = [(fleet, unique_names)]
+    return unique_names
+
+
+def assign_unique_names(fleet: Fleet, projects: Iterable[tuple[Agent, str]]) -> dict[str, str]:
+    """Return every agent's unique name by key, given each agent with its `project_name`."""
     groups: dict[str, list[Agent]] = {}
-    for agent in agents:
-        groups.setdefault(project_name(fleet, agent), []).append(agent)
+    for agent, project in projects:
+        groups.setdefault(project, []).append(agent)
     unique_names = {}
     for project, group in groups.items():
         unique_names |= _disambiguate_agent_names(fleet, project, group) if group[1:] else {group[0].handle: project}
     # A qualified name can still equal another project's name. Fall back to the key, which is unique.
     uses = Counter(unique_names.values())
-    unique_names = {
-        key: name if uses[name] == 1 or key == fleet.operator else key for key, name in unique_names.items()
-    }
-    _cached[:] = [(fleet, unique_names)]
-    return unique_names
+    return {key: name if uses[name] == 1 or key == fleet.operator else key for key, name in unique_names.items()}
 
 
 def project_name(fleet: Fleet, agent: Agent) -> str:

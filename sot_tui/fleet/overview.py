@@ -7,6 +7,7 @@ by project, so that entries do not move when their summary or age changes.
 from __future__ import annotations
 
 from enum import IntEnum
+from operator import attrgetter
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet import labels, state as rules
@@ -132,30 +133,40 @@ def build_overview(fleet: Fleet, marks: UserMarks, now: float, machine: str = ""
 
     If `machine` names another machine, it is appended to each agent's name, as in `shop@atlas`.
     """
-    entries = []
-    for agent in rules.list_agents(fleet):
-        stable_key = prefix_key_with_machine(machine, identity(fleet, agent))
-        mark = marks.for_agent(labels.find_user_marks_key(fleet, agent, marks, machine))
-        state, need = rules.get_state(fleet, agent, now), rules.get_attention_item(fleet, agent, now)
-        why = need.why if need else None
-        if mark.unseen and why is None and state not in _BUSY and not rules.is_snoozed(fleet, agent):
-            state, why = State.DONE, AttentionReason.DONE
-        label = labels.build_label(fleet, agent)
-        # NUL sorts first, which keeps a repository next to its worktrees. Within a project the name decides, because
-        # the key changes when a session gets an address.
-        project = labels.project_name(fleet, agent).casefold().replace("/", "\0") + f"\0\0{label.name}"
-        if why is not None:
-            sort_key = (ListSection.NEEDS, _URGENCY[why], (need and need.since) or 0.0, project, agent.handle)
-        else:
-            rank = 2 if state is State.YOU else -1 if state is State.LIMITED else int(not mark.pinned)
-            sort_key = (ListSection.WORKING if state in _BUSY else ListSection.QUIET, rank, 0.0, project, agent.handle)
-        if machine or mark.name:
-            name = f"{label.name}@{machine}" if machine else label.name
-            label = label._replace(name=name, title=mark.name or label.title)
-        is_starting = state is State.SILENT and rules.is_starting(fleet, agent, now)
-        entries.append(AgentListEntry(agent, label, state, why, mark, sort_key, machine, stable_key, is_starting))
-    entries.sort(key=lambda entry: entry.sort_key)
-    return Overview({entry.agent.handle: entry for entry in entries}, count_agents_needing_user(entries))
+    names = labels.display_names(fleet)
+    return sort_into_overview(
+        build_entry(fleet, agent, names[agent.handle], marks, now, machine) for agent in rules.list_agents(fleet)
+    )
+
+
+def build_entry(fleet: Fleet, agent: Agent, name: str, marks: UserMarks, now: float, machine: str) -> AgentListEntry:
+    """Build one agent's list entry. `name` is its unique name on its own machine.
+
+    The dashboard reuses the result while the inputs that `screens/list/overview_cache.py` lists are unchanged.
+    """
+    stable_key = prefix_key_with_machine(machine, identity(fleet, agent))
+    mark = marks.for_agent(labels.find_user_marks_key(fleet, agent, marks, machine))
+    state, need = rules.get_state(fleet, agent, now), rules.get_attention_item(fleet, agent, now)
+    why = need.why if need else None
+    if mark.unseen and why is None and state not in _BUSY and not rules.is_snoozed(fleet, agent):
+        state, why = State.DONE, AttentionReason.DONE
+    label = labels.build_label_with_name(fleet, agent, f"{name}@{machine}" if machine else name, mark.name)
+    # NUL sorts first, which keeps a repository next to its worktrees. Within a project the name decides, because the
+    # key changes when a session gets an address.
+    project = labels.project_name(fleet, agent).casefold().replace("/", "\0") + f"\0\0{name}"
+    if why is not None:
+        sort_key = (ListSection.NEEDS, _URGENCY[why], (need and need.since) or 0.0, project, agent.handle)
+    else:
+        rank = 2 if state is State.YOU else -1 if state is State.LIMITED else int(not mark.pinned)
+        sort_key = (ListSection.WORKING if state in _BUSY else ListSection.QUIET, rank, 0.0, project, agent.handle)
+    is_starting = state is State.SILENT and rules.is_starting(fleet, agent, now)
+    return AgentListEntry(agent, label, state, why, mark, sort_key, machine, stable_key, is_starting)
+
+
+def sort_into_overview(entries: Iterable[AgentListEntry]) -> Overview:
+    """Sort one machine's entries into display order, and count those that need the user."""
+    ordered = sorted(entries, key=attrgetter("sort_key"))
+    return Overview({entry.agent.handle: entry for entry in ordered}, count_agents_needing_user(ordered))
 
 
 def combine_overviews(local: Overview, remote: Iterable[tuple[Fleet, Overview, float]]) -> Overview:
@@ -181,7 +192,7 @@ def combine_overviews(local: Overview, remote: Iterable[tuple[Fleet, Overview, f
 
 
 def count_agents_needing_user(entries: Iterable[AgentListEntry]) -> int:
-    return sum(entry.why is not None and entry.why is not AttentionReason.MAIL for entry in entries)
+    return sum(entry.why is not AttentionReason.MAIL for entry in entries if entry.why)
 
 
 def describe_why_user_is_needed(why: AttentionReason) -> str:

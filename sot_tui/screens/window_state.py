@@ -211,6 +211,11 @@ class WindowState(_PerMachineState):
         """The agent list of this machine alone, in display order. Its keys do not start with the machine's name."""
         return self._overview_cache.get(self.fleet, self.marks, self.now())
 
+    def get_agent_inputs_token(self, handle: str) -> object:
+        """Return an object that is replaced whenever anything known about an agent changes, except its git status."""
+        self._overview_cache.get(self.fleet, self.marks, self.now())
+        return self._overview_cache.get_inputs_token(handle)
+
     @property
     def all_agents(self) -> Overview:
         """The agents of all machines in list order, by `AgentListEntry.key`."""

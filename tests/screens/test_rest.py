@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from sot_tui.fleet import overview
-from sot_tui.fleet.values import Fleet
+from sot_tui.fleet.values import Fleet, PromptQueue
 from sot_tui.screens import key_queue, themes
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.window_state import WindowState
@@ -14,24 +14,38 @@ from tests.screens.fleets import NOW, FakeClient, fleet
 
 @pytest.fixture
 def worked_out(monkeypatch):
-    calls, at = [], overview.build_overview
-    monkeypatch.setattr(overview, "build_overview", lambda *given: calls.append(given) or at(*given))
-    return calls, at
+    """Record the key of each list entry that is built."""
+    keys, build = [], overview.build_entry
+    monkeypatch.setattr(overview, "build_entry", lambda *given: keys.append(given[1].handle) or build(*given))
+    return keys
 
 
 def test_list_when_only_time_passes_then_it_is_true_each_second_and_seldom_worked_out(worked_out):
-    (calls, at), client = worked_out, FakeClient(fleet())
+    client, built = FakeClient(fleet()), 0
     desk = WindowState(client)
     first = desk.overview
     for second in (*range(700), 3, 4, 5, 6, 9000):
         client.moment = NOW + second
         client.fleet = client.fleet._replace(registry=client.fleet.registry._replace(read_at=client.moment))
-        assert desk.overview == at(client.fleet, desk.marks, client.moment), second
+        worked_out.clear()
+        cached = desk.overview
+        built += len(worked_out)
+        assert cached == overview.build_overview(client.fleet, desk.marks, client.moment), second
     assert desk.overview != first
-    assert len(calls) < 200
+    assert built < 100 * len(first.entries)
 
 
-UNUSED_FIELDS = {"lock", "git", "revision", "events"}
+def test_list_when_one_agent_changes_then_only_its_entry_is_built_again(worked_out):
+    desk = WindowState(FakeClient(fleet()))
+    assert len(desk.overview.entries) == len(worked_out) > 1
+    worked_out.clear()
+    changed = desk.fleet.agents["Notes-box"]._replace(summary="new")
+    desk.client.fleet = desk.fleet._replace(agents={**desk.fleet.agents, "Notes-box": changed})
+    assert desk.overview.entries["Notes-box"].agent == changed
+    assert worked_out == ["Notes-box"]
+
+
+UNUSED_FIELDS = {"registry", "lock", "git", "revision", "events"}
 
 
 def test_list_when_only_fields_that_it_does_not_read_change_then_it_is_kept():
@@ -42,13 +56,15 @@ def test_list_when_only_fields_that_it_does_not_read_change_then_it_is_kept():
     assert overview.build_overview(desk.fleet, desk.marks, desk.now()) == before
 
 
-def test_list_when_any_field_of_the_fleet_changes_then_it_is_worked_out_again(monkeypatch):
-    monkeypatch.setattr(overview, "build_overview", lambda *_: object())
-    desk = WindowState(FakeClient(fleet()))
-    for field in set(Fleet._fields) - {"registry", *UNUSED_FIELDS}:
-        before = desk.overview
-        desk.client.fleet = desk.fleet._replace(**{field: object()})
-        assert desk.overview is not before, field
+def test_list_when_any_field_of_the_fleet_changes_then_it_is_worked_out_again(worked_out):
+    per_agent = {"agents", "mail", "links", "rows", "sessions"}  # tests/properties/test_overview_cache.py has these
+    for field in set(Fleet._fields) - per_agent - UNUSED_FIELDS:
+        desk = WindowState(FakeClient(fleet()))
+        count, value = len(desk.overview.entries), getattr(desk.fleet, field)
+        worked_out.clear()
+        changed = value + type(value)(1) if isinstance(value, str | float | int) else None if value else []
+        desk.client.fleet = desk.fleet._replace(**{field: {"x": PromptQueue()} if field == "queues" else changed})
+        assert len(desk.overview.entries) == len(worked_out) == count, field
 
 
 @pytest.mark.parametrize("ends_by", ["keys are done", "time is up"])

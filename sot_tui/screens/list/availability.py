@@ -18,6 +18,7 @@ from sot_tui.screens.machines.outage import format_no_waiting_agents_text
 from sot_tui.screens.prompts.recipients import recipient_for_agent
 
 if TYPE_CHECKING:
+    from sot_tui.fleet.evidence import DerivedState
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.actions import UserAction
     from sot_tui.screens.list.answering import QuestionAnswerer
@@ -141,9 +142,7 @@ class ActionAvailability:
             self._selection.entry,
         )
         if name == "continue_agents":
-            stopped = rules.list_local_usage_limited_agents(fleet, now) or rules.list_local_interrupted_agents(
-                fleet, now
-            )
+            stopped = self._list_usage_limits() or rules.list_local_interrupted_agents(fleet, now)
             return "" if stopped else "No agent on this machine is interrupted or stopped by a limit"
         row = rules.find_terminal(fleet, line.agent) if line else None
         return (
@@ -151,6 +150,13 @@ class ActionAvailability:
             if row and catalog.get_agent_definition(row.agent).accounts
             else "Select a Claude Code that was started here"
         )
+
+    def _list_usage_limits(self) -> list[DerivedState]:
+        """Return the state of each agent on the selected machine that a usage limit has stopped."""
+        machine = self._selection.machine_state
+        if State.LIMITED not in {line.state for line in machine.overview.entries.values()}:  # quicker, and usual
+            return []
+        return [limit for _, limit in rules.list_local_usage_limited_agents(machine.fleet, machine.now())]
 
     def _why_agent_action_unavailable(self, name: str, line: AgentListEntry) -> str:
         fleet, now, agent = self._selection.machine_state.fleet, self._selection.machine_state.now(), line.agent
@@ -237,10 +243,7 @@ class ActionAvailability:
             case "continue_agents" if not (
                 line and wording.is_interrupted(window_state.fleet, line, window_state.now())
             ):
-                return any(
-                    limit.until <= window_state.now()
-                    for _, limit in rules.list_local_usage_limited_agents(window_state.fleet, window_state.now())
-                )
+                return any(limit.until <= window_state.now() for limit in self._list_usage_limits())
         return name != "account" or (line is not None and line.state is State.LIMITED)
 
     def list_most_useful_actions(self) -> tuple[str, ...]:

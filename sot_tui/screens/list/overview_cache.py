@@ -1,66 +1,152 @@
-"""Caches one machine's sorted agent list, until the agents change or enough time passes to alter the list."""
+"""Keeps one machine's sorted agent list up to date, rebuilding only the entries whose inputs have changed.
+
+The result always equals `overview.build_overview`. An entry is built from the agent and its own inputs
+(`_get_own_inputs`), from inputs that all agents share (`_get_shared_inputs`), and from the time.
+"""
 
 from __future__ import annotations
 
+from collections import Counter
+from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from sot_tui.base.light_typing import NamedTuple
-from sot_tui.fleet import overview
-from sot_tui.fleet.values import LockState
+from sot_tui.fleet import labels, overview, state as rules
+from sot_tui.fleet.overview import Overview
+from sot_tui.fleet.user_marks import UserMarks
+from sot_tui.fleet.values import Fleet, State
 
 if TYPE_CHECKING:
-    from sot_tui.fleet.overview import Overview
-    from sot_tui.fleet.user_marks import UserMarks
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.fleet.values import Agent
 
 AHEAD_SECS = 20
-"""How far ahead the overview is computed. Time alone must not change an entry and change it back within this period."""
-_FREE_LOCK = LockState()
+"""How far ahead an entry is computed. Time alone must not change an entry and change it back within this period."""
+_BATCH_SIZE, _BATCH_COUNT = 100, 10
+"""In a long list, each batch of entries looks ahead one second less than the last, so that they expire in turn."""
+_PER_AGENT_FIELDS = ("agents", "mail", "links", "rows", "sessions")
+_UNUSED_FIELDS = ("registry", "lock", "git", "revision", "events")
+"""Fields of the snapshot that change often and that no entry reads."""
 
 
-class _CachedOverview(NamedTuple):
-    """A cached overview (the sorted agent list), with its inputs and the time range in which it is valid."""
+@dataclass(slots=True, eq=False)
+class _CachedEntry:
+    """One agent's list entry, with what it was built from."""
 
-    fleet: Fleet
-    marks: UserMarks
-    seconds: range
-    overview: Overview
-    ahead_from: int
-    """The earliest second at which computing ahead is worth trying."""
+    agent: Agent
+    own_inputs: tuple[object, ...]
+    project: str
+    name: str
+    entry: AgentListEntry | None = None
+    valid_until: int = 0
+    """The first second at which `entry` may be out of date."""
+    depends_on_others: bool = False
 
 
-def _strip_fields_unused_by_overview(fleet: Fleet) -> Fleet:
-    """Return a copy of the snapshot of all agents, without fast-changing fields that the agent list does not use."""
-    return fleet._replace(registry=fleet.registry._replace(read_at=None), lock=_FREE_LOCK, git={}, revision=0, events=0)
+def _get_own_inputs(fleet: Fleet, agent: Agent) -> tuple[object, ...]:
+    """Return the mail, link, terminal and session of one agent."""
+    return (
+        fleet.mail.get(agent.handle),
+        fleet.links.get(agent.handle),
+        rules.find_terminal(fleet, agent) if fleet.rows else None,
+        rules.find_session(fleet, agent) if fleet.sessions else None,
+    )
+
+
+def _get_shared_inputs(fleet: Fleet, marks: UserMarks) -> tuple[object, ...]:
+    """Return what may affect every entry. A field that is added to the snapshot is included by default."""
+    rest = fleet._replace(**dict.fromkeys(_PER_AGENT_FIELDS + _UNUSED_FIELDS))  # type: ignore[arg-type]
+    return rest, fleet.get_mail(fleet.operator).questions, marks
+
+
+def _depends_on_other_agents(fleet: Fleet, entry: AgentListEntry, marks: UserMarks, now: float) -> bool:
+    """Return whether a change to another agent can change this entry, apart from its unique name."""
+    terminal = rules.find_terminal(fleet, entry.agent)
+    return (
+        bool(terminal and terminal.beside)  # a side shell is named after its agent
+        or entry.identity in marks.by_key  # the marks may follow a conversation to another agent
+        or rules.get_state_with_source(fleet, entry.agent, now).state is State.LIMITED  # only the first needs the user
+    )
 
 
 class OverviewCache:
+    """Caches the sorted agent list of one machine. `get` returns the same object for as long as the list is equal."""
+
     def __init__(self, machine: str) -> None:
         self._machine = machine
-        self._cached: _CachedOverview | None = None
+        self._fleet, self._marks = Fleet(), UserMarks()
+        self._shared_inputs: tuple[object, ...] = ()
+        self._entries: dict[str, _CachedEntry] = {}
+        self._agents_per_project: Counter[str] = Counter()
+        self._overview = Overview({}, 0)
+        self._valid_seconds = range(0)
 
     def get(self, fleet: Fleet, marks: UserMarks, now: float) -> Overview:
-        last, second = self._cached, int(now)
-        if (
-            last
-            and last.fleet is not fleet
-            and _strip_fields_unused_by_overview(last.fleet) == _strip_fields_unused_by_overview(fleet)
-        ):
-            last = self._cached = last._replace(fleet=fleet)
-        if last is None or last.fleet is not fleet or last.marks is not marks or second < last.seconds.start:
-            ahead_from = second + 2  # a busy fleet has changed again by then
-        elif second in last.seconds:
-            return last.overview
-        elif second < last.ahead_from:
-            ahead_from = last.ahead_from
-        elif (
-            second == last.seconds.stop
-            and overview.build_overview(fleet, marks, second + AHEAD_SECS, self._machine) == last.overview
-        ):
-            self._cached = last._replace(seconds=range(second, second + AHEAD_SECS))
-            return last.overview
-        else:
-            ahead_from = second + AHEAD_SECS
-        built = overview.build_overview(fleet, marks, now, self._machine)
-        self._cached = _CachedOverview(fleet, marks, range(second, second + 1), built, ahead_from)
-        return built
+        second = int(now)
+        if fleet is self._fleet and marks is self._marks and second in self._valid_seconds:
+            return self._overview
+        previous, self._fleet, self._marks = self._fleet, fleet, marks
+        shared_inputs = _get_shared_inputs(fleet, marks)
+        has_clock_gone_back = second < self._valid_seconds.start
+        changed_fields = [name for name in _PER_AGENT_FIELDS if getattr(fleet, name) != getattr(previous, name)]
+        if shared_inputs != self._shared_inputs or has_clock_gone_back:
+            self._shared_inputs, self._entries = shared_inputs, {}
+            self._discard_changed_entries()
+        elif changed_fields:
+            self._discard_changed_entries(only_registry_changed=changed_fields == ["agents"])
+        elif second in self._valid_seconds:
+            return self._overview
+        updated = overview.sort_into_overview(self._build_missing_and_expired_entries(now))
+        if updated != self._overview:  # equal entries have equal sort keys, so the order is equal too
+            self._overview = updated
+        expiry = min([cached.valid_until for cached in self._entries.values()], default=second + AHEAD_SECS)
+        self._valid_seconds = range(second, expiry)
+        return self._overview
+
+    def get_inputs_token(self, handle: str) -> object:
+        """Return an object that is replaced whenever `get` finds that an input of this agent's entry has changed."""
+        return self._entries.get(handle) or object()
+
+    def _discard_changed_entries(self, *, only_registry_changed: bool = False) -> None:
+        """Track the agents of the current snapshot, and drop each entry whose own inputs or unique name differ."""
+        fleet, previous, self._entries = self._fleet, self._entries, {}
+        may_rename = False
+        for agent in rules.list_agents(fleet):
+            cached = old = previous.get(agent.handle)
+            if (
+                cached is None
+                or cached.depends_on_others
+                or (cached.agent is not agent and cached.agent != agent)
+                or (not only_registry_changed and cached.own_inputs != _get_own_inputs(fleet, agent))
+            ):
+                project = labels.project_name(fleet, agent)
+                cached = _CachedEntry(agent, _get_own_inputs(fleet, agent), project, old.name if old else "")
+                may_rename |= old is None or old.project != project or self._agents_per_project[project] > 1
+            self._entries[agent.handle] = cached
+        if may_rename or len(previous) != len(self._entries):
+            self._assign_names()
+
+    def _assign_names(self) -> None:
+        projects = [(cached.agent, cached.project) for cached in self._entries.values()]
+        self._agents_per_project = Counter(project for _, project in projects)
+        names = labels.assign_unique_names(self._fleet, projects)
+        for key, cached in self._entries.items():
+            if cached.name != names[key]:
+                cached.name, cached.entry = names[key], None
+
+    def _build_missing_and_expired_entries(self, now: float) -> list[AgentListEntry]:
+        second, entries = int(now), []
+        for position, cached in enumerate(self._entries.values()):
+            if cached.entry and second >= cached.valid_until:
+                ahead = cached.valid_until - 1 + AHEAD_SECS - position // _BATCH_SIZE % _BATCH_COUNT
+                if second < ahead and self._build_entry(cached, ahead) == cached.entry:
+                    cached.valid_until = ahead
+                else:
+                    cached.entry = None
+            if cached.entry is None:
+                cached.entry, cached.valid_until = self._build_entry(cached, now), second + 1
+                cached.depends_on_others = _depends_on_other_agents(self._fleet, cached.entry, self._marks, now)
+            entries.append(cached.entry)
+        return entries
+
+    def _build_entry(self, cached: _CachedEntry, now: float) -> AgentListEntry:
+        return overview.build_entry(self._fleet, cached.agent, cached.name, self._marks, now, self._machine)

@@ -15,7 +15,7 @@ from sot_tui.screens.list.next_agent import ListedAgent, NextAgentChoice, choose
 from sot_tui.screens.widgets.filter import FilterLine
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection
+    from collections.abc import Callable, Collection, Mapping
 
     from sot_tui.agents.sessions.session import Session
     from sot_tui.fleet.overview import AgentListEntry
@@ -130,34 +130,34 @@ class AgentSelection:
         """Fill the list with the entries that match the filter."""
         fleet, everyone, in_use = self._window_state.fleet, self._window_state.all_agents.entries, self._in_use()
         previous = in_use or self.entry
-        shown = self._apply_filter(everyone.values())
-        if in_use is not None and all(line.key != in_use.key for line in shown):
-            shown.append(in_use)
+        shown = self._apply_filter(everyone)
+        if in_use is not None and in_use.key not in shown:
+            shown = {**shown, in_use.key: in_use}
         self.lines.set_entries(shown, previous.key if previous else "")
         if self._followed_key == fleet.operator:
             self._follows_top_until = float("inf")  # the user's own entry looks like an agent until they have joined
         if shown and monotonic() < self._follows_top_until:
-            self._followed_key = shown[0].key
+            self._followed_key = next(iter(shown))
             self.lines.select(self._followed_key)
-            if shown[0].key != fleet.operator:
+            if self._followed_key != fleet.operator:
                 self._follows_top_until = min(self._follows_top_until, monotonic() + _FOLLOW_TOP_SECS)
         if previous is None or previous.key != self.entry_key:
             self.by_user = False
         if self.filter.display:
-            self._show_match_count(shown, len(everyone))
+            self._show_match_count(shown.values(), len(everyone))
 
-    def _apply_filter(self, lines: Collection[AgentListEntry]) -> list[AgentListEntry]:
+    def _apply_filter(self, lines: Mapping[str, AgentListEntry]) -> Mapping[str, AgentListEntry]:
         if not self.filter.text:
-            return list(lines)
+            return lines
         matching: set[str] = set()
         for name, machine in self._window_state.machines.items():
-            own = (line for line in lines if line.machine == name)
+            own = (line for line in lines.values() if line.machine == name)
             matching.update(
                 line.key for line in filters.filter_agent_list(machine.fleet, own, self.filter.text, machine.now())
             )
-        return [line for line in lines if line.key in matching]
+        return {key: line for key, line in lines.items() if key in matching}
 
-    def _show_match_count(self, shown: list[AgentListEntry], total: int) -> None:
+    def _show_match_count(self, shown: Collection[AgentListEntry], total: int) -> None:
         hidden = self._window_state.all_agents.needs - overview.count_agents_needing_user(shown)
         text = f"{len(shown)} of {total}" + (f" · hides {hidden} that need{'s' * (hidden == 1)} you" if hidden else "")
         error = filters.describe_unknown_filter_field(self.filter.text)
@@ -216,11 +216,11 @@ class AgentSelection:
         self.by_user, self.last_chosen = False, chosen
 
     def _choose_next_waiting_agent(self, *, shown_only: bool, after_this: bool) -> NextAgentChoice:
-        lines = self._window_state.all_agents.entries
+        lines, current = self._window_state.all_agents.entries, self.entry_key
         agents = [
             ListedAgent(key, line.why is not None, line.sort_key[2] if self._has_open_question(line) else None)
             for key in (self.lines.keys if shown_only else lines)
-            if (line := lines.get(key)) and (line.why or key == self.entry_key)
+            if (line := lines.get(key)) and (line.why or key == current)
         ]
         selected = (after_this and self.entry_key) or ""
         # From anywhere but the end of the last step, the questions that were skipped come first again.
