@@ -47,10 +47,10 @@ VERBS = {
     "worktree-sync": "remind agents whose worktree is behind, or merge",
     "install": "install the shell scripts for messages",
     "machine": "add, list or remove the other machines in the list",
-    "service": "run the daemon as a systemd or launchd service",
+    "service": "start the background service at login",
     "notify": "send a push notification for an agent's event",
     "notifyd": "run the push notifier on its own",
-    "session-metadata": "print the title used in a session's pushes",
+    "session-metadata": "print the title of a session's notifications",
     "doctor": "check your setup and suggest fixes",
     "info": "show all paths and settings",
     "web": "serve the dashboard to a browser on this machine",
@@ -328,7 +328,7 @@ def _suggest_similar_command(arg: str) -> str:
     from difflib import get_close_matches
 
     if arg in {"stop", "restart"}:
-        return f", perhaps 'sotd {arg}' for the daemon"
+        return f", perhaps 'sotd {arg}' for the background service"
     matches = get_close_matches(arg, VERBS, n=1)
     return f", perhaps '{matches[0]}'" if matches else ""
 

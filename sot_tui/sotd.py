@@ -19,11 +19,11 @@ from sot_tui.verbs.shared.console import print_stderr, write_stdout
 from sot_tui.wire import endpoints, topology
 
 USAGE = """\
-The background daemon of sot-tui: it runs your agents and delivers their messages.
+The background service (daemon) of sot-tui: it runs your agents and delivers their messages.
 
 Examples:
   sotd run                        run it in this terminal until Ctrl-C or SIGTERM
-  sotd stop                       stop the daemon; your agents keep running
+  sotd stop                       stop the background service; your agents keep running
   sotd restart                    restart it with this shell's environment
   sotd moved /home/old            find your projects again after your home folder has moved
   sotd session-socket-path sot    print the path of its socket
@@ -47,21 +47,21 @@ notifications (NOTIFY_SOCKET, WATCHDOG_USEC).
 
 _USAGES = {
     "run": """\
-Run the daemon in this terminal until Ctrl-C or SIGTERM. Your agents keep running after it stops.
+Run the background service in this terminal until Ctrl-C or SIGTERM. Your agents keep running after it stops.
 
 Usage: sotd run [--socket PATH] [--while-rows] [--replace]
 
   --socket PATH    listen on this absolute path (default: $SOT_SOCKET, or what sotd session-socket-path prints)
   --while-rows     exit a minute after the last agent and the last dashboard have closed, unless you are away
-  --replace        take over from a daemon of an older version
+  --replace        take over from a background service of an older version
 """,
     "stop": """\
-Stop the daemon and wait for it to exit. Your agents keep running; `sotd run` or the dashboard picks them up again.
+Stop the background service and wait for it to exit. Agents keep running; `sotd run` or the dashboard picks them up.
 
 Usage: sotd stop
 """,
     "restart": """\
-Stop the daemon if one is running, and start the installed version in the background. Agents keep running.
+Stop the background service if one is running, and start the installed version. Agents keep running.
 
 Usage: sotd restart
 """,
@@ -70,21 +70,21 @@ Tell sot-tui that a folder has moved, so that the agents in it keep their addres
 
 Usage: sotd moved OLD [NEW]
 
-NEW defaults to your home folder. Close the dashboard and stop the daemon first.
+NEW defaults to your home folder. Close the dashboard and stop the background service first.
 """,
     "session-socket-path": """\
-Print the path of a daemon's socket.
+Print the path of a background service's socket.
 
 Usage: sotd session-socket-path [LABEL]
 
 The default LABEL is sot.
 """,
     "stdio-bridge": """\
-Talk to a daemon over stdin and stdout. The default is this machine's daemon.
+Talk to a background service over stdin and stdout. The default is this machine's.
 
 Usage: sotd stdio-bridge [--endpoint unix:PATH | --host MACHINE | --start]
 
-  --start    first start this machine's daemon if none is running
+  --start    first start this machine's background service if none is running
 """,
     "topology": """\
 Print how this machine reaches the hub, or how a machine reaches all the others, according to hosts.toml.

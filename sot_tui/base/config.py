@@ -149,7 +149,7 @@ KEYS = (
         "on_leave",
         SettingType.CHOICE,
         "rows",
-        "Whether a background daemon takes over when you close the last dashboard: `rows` (only while agents or "
+        "Whether a background service takes over when you close the last dashboard: `rows` (only while agents or "
         "merges run, or you are away), `always`, or `never`.",
         choices=("rows", "always", "never"),
     ),
@@ -171,7 +171,7 @@ KEYS = (
         "quiet_hours",
         SettingType.HOURS,
         "",
-        "Local hours during which no pushes are sent, such as `22:00-07:00`. You get one summary "
+        "Local hours during which no notifications are sent, such as `22:00-07:00`. You get one summary "
         "afterwards. Leave empty for none.",
     ),
     SettingSpec(
@@ -190,7 +190,9 @@ KEYS = (
         "Report the most urgent agent's state to your terminal (OSC 7501), so that its tab can show it. In tmux, this "
         "needs `allow-passthrough`.",
     ),
-    SettingSpec("quiet_blocked", SettingType.SWITCH, False, "Send pushes that need an answer even during quiet hours."),
+    SettingSpec(
+        "quiet_blocked", SettingType.SWITCH, False, "Send notifications that need an answer even during quiet hours."
+    ),
     SettingSpec(
         "phone_allow",
         SettingType.LINES,

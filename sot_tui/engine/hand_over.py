@@ -108,7 +108,9 @@ class DaemonHandover:
             elif count_agents_sending_through_daemon(fleet, now):
                 self.exit_message = f"{self._status_text}, but no message can be sent until you open sot-tui again"
             elif running:
-                self.exit_message = f"{self._status_text}, but new messages wake nobody until you open sot-tui again"
+                self.exit_message = (
+                    f"{self._status_text}, but idle agents are not told of new messages until you open sot-tui again"
+                )
             return
         await self._blocking(partial(self._start_daemon, () if on_leave == "always" else ("--while-rows",)))
 
@@ -123,7 +125,7 @@ class DaemonHandover:
         command = services.find_daemon_command()
         if not command:
             self.exit_message = (
-                f"{self._status_text}, but without the daemon: "
+                f"{self._status_text}, but without the background service: "
                 "there is no `sotd` beside this program or on the search path"
             )
             return
@@ -131,7 +133,8 @@ class DaemonHandover:
             self._daemon = restart.start_daemon(self._home, self._environ, command, arguments)
         except OSError as error:
             self.exit_message = (
-                f"{self._status_text}, but without the daemon: sotd run could not be started: {error.strerror or error}"
+                f"{self._status_text}, but without the background service: sotd "
+                f"run could not be started: {error.strerror or error}"
             )
 
     async def wait_for_daemon(self) -> None:
@@ -148,10 +151,11 @@ class DaemonHandover:
             self.exit_message = f"{self._status_text}. Run sot-tui to come back"
         elif daemon.returncode is not None:
             self.exit_message = (
-                f"{self._status_text}, but without the daemon: sotd run ended with {daemon.returncode}; why: {log}"
+                f"{self._status_text}, but without the background service: sotd "
+                f"run ended with {daemon.returncode}; why: {log}"
             )
         else:
-            self.exit_message = f"{self._status_text}. The daemon is still starting (its log: {log})"
+            self.exit_message = f"{self._status_text}. The background service is still starting (its log: {log})"
         if daemon.returncode is None:
             daemon.returncode = 0  # it outlives this process, which never waits for it
 

@@ -35,12 +35,12 @@ if TYPE_CHECKING:
 
 USAGE = """\
 Examples:
-  sot-tui record @Docs-box FILE.cast          save everything that the agent has shown so far
+  sot-tui record @Docs-mac FILE.cast          save everything that the agent has shown so far
   sot-tui record FILE.cast -- claude          run a program here, and record it until it ends
   sot-tui record FILE.cast --scrub acme -- claude
                                               replace one more word
 
-Usage: sot-tui record @HANDLE FILE.cast [--scrub WORD]...
+Usage: sot-tui record @ADDRESS FILE.cast [--scrub WORD]...
        sot-tui record FILE.cast [--scrub WORD]... -- PROGRAM [WORDS...]
 
 Read the file before you share it: it contains everything that was on the screen.

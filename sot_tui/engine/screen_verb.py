@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 USAGE = """\
 Examples:
-  sot-tui screen FILE.cast             show the last screen, its status, and whether the agent would be woken
+  sot-tui screen FILE.cast             show the last screen, its status, and whether it is safe to type there
   sot-tui screen FILE.cast --at 4.2    the same, 4.2 seconds into the recording
   sot-tui screen FILE.cast --json      the same as JSON (docs/reference/json.md)
   sot-tui screen FILE.cast --every     one line of JSON for each event, and one for the end

@@ -174,7 +174,7 @@ class EngineSocketClient:
         if not isinstance(comm_home := welcome.get("comm_home"), str):
             return "it is another daemon, which serves no window"
         if comm_home != self._home.path:
-            return f"it serves the comm home {comm_home}"
+            return f"it serves the message folder {comm_home}"
         if refusal := wire.DaemonResponse(await self._send_request("tui.window", {})).error:
             return refusal
         advice = await self._blocking(lambda: versions.format_upgrade_advice(self._home, self._environ))

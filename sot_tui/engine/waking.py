@@ -435,7 +435,7 @@ class WakeService:
             self._on_reasons(dict(self._reasons))
         elif now - previous.since >= LOG_AFTER_SECS and handle not in self._logged:
             self._logged.add(handle)
-            self._log(f"@{handle} has unread mail and was not woken for {LOG_AFTER_SECS:g} s: {reason}", False)
+            self._log(f"@{handle} has unread messages and could not be told for {LOG_AFTER_SECS:g} s: {reason}", False)
 
     async def _save_reasons_for_not_waking(self) -> None:
         """Save why agents with unread mail were not woken, so that commands can show it without the daemon."""

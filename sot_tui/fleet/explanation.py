@@ -9,7 +9,7 @@ from sot_tui.base.clock import CLOCK_SLACK_SECS, format_age, parse_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import facts
 from sot_tui.fleet import notice_policy, usage
-from sot_tui.fleet.evidence import NONE, PROCESS, REGISTRY, DerivedState
+from sot_tui.fleet.evidence import NONE, PROCESS, DerivedState
 from sot_tui.fleet.state import (
     DONE_ON_OTHER_MACHINE,
     describe_how_program_ended,
@@ -135,12 +135,12 @@ def describe_where_session_runs(session: Session) -> str:
 
 
 def _describe_wake_failure(unwoken: WakeFailure, now: float) -> str:
-    return f"not woken: {unwoken.reason}, for {format_age(max(0.0, now - unwoken.since))}"
+    return f"not told of its messages: {unwoken.reason}, for {format_age(max(0.0, now - unwoken.since))}"
 
 
 def _explain_state(fleet: Fleet, agent: Agent, now: float) -> str:
     if agent.malformed:
-        return "its registry entry is not a JSON object"
+        return "its entry in the address book is not a JSON object"
     if agent.handle == fleet.operator:
         return "this is your own address"
     derived = get_state_with_source(fleet, agent, now)
@@ -151,11 +151,8 @@ def _explain_state(fleet: Fleet, agent: Agent, now: float) -> str:
     evidence, since = _describe_reason_for_state(agent, derived), derived.since
     if get_state(fleet, agent, now) is State.STALE:
         return f"it was not seen for ten minutes or more; before that: {evidence}"
-    source = f"{derived.source} and {REGISTRY}" if derived.fact and derived.source != REGISTRY else derived.source
     when = (
-        f"{format_age(now - since)} ago ({source}, {_format_local_time(since)})"
-        if since is not None
-        else "at an unknown time"
+        f"{format_age(now - since)} ago (at {_format_local_time(since)})" if since is not None else "at an unknown time"
     )
     if since is None and derived.source == PROCESS:
         return evidence

@@ -59,4 +59,4 @@ def describe_notification_method(fleet: Fleet, entry: Agent) -> str:
     if channel:
         return f"{channel}, once its turn is over; after an Esc, not before your next prompt"
     agent_key = session.agent if session else row.agent if row else ""
-    return "its hooks, in its next turn; it cannot be woken while it is idle" if agent_key in catalog.WITH_HOOKS else ""
+    return "its hooks, in its next turn; it cannot be told while it is idle" if agent_key in catalog.WITH_HOOKS else ""

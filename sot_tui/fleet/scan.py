@@ -48,7 +48,9 @@ LOCK_RECHECK_SECS = 0.1
 ROWS_TIMEOUT_SECS = 2.0
 """The timeout for listing the local daemon's rows. A healthy daemon answers in milliseconds."""
 
-_NO_DAEMON = "no daemon runs, so the agents' status may be out of date; open sot-tui, or start one with: sotd run"
+_NO_DAEMON = (
+    "no background service runs, so the agents' status may be out of date; open sot-tui, or start one with: sotd run"
+)
 
 _PHASES = {
     LockFileState.FREE: LockPhase.FREE,
@@ -148,7 +150,9 @@ def read_agent_states(home: CommHome, environ: Mapping[str, str], settings: Conf
         queues, queue_error = {}, f"the queued prompts could not be read: {error.strerror}"
     errors = {
         "prompts": queue_error,
-        "rows": "the daemon did not list its agents, so they are missing here" if daemon_rows is None else "",
+        "rows": "the background service did not list its agents, so they are missing here"
+        if daemon_rows is None
+        else "",
         "sessions": machine.error,
         "daemon": _NO_DAEMON if daemon_rows == () and _has_local_terminals(environ, scanned) else "",
     }

@@ -104,18 +104,18 @@ def _complete_argument(program: str, before: list[str], word: str) -> list[str]:
         return syntax.subcommands
     if choices := syntax.subcommand_choices.get(before[-1]):
         return _complete_placeholder(choices, word)
-    handles = {name.lower() for name in _complete_placeholder("HANDLE", "")}
+    handles = {name.lower() for name in _complete_placeholder("ADDRESS", "")}
     has_handle = any(item.startswith("@") or item.lower() in handles for item in before[1:])
     placeholders = (item for item in syntax.placeholders if not (has_handle and _takes_address(item)))
     return [value for item in placeholders for value in _complete_placeholder(item, word)]
 
 
 def _takes_address(placeholder: str) -> bool:
-    return placeholder.endswith("HANDLE") or placeholder == "@AGENT"
+    return placeholder.endswith("ADDRESS") or placeholder == "@AGENT"
 
 
 def _complete_placeholder(placeholder: str, word: str) -> list[str]:
-    """Return the completions for a placeholder such as HANDLE, omitting names with shell metacharacters."""
+    """Return the completions for a placeholder such as ADDRESS, omitting names with shell metacharacters."""
     if placeholder.startswith(("FILE", "PATH", "FOLDER")):
         return [":folders" if placeholder == "FOLDER" else ":files"]
     values = placeholder.split("|") if placeholder.islower() else []

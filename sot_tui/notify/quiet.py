@@ -75,5 +75,5 @@ def build_digest_of_held_pushes(held: Sequence[PushNotification], host: str, rea
     if omitted:
         lines.insert(0, f"and {omitted} before these")
     urgency = next((level for level in _URGENCY_ORDER if any(push.urgency == level for push in held)), INFO)
-    count = "1 push" if len(held) == 1 else f"{len(held)} pushes"
+    count = "1 notification" if len(held) == 1 else f"{len(held)} notifications"
     return PushNotification(f"{count} held back {reason or 'in quiet hours'} · {host}", "\n".join(lines), urgency)

@@ -51,7 +51,9 @@ class RateLimitPause(NamedTuple):
             return ""
         remaining = self.seconds_left(now)
         return f"{LIMITED}; " + (
-            f"pushes are paused for {format_age(remaining)}" if remaining else "the next push tries again"
+            f"notifications are paused for {format_age(remaining)}"
+            if remaining
+            else "the next notification tries again"
         )
 
 

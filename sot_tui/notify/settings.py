@@ -81,7 +81,7 @@ def find_push_config_warnings(home: CommHome, environ: Mapping[str, str]) -> tup
     elif len(url.split()) > 1:
         warnings.append("STEWARD_NTFY_URL contains a space or a second line; give only the address")
     if are_pushes_disabled(environ) and user_input.parse_bool(environ["STEWARD_NTFY_DISABLED"]) is None:
-        warnings.append("STEWARD_NTFY_DISABLED should be true or false; pushes stay off until it is")
+        warnings.append("STEWARD_NTFY_DISABLED should be true or false; notifications stay off until it is")
     return tuple(warnings)
 
 

@@ -179,7 +179,7 @@ def format_push_toasts(events: Iterable[EventLogEntry]) -> list[tuple[str, bool]
     failed = sum(not good for _, good in pushes)
     return [
         (
-            f"{len(pushes)} pushes"
+            f"{len(pushes)} notifications"
             + (f", {failed} of them failed" if failed else "")
             + f"; {key_label_for('events')} shows them",
             not failed,

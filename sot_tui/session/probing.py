@@ -49,7 +49,7 @@ def run_in_probe_shell(
     not_ready = row if isinstance(row, TerminalRequestFailure) else rows.wait_until_terminal_ready(daemon, row, timeout)
     if isinstance(row, TerminalRequestFailure) or not_ready is not None:
         return _make_probe_failure(not_ready or TerminalRequestFailure(""), daemon.notes)
-    message = f"Probe row {row} (@{handle}) at {probe_shell_folder(home, handle)}."
+    message = f"Probe terminal {row} (@{handle}) at {probe_shell_folder(home, handle)}."
     if not line:
         return TerminalCommandSuccess(message, daemon.notes)
     typed = rows.type_line_into_terminal(daemon, row, line, ORIGIN)

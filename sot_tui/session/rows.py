@@ -32,7 +32,7 @@ NO_DAEMON = "no sotd daemon found (`sotd run` is one, and so is an open dashboar
 SIDE_SHELL_SUFFIX = ".shell"
 """The id suffix of a side shell, which runs next to an agent. All other row ids end in a number."""
 SIDE_SHELL_HAS_NO_HANDLE = (
-    "a shell beside an agent has no handle; for a second agent in this project, run: sot-tui worktree-new NAME"
+    "a shell beside an agent has no address; for a second agent in this project, run: sot-tui worktree-new NAME"
 )
 POLL_SECS = 1.0
 """The interval between checks on a starting row."""
@@ -90,7 +90,7 @@ def query_daemon_host_name(daemon: DaemonTarget) -> str | TerminalRequestFailure
     return (
         host
         if isinstance(host, str) and host
-        else TerminalRequestFailure("the daemon does not say which box it runs on")
+        else TerminalRequestFailure("the daemon does not say which machine it runs on")
     )
 
 
@@ -126,7 +126,7 @@ def list_rows(daemon: DaemonTarget) -> list[ListedTerminal] | TerminalRequestFai
         return response
     rows = response.get("workspaces")
     if not isinstance(rows, list) or not all(isinstance(row, dict) and get_str(row, "workspace_id") for row in rows):
-        return TerminalRequestFailure("the daemon's list of rows could not be read")
+        return TerminalRequestFailure("the daemon's list of terminals could not be read")
     return [
         ListedTerminal(
             get_str(row, "workspace_id"),

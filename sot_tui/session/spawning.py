@@ -145,10 +145,10 @@ def _wait_and_deliver_task(
         with suppress(SotError):  # queued early, so that Ctrl+C during the wait loses nothing; repeated below
             first_task.queue_task_as_prompt(daemon, row_id, request.task)
     not_ready = rows.wait_until_terminal_ready(daemon, row_id, timeout)
-    message = f"Spawned @{plan.handle} (row {row_id}, '{plan.label}') at {plan.folder or plan.project.root}."
+    message = f"Spawned @{plan.handle} (terminal {row_id}, '{plan.label}') at {plan.folder or plan.project.root}."
     if not_ready:
         cleanup_hint = f"it is not removed: comm-despawn.sh @{plan.handle} does that"
-        message = f"FAILED: row {row_id} of @{plan.handle} was made, but {not_ready.reason}; {cleanup_hint}"
+        message = f"FAILED: terminal {row_id} of @{plan.handle} was made, but {not_ready.reason}; {cleanup_hint}"
     try:
         if has_task and non_user_reason:
             first_task.send_task_as_mail(
@@ -238,7 +238,7 @@ def despawn(
     if isinstance(row, TerminalRequestFailure) or isinstance(ended, TerminalRequestFailure):
         assert isinstance(ended, TerminalRequestFailure)  # noqa: S101  (for the type checker)
         return _make_despawn_failure(ended, daemon.notes)
-    description = f"@{row.handle} (row {row.id})" if row.handle else f"row {row.id}"
+    description = f"@{row.handle} (terminal {row.id})" if row.handle else f"terminal {row.id}"
     # Remove anything that the daemon's own pruning left behind.
     written = registry.update_registry(
         home,
@@ -256,7 +256,7 @@ def explain_missing_identity(script: str, context: SessionIdentity) -> str:
         return f"{script}: {context.refusal}"
     if context.name:
         return ""
-    return f"{script}: your sot-comm identity did not resolve, so no row is touched. Join first: sot-tui join"
+    return f"{script}: your sot-comm identity did not resolve, so no terminal is touched. Join first: sot-tui join"
 
 
 def _explain_why_cannot_start_or_stop(script: str, context: SessionIdentity) -> str:
@@ -273,18 +273,18 @@ def explain_invalid_terminal_label(label: str, repo: str) -> str:
     """
     if not label or names.slugify(label) == names.slugify(repo):
         return ""
-    return f"REFUSING the label '{label}': a row is named after its repository ('{repo}'), never after its task"
+    return f"REFUSING the label '{label}': a terminal is named after its repository ('{repo}'), never after its task"
 
 
 def explain_unavailable_handle(snapshot: Registry, owners: AddressOwnership, handle: str) -> str:
     """Return why a new agent may not use the address `handle`; empty if it may. A registered one is never reused."""
     if not handle:
-        return "REFUSING: every derived handle is held by another project; nothing was spawned"
+        return "REFUSING: every possible address is held by another project; nothing was spawned"
     if other := owners.find_handle_sharing_inbox(snapshot, handle):
         return f"REFUSING: {letter_case.format_shared_inbox_error(handle, other)}; nothing was spawned"
     if snapshot.entry(handle) is None:
         return ""
-    return f"REFUSING: @{handle} has a registry row, and its owner may be alive; nothing was spawned"
+    return f"REFUSING: @{handle} has a registry entry, and its owner may be alive; nothing was spawned"
 
 
 # -- Spawning ----------------------------------------------------------------------------------------------------------
@@ -428,7 +428,8 @@ def _format_duplicate_terminal_error(project: Project, row: ListedTerminal) -> s
     handle_suffix = f", @{row.handle}" if row.handle else ""
     return (
         f"comm-spawn.sh: REFUSING: {project.root} already has the workspace '{row.label}' "
-        f"(row {row.id}{handle_suffix}); a second session on one repository works in a worktree: comm-worktree-new.sh"
+        f"(terminal {row.id}{handle_suffix}); a second session on one "
+        "repository works in a worktree: comm-worktree-new.sh"
     )
 
 
@@ -447,7 +448,7 @@ def preregister_agent_address(home: CommHome, plan: SpawnPlan, row: str, agent: 
     )
     inherits = last_owner not in {"", plan.project.root} and has_mail(home, plan.handle)
     warnings = (
-        (f"WARNING — @{plan.handle} was held by {last_owner}; this row gets the mail that was left",)
+        (f"WARNING — @{plan.handle} was held by {last_owner}; this terminal gets the mail that was left",)
         if inherits
         else ()
     )
@@ -475,7 +476,7 @@ def preregister_agent_address(home: CommHome, plan: SpawnPlan, row: str, agent: 
 
 
 def _make_spawn_failure(failure: TerminalRequestFailure, notes: tuple[str, ...] = ()) -> TerminalCommandFailure:
-    consequence = "whether a row was spawned is not known" if failure.outcome_unknown else "nothing was spawned"
+    consequence = "whether a terminal was spawned is not known" if failure.outcome_unknown else "nothing was spawned"
     return TerminalCommandFailure(f"FAILED: {failure.reason}; {consequence}", notes)
 
 
@@ -495,11 +496,11 @@ def _find_target_terminal(existing_rows: list[ListedTerminal], target: str) -> L
         return matches[0]
     if matches:
         listing = ", ".join(f"{row.id} ({row.root})" for row in matches)
-        return TerminalRequestFailure(f"more than one row is meant by '{target}': {listing}")
+        return TerminalRequestFailure(f"more than one terminal is meant by '{target}': {listing}")
     hint = f" (comm-leave.sh --name {handle} removes an orphan's entry)" if target.startswith("@") else ""
     return TerminalRequestFailure(f"no agent started here is called {target}{hint}")
 
 
 def _make_despawn_failure(failure: TerminalRequestFailure, notes: tuple[str, ...] = ()) -> TerminalCommandFailure:
-    consequence = "whether the row has ended is not known" if failure.outcome_unknown else "nothing was despawned"
+    consequence = "whether the terminal has ended is not known" if failure.outcome_unknown else "nothing was despawned"
     return TerminalCommandFailure(f"FAILED: {failure.reason}; {consequence}", notes)

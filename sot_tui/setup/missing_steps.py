@@ -55,11 +55,11 @@ def needs_push_setup(home: CommHome, environ: Mapping[str, str]) -> bool:
 def explain_unavailable_push_setup(environ: Mapping[str, str]) -> str:
     """Return why saving an ntfy URL for push notifications would have no effect here; empty if it would work."""
     if settings.are_pushes_disabled(environ):
-        return "Pushes are turned off here by STEWARD_NTFY_DISABLED"
+        return "Notifications are turned off here by STEWARD_NTFY_DISABLED"
     name = settings.find_env_var_overriding_topic(environ)
     if name == "SOT_WORKSPACE_ID":
-        return "Set up pushes from a dashboard outside an agent's terminal"
-    return name and f"Pushes are already set up by {name}. To try them, run sot-tui notify test"
+        return "Set up notifications from a dashboard outside an agent's terminal"
+    return name and f"Notifications are already set up by {name}. To try them, run sot-tui notify test"
 
 
 def is_ntfy_topic_url(text: str) -> bool:

@@ -106,7 +106,7 @@ def query_machine_links(home: CommHome, host: str) -> MachineLinksReport | None:
     if not endpoint:
         return MachineLinksReport(concern, None)
     if not isinstance(endpoints.parse_endpoint(endpoint), UnixEndpoint):
-        return MachineLinksReport(concern, None, f"{endpoint} is used instead of this machine's daemon")
+        return MachineLinksReport(concern, None, f"{endpoint} is used instead of this machine's background service")
     from sot_tui.wire import client as wire  # noqa: PLC0415  (most machines have no links)
 
     caller = wire.build_client_identity(os.environ, host, "", home.path)
@@ -114,7 +114,9 @@ def query_machine_links(home: CommHome, host: str) -> MachineLinksReport | None:
     if isinstance(answer, wire.NoResponse):
         return MachineLinksReport(concern, None, answer.reason)
     link_state = links.parse_link_status(answer.payload.get("links"))
-    error = answer.error or ("" if link_state is not None else f"the daemon at {endpoint} does not report its links")
+    error = answer.error or (
+        "" if link_state is not None else f"the background service at {endpoint} does not report its links"
+    )
     return MachineLinksReport(concern, None if error else link_state, error)
 
 

@@ -13,6 +13,8 @@ from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel
 _TITLES = {
     "comm home": "message folder",
     "cursors": "unread messages",
+    "daemon": "background service",
+    "daemon starts": "background service starts",
     "detached job": "only you can answer",
     "detached jobs": "background jobs",
     "doors": "agents",
@@ -26,7 +28,7 @@ _TITLES = {
     "links": "other machines",
     "modes": "permissions",
     "mount": "file system",
-    "operator": "your address",
+    "operator": "messages to you",
     "proof of death": "locks left by a crash",
     "pushes": "phone notifications",
     "registry": "address book",

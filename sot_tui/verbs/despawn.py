@@ -17,13 +17,13 @@ from sot_tui.verbs.spawn import report_outcome
 
 USAGE = """\
 Examples:
-  sot-tui despawn @Docs-box    stop an agent and remove it from the list
+  sot-tui despawn @Docs-mac    stop an agent and remove it from the list
   sot-tui despawn Docs         the same, by its name in the list or its terminal's ID
 
 Usage: sot-tui despawn @AGENT [--endpoint ENDPOINT]
 
 Its messages and the project's files are kept. To remove an agent that sot-tui did not start, use
-`sot-tui leave --name HANDLE`.
+`sot-tui leave --name ADDRESS`.
 """
 
 

@@ -119,7 +119,11 @@ def _run_live_tests(home: CommHome) -> list[DoctorFinding]:
     from sot_tui.setup import live_agent_test  # noqa: PLC0415  (only needed for --try)
 
     if not endpoints.find_local_daemon(home, os.environ).endpoint:
-        return [DoctorFinding(FindingLevel.FAULT, "doors", "--try needs the daemon, which is not running", "sotd run")]
+        return [
+            DoctorFinding(
+                FindingLevel.FAULT, "doors", "--try needs the background service, which is not running", "sotd run"
+            )
+        ]
     findings = []
     for table in BUILT_IN.values():
         if (

@@ -18,8 +18,8 @@ if TYPE_CHECKING:
 
 USAGE = """\
 Examples:
-  sot-tui explain @Docs-box           show the evidence for an agent's status
-  sot-tui explain @Docs-box --json    the same as JSON (docs/reference/json.md)
+  sot-tui explain @Docs-mac           show the evidence for an agent's status
+  sot-tui explain @Docs-mac --json    the same as JSON (docs/reference/json.md)
   sot-tui explain shop-4f             for an agent that has not joined, use its listed name or its ID
 
 Usage: sot-tui explain @AGENT [--json]

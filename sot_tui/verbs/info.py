@@ -235,7 +235,7 @@ def _format_info(facts: dict[str, Any]) -> list[str]:
         ),
         _format_line("", ", ".join(library_versions)),
         _format_line("machine", facts["host"] or f"none: {facts['host_fault']}"),
-        _format_line("your address", f"@{facts['operator']}" if facts["operator"] else "none"),
+        _format_line("you", f"agents write to you at @{facts['operator']}" if facts["operator"] else "none"),
         "",
     ]
     lines += [
@@ -254,15 +254,19 @@ def _format_info(facts: dict[str, Any]) -> list[str]:
     file_system = f"{mount['kind']}, {mount['source']} mounted on {mount['point']}" if mount["kind"] else "unknown"
     fresh = "reads are up to date" if mount["fresh_reads"] else "reads may be out of date"
     record = manager["recorded"] or (f"could not be read: {manager['fault']}" if manager["fault"] else "none")
-    delivery = "sending works without a daemon" if manager["files_here"] else "sending needs a running daemon"
+    delivery = (
+        "sending works without a background service"
+        if manager["files_here"]
+        else "sending needs a running background service"
+    )
     machines, routes, script_facts = facts["topology"], facts["endpoints"], facts["scripts"]
     role = daemon_checks.format_machine_role(machines["role"] or "")
     state = f"{script_facts['state']}{': ' + script_facts['fault'] if script_facts['fault'] else ''}"
     lines += [
         "",
         _format_line("role", role or f"unknown: {machines['fault'] or 'this machine is not listed'}"),
-        _format_line("daemon socket", routes["socket"] or "none"),
-        _format_line("daemon", routes["daemon"] or "not running"),
+        _format_line("socket", routes["socket"] or "none"),
+        _format_line("background service", routes["daemon"] or "not running"),
         _format_line("hub", routes["relay"] or "none"),
         *(_format_line("", note) for note in routes["notes"]),
         *_format_machine_links(facts["links"]),
@@ -292,7 +296,9 @@ def _format_machine_links(links: dict[str, Any] | None) -> list[str]:
         return []
     link_state, hub = links["standing"], links["to"]
     if link_state is None:
-        return [_format_line("link" if hub else "links", links["fault"] or "none: the daemon is not running")]
+        return [
+            _format_line("link" if hub else "links", links["fault"] or "none: the background service is not running")
+        ]
     if not hub:
         missing = f"; not linked: {', '.join(link_state['missing'])}" if link_state["missing"] else ""
         return [_format_line("links", f"linked: {', '.join(link_state['linked']) or 'none'}{missing}")]
@@ -300,7 +306,7 @@ def _format_machine_links(links: dict[str, Any] | None) -> list[str]:
     if link_state["up"]:
         return [_format_line("link", f"connected to {link_state['hub']} for {age}")]
     if not link_state["hub"]:
-        return [_format_line("link", f"none: the daemon started before {hub} was set as the hub")]
+        return [_format_line("link", f"none: the background service started before {hub} was set as the hub")]
     retry = f"next try in {link_state['next_try_s']} s" if link_state["next_try_s"] else "trying now"
     why = f"{link_state['why']}; " if link_state["why"] else ""
     return [_format_line("link", f"disconnected from {link_state['hub']} for {age}: {why}{retry}")]
@@ -353,6 +359,7 @@ _PATH_LABELS = {
     "lock manager": "file lock record",
     "topology": "machines",
     "state root": "data folder",
+    "daemon lock": "service lock",
     "own state": "dashboard data",
     "events": "event log",
     "set aside": "snoozed agents",

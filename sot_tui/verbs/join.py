@@ -13,12 +13,12 @@ from sot_tui.verbs.shared.console import print_result, print_stderr, report_usag
 USAGE = """\
 Examples:
   sot-tui join                                      join as <project>-<machine>
-  sot-tui join --name Docs-box                      choose the name yourself
+  sot-tui join --name Docs-mac                      choose the name yourself
   sot-tui join --expertise 'files, rust backend'    tell others what to ask you about
 
-Usage: sot-tui join [--name HANDLE | HANDLE] [--expertise 'A, B'] [--repin]
+Usage: sot-tui join [--name ADDRESS | ADDRESS] [--expertise 'A, B'] [--repin]
 
-  --name HANDLE         the name to use; overrides $SOT_COMM_NAME and the name from the last join
+  --name ADDRESS         the name to use; overrides $SOT_COMM_NAME and the name from the last join
   --expertise 'A, B'    topics that other agents see in the list (default: $SOT_COMM_EXPERTISE)
   --repin               overwrite an identity file that belongs to a different project
 
@@ -35,7 +35,7 @@ def main(argv: list[str]) -> int:
     args = options.parse_args(argv, USAGE)
     values, operands, error = args.values, args.positionals, args.error
     if error or len(operands) > 1:
-        return report_usage_error(USAGE, f"comm-join.sh: {error or 'one handle only'}")
+        return report_usage_error(USAGE, f"comm-join.sh: {error or 'one address only'}")
     name = values.get("--name", operands[0] if operands else "")
     if not name.strip() and ("--name" in values or operands):
         return report_usage_error(USAGE, "comm-join.sh: a handle cannot be empty")

@@ -13,9 +13,9 @@ from sot_tui.verbs.shared.console import identify_caller, print_result, print_st
 USAGE = """\
 Examples:
   sot-tui leave                   give up this session's name; its messages are kept
-  sot-tui leave --name Old-box    remove a session that no longer exists from the list
+  sot-tui leave --name Old-mac    remove a session that no longer exists from the list
 
-Usage: sot-tui leave [--name HANDLE]
+Usage: sot-tui leave [--name ADDRESS]
 """
 
 
@@ -24,7 +24,7 @@ def main(argv: list[str]) -> int:
     args = options.parse_args(argv, USAGE)
     values, operands, error = args.values, args.positionals, args.error
     if error or operands or (values and not user_input.parse_handle(values["--name"])):
-        return report_usage_error(USAGE, f"comm-leave.sh: {error or 'a handle is given with --name'}")
+        return report_usage_error(USAGE, f"comm-leave.sh: {error or 'an address is given with --name'}")
     home = get_current_comm_home()
     caller = identify_caller(home)
     if caller.refusal:

@@ -24,7 +24,7 @@ USAGE = """\
 Examples:
   sot-tui notify --harness claude-code < hook.json     send a push for a hook event
   sot-tui notify --harness pi --dry-run < hook.json    print the push instead of sending it
-  sot-tui notify test                                  send a test push and show the server's reply
+  sot-tui notify test                                  send a test notification and show the server's reply
   sot-tui notify answers on                            answer your agents with buttons on the push
   sot-tui hooks install --notify                       get a push when Claude Code finishes or needs you
 
@@ -33,7 +33,7 @@ Usage: sot-tui notify [--harness claude-code|pi] [--dry-run] [--state-base FOLDE
        sot-tui notify answers [on|off] [--share-login]
 
 Set $STEWARD_NTFY_URL to your ntfy topic, or $STEWARD_NTFY_URL_FILE to a file that contains it. If it needs a token, set
-$STEWARD_NTFY_TOKEN or $STEWARD_NTFY_TOKEN_FILE. STEWARD_NTFY_DISABLED=true turns pushes off.
+$STEWARD_NTFY_TOKEN or $STEWARD_NTFY_TOKEN_FILE. STEWARD_NTFY_DISABLED=true turns notifications off.
 --share-login puts that token into each button, for servers that accept no posts without it.
 """
 
@@ -206,7 +206,7 @@ def _send_test_push(home: CommHome) -> int:
     target = settings.read_push_target(home, os.environ)
     print_stderr(*(f"sot-tui notify: {warning}" for warning in settings.find_push_config_warnings(home, os.environ)))
     if settings.are_pushes_disabled(os.environ):
-        print_stderr("sot-tui notify: pushes are turned off; unset STEWARD_NTFY_DISABLED to turn them on")
+        print_stderr("sot-tui notify: notifications are turned off; unset STEWARD_NTFY_DISABLED to turn them on")
         return ExitCode.FAILED
     if target is None:
         print_stderr(

@@ -27,8 +27,8 @@ if TYPE_CHECKING:
 
 USAGE = """\
 Examples:
-  sot-tui notifyd              send pushes for this machine's hooks until stopped
-  sot-tui notifyd --dry-run    print the pushes instead of sending them
+  sot-tui notifyd              send notifications for this machine's hooks until stopped
+  sot-tui notifyd --dry-run    print the notifications instead of sending them
 
 Usage: sot-tui notifyd [--dry-run] [--state-base FOLDER]
 

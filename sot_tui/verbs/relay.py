@@ -1,4 +1,4 @@
-"""`sot-tui relay send`: send a message through the hub machine (RT2-01), or a notice to every dashboard.
+"""`sot-tui relay send`: send a message by way of your main machine machine (RT2-01), or a notice to every dashboard.
 
 A message to an agent in this machine's registry is delivered locally, as with `send`; both commands reach local and
 remote agents. A notice is not mail: it is published once to the connected clients and is not stored (RES-10).
@@ -26,7 +26,7 @@ Examples:
   sot-tui relay send @Docs-laptop 'the schema is on main'    send a message through the hub
   sot-tui relay send --all 'the build is green'              show a notice in every dashboard; it is not stored
 
-Usage: sot-tui relay send @HANDLE|--all MESSAGE...
+Usage: sot-tui relay send @ADDRESS|--all MESSAGE...
 
 Put -- before a message that starts with a dash. To send a file, use sot-tui send --file.
 """

@@ -19,11 +19,11 @@ if TYPE_CHECKING:
 
 USAGE = """\
 Examples:
-  sot-tui send @Docs-box 'the schema is on main'    send a message to one agent
-  sot-tui send @Docs-box --file notes.md            send the text of a file (- reads stdin)
+  sot-tui send @Docs-mac 'the schema is on main'    send a message to one agent
+  sot-tui send @Docs-mac --file notes.md            send the text of a file (- reads stdin)
   sot-tui send --broadcast 'the build is green'     send to every other agent
 
-Usage: sot-tui send @HANDLE MESSAGE... | @HANDLE --file PATH | --broadcast MESSAGE...
+Usage: sot-tui send @ADDRESS MESSAGE... | @ADDRESS --file PATH | --broadcast MESSAGE...
 
 Options go before the message. Put -- before a message that starts with a dash.
 Only the first word is the recipient, so a message can start with @.

@@ -23,8 +23,8 @@ if TYPE_CHECKING:
 
 USAGE = """\
 Examples:
-  sot-tui service install     write a service file that runs the daemon at login, and show how to start it
-  sot-tui service status      show whether the file is up to date, and which process acts as the daemon
+  sot-tui service install     write a systemd or launchd file that starts the background service at login
+  sot-tui service status      show whether the file is up to date, and which process acts as the background service
   sot-tui service uninstall   remove the file
 
 Usage: sot-tui service install [--force] | uninstall | status
@@ -34,7 +34,8 @@ launch agent in ~/Library/LaunchAgents. It records your PATH, $SOT_COMM_HOME, $S
 $STEWARD_NTFY_TOKEN_FILE, but no secrets; install it again when they change. A file that you wrote or edited is
 overwritten only with --force. status exits with 1 if install would change something.
 
-Agents keep running when the daemon stops. On Linux both end at your last logout, unless you run loginctl enable-linger.
+Agents keep running when the background service stops.
+On Linux both end at your last logout, unless you run loginctl enable-linger.
 """
 
 
@@ -79,7 +80,8 @@ def _install_service(home: CommHome, service_file: ServiceFile, *, force: bool) 
     print_result(f"  next: {services.format_start_command(service_file)}")
     if service_file.manager is ServiceManager.SYSTEMD and services.is_linger_enabled(home.disk) is False:
         print_result(
-            "  linger is off, so the daemon and its agents end at your last logout; next: loginctl enable-linger"
+            "  linger is off, so the background service and its agents end "
+            "at your last logout; next: loginctl enable-linger"
         )
     return ExitCode.OK
 
@@ -97,7 +99,9 @@ def _print_status(home: CommHome, service_file: ServiceFile) -> ExitCode:
     status = services.inspect_service_file(home.disk, service_file)
     print_result(f"{service_file.path}: {status.state.value}{', enabled' if status.enabled else ''}")
     if status.state is not ServiceFileState.MISSING:
-        print_result(f"  its daemon {services.read_notification_state(home.disk, service_file, status.text).value}")
+        print_result(
+            f"  its background service {services.read_notification_state(home.disk, service_file, status.text).value}"
+        )
         secrets = services.find_omitted_secrets(os.environ)
         if secrets:
             print_result(f"  {services.describe_omitted_secrets(secrets)}")
@@ -105,5 +109,5 @@ def _print_status(home: CommHome, service_file: ServiceFile) -> ExitCode:
     if holder.pid:
         print_result(f"  running now: {holder.process_kind or 'process'}, pid {holder.pid}")
     else:
-        print_result("  the daemon is not running; the dashboard or `sotd run` starts it")
+        print_result("  the background service is not running; the dashboard or `sotd run` starts it")
     return ExitCode.OK if status.state is ServiceFileState.INSTALLED else ExitCode.FAILED

@@ -17,7 +17,7 @@ from sot_tui.verbs.shared.console import write_stdout
 
 USAGE = """\
 Examples:
-  sot-tui session-metadata --harness claude-code --session-id 6f1c    print the title used in a session's pushes
+  sot-tui session-metadata --harness claude-code --session-id 6f1c    print the title used in a session's notifications
 
 Usage: sot-tui session-metadata --harness claude-code|pi --session-id ID [--state-base FOLDER]
 

@@ -13,7 +13,7 @@ from sot_tui.verbs.shared.console import print_result, print_stderr
 USAGE = """\
 Examples:
   sot-tui session-start                           join, and report the result in one line
-  SOT_COMM_NAME=Docs-box sot-tui session-start    join under a name you choose
+  SOT_COMM_NAME=Docs-mac sot-tui session-start    join under a name you choose
 
 Usage: sot-tui session-start
 

@@ -25,7 +25,7 @@ Examples:
   sot-tui spawn -- --model opus            pass arguments to the agent
   sot-tui spawn atlas:src/api              start it in ~/src/api on the machine atlas
 
-Usage: sot-tui spawn [FOLDER] [--agent AGENT] [--task TEXT] [--label LABEL] [--name HANDLE]
+Usage: sot-tui spawn [FOLDER] [--agent AGENT] [--task TEXT] [--label LABEL] [--name ADDRESS]
                      [--account NAME] [--endpoint ENDPOINT] [-- ARGS...]
 
 AGENT is claude, codex, gemini, copilot, opencode, pi, none (a shell), or one of your own (docs/guide/agents.md).

@@ -125,7 +125,7 @@ def read_route_to_machine(home: CommHome, environ: Mapping[str, str], host: str,
     hosts = topology.read_topology(environ, home.disk)
     if isinstance(hosts, topology.Topology):
         return topology.find_route_to_machine(hosts, host, name.lower(), topology.default_runtime_dir())
-    return hosts or NoRoute("there is no list of boxes that says how to reach it")
+    return hosts or NoRoute("there is no list of machines that says how to reach it")
 
 
 def find_local_daemon_or_hub(home: CommHome, environ: Mapping[str, str], host: str) -> EndpointLookupResult:

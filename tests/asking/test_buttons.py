@@ -86,7 +86,7 @@ def test_budget_when_flooded_then_needs_go_first_the_rest_is_one_digest_and_none
     server.now = clock.now = lambda: NOW + 300
     budget.send_digest("box")
     assert [one["priority"] for one in server.cache] == [4] * 25 + [5] * 20 + [4]
-    assert server.cache[-1]["title"].startswith("45 pushes held back")
+    assert server.cache[-1]["title"].startswith("45 notifications held back")
     assert not server.refused
 
 

@@ -115,4 +115,4 @@ def test_row_of_another_box_when_no_list_says_how_then_it_says_so(boxes: tuple[B
     dashboard.until(lambda: dashboard.says(" ant "), "it is listed")
     select(dashboard, "ant-wing")
     dashboard.press("Enter")
-    dashboard.until(lambda: dashboard.says("wing cannot be reached: there is no list of boxes"), "that is said")
+    dashboard.until(lambda: dashboard.says("wing cannot be reached: there is no list of machines"), "that is said")

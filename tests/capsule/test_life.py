@@ -342,7 +342,7 @@ def test_capsule_when_it_is_told_to_stop_then_its_agent_is_ended_and_that_is_on_
     wire.status()
     os.kill(row.pids[0], signal.SIGTERM)
     record = row.ended()
-    assert (record.signal, record.reason) == (signal.SIGHUP, "its capsule was told to stop (SIGTERM)")
+    assert (record.signal, record.reason) == (signal.SIGHUP, "its terminal process was told to stop (SIGTERM)")
 
 
 def test_capsule_when_it_is_killed_then_its_agent_is_hung_up_on_and_the_row_can_start_again(row: CapsuleRow) -> None:

@@ -23,7 +23,7 @@ from tests.e2e.box import COMMAND
 from tests.machine import until
 
 SOTD = str(Path(sys.executable).with_name("sotd"))
-UPGRADED = "Upgraded the background daemon"
+UPGRADED = "Upgraded the background service"
 
 
 @pytest.fixture(scope="module")
@@ -85,7 +85,9 @@ def test_command_when_a_released_daemon_has_lost_its_files_then_it_is_replaced(m
     assert processes.read_environment(new)["ONLY_THE_DAEMON_HAS"] == "\udcff"
     assert "--while-rows" in processes.read_cmdline(new)
     assert processes.read_cwd(new) == str(machine.project)
-    assert subprocess.check_output([SOTD, "stop"], text=True) == "Daemon stopped. 1 agent is still running\n"
+    assert (
+        subprocess.check_output([SOTD, "stop"], text=True) == "Background service stopped. 1 agent is still running\n"
+    )
 
 
 def test_buttons_and_queued_prompts_when_the_daemon_is_replaced_then_they_stay(machine, install, claude, monkeypatch):

@@ -117,7 +117,7 @@ def test_spawn_when_all_is_well_then_the_row_is_made_waited_for_and_written_down
 ) -> None:
     """REG-08, SUB-13, NAM-13: a new row is labelled after its repository; `status` is `spawning` or `idle`."""
     outcome = spawn(session, docs, account="work")
-    assert outcome == TerminalCommandSuccess(f"Spawned @Docs-Box-A (row ws-a-1, 'Docs') at {docs}.")
+    assert outcome == TerminalCommandSuccess(f"Spawned @Docs-Box-A (terminal ws-a-1, 'Docs') at {docs}.")
     assert list(daemon.asks("workspace.create")[-1].items()) == [
         ("label", "Docs"),
         ("project_root", str(docs)),
@@ -174,7 +174,9 @@ def test_rows_when_the_registry_lock_is_held_then_ten_seconds_and_one_for_the_to
     assert waited(session) == pytest.approx(11.0, abs=0.2)
     ended = despawn(session, "@Docs-Box-A")
     assert isinstance(ended, TerminalCommandFailure)
-    assert ended.message.startswith("@Docs-Box-A (row ws-a-1) has ended, but its entry stays. ERROR: registry lock ")
+    assert ended.message.startswith(
+        "@Docs-Box-A (terminal ws-a-1) has ended, but its entry stays. ERROR: registry lock "
+    )
     assert waited(session) == pytest.approx(21.0, abs=0.3)
 
 
@@ -195,7 +197,8 @@ def test_spawn_when_the_label_is_a_task_s_then_refused(
 ) -> None:
     """NAM-02: a row cannot be labelled after its task."""
     assert spawn(session, docs, label=label) == TerminalCommandFailure(
-        f"comm-spawn.sh: REFUSING the label '{label}': a row is named after its repository ('Docs'), never after its "
+        f"comm-spawn.sh: REFUSING the label '{label}': a terminal is named "
+        "after its repository ('Docs'), never after its "
         "task; say the task with --task"
     )
     assert not daemon.asked
@@ -210,7 +213,8 @@ def test_spawn_when_the_root_has_a_workspace_then_refused(
     other.symlink_to(docs)
     daemon.has(other if link else docs, label="Docs", agent_handle="Docs-Box-A")
     assert spawn(session, docs) == TerminalCommandFailure(
-        f"comm-spawn.sh: REFUSING: {docs} already has the workspace 'Docs' (row ws-a-1, @Docs-Box-A); a second session "
+        f"comm-spawn.sh: REFUSING: {docs} already has the workspace 'Docs' "
+        "(terminal ws-a-1, @Docs-Box-A); a second session "
         "on one repository works in a worktree: comm-worktree-new.sh"
     )
     assert not daemon.asks("workspace.create")
@@ -223,7 +227,7 @@ def test_spawn_when_the_handle_has_a_registry_row_then_it_is_never_reused(
     session.book({"me": None, "Docs-Box-A": session.entry(root=str(docs), last_seen="")})
     for name, wanted in (("Docs-Box-A", ""), ("me", "me")):
         assert spawn(session, docs, name=wanted) == TerminalCommandFailure(
-            f"comm-spawn.sh: REFUSING: @{name} has a registry row, and its owner may be alive; nothing was spawned. "
+            f"comm-spawn.sh: REFUSING: @{name} has a registry entry, and its owner may be alive; nothing was spawned. "
             f"If it is an orphan: comm-leave.sh --name {name}"
         )
     assert not daemon.asks("workspace.create")
@@ -274,7 +278,7 @@ def test_rows_when_the_process_has_no_identity_then_none_is_touched(
     before = session.agents()
     session.in_row("ws-2")
     assert acts[verb]().message == (
-        f"comm-{verb}.sh: your sot-comm identity did not resolve, so no row is touched. Join first: sot-tui join"
+        f"comm-{verb}.sh: your sot-comm identity did not resolve, so no terminal is touched. Join first: sot-tui join"
     )
     session.environ["SOT_WORKSPACE_ID"] = "ws-1"
     refused = session.who_am_i().refusal
@@ -314,7 +318,7 @@ def test_spawn_when_the_daemon_refuses_or_is_silent_then_it_says_what_is_known(
     )
     session.environ["SOT_SEND_TIMEOUT"] = "0.2"
     daemon.answers[op] = None
-    known = "whether a row was spawned is not known" if op == "workspace.create" else "nothing was spawned"
+    known = "whether a terminal was spawned is not known" if op == "workspace.create" else "nothing was spawned"
     assert spawn(session, docs) == TerminalCommandFailure(
         f"FAILED: the daemon did not answer at {daemon.endpoint}; {known}"
     )
@@ -341,7 +345,8 @@ def test_spawn_when_the_row_does_not_become_ready_then_it_says_so_and_keeps_it(
     session.environ["SOT_COMM_SPAWN_CAPSULE_WAIT"] = "5"
     daemon.phases = phases
     assert spawn(session, docs) == TerminalCommandFailure(
-        f"FAILED: row ws-a-1 of @Docs-Box-A was made, but {why}; it is not removed: comm-despawn.sh @Docs-Box-A does "
+        f"FAILED: terminal ws-a-1 of @Docs-Box-A was made, but {why}; it "
+        "is not removed: comm-despawn.sh @Docs-Box-A does "
         "that"
     )
     assert not daemon.asks("workspace.destroy")
@@ -370,7 +375,7 @@ def test_despawn_when_a_row_is_named_then_it_ends_and_its_entries_go(
     daemon.has("/y", workspace_id="ws-b-2", slug="b", label="B", agent_name="other")
     kept = {"me": None, "other": session.entry(workspace_id="ws-b-2")}
     session.book({**kept, "h": session.entry(), "old": session.entry(workspace_id="ws-a-1")})
-    assert despawn(session, target) == TerminalCommandSuccess("Despawned @h (row ws-a-1).")
+    assert despawn(session, target) == TerminalCommandSuccess("Despawned @h (terminal ws-a-1).")
     assert daemon.asks("workspace.destroy") == [{"workspace_id": "ws-a-1"}]
     assert set(session.agents()) == set(kept)
 
@@ -393,7 +398,7 @@ def test_despawn_when_no_row_or_more_than_one_is_meant_then_nothing_ends(session
         "FAILED: no agent started here is called z; nothing was despawned"
     )
     assert despawn(session, "same") == TerminalCommandFailure(
-        "FAILED: more than one row is meant by 'same': ws-a-1 (/x), ws-b-2 (/y); nothing was despawned"
+        "FAILED: more than one terminal is meant by 'same': ws-a-1 (/x), ws-b-2 (/y); nothing was despawned"
     )
     assert not daemon.asks("workspace.destroy")
 
@@ -410,7 +415,7 @@ def test_despawn_when_the_agent_takes_its_time_to_end_then_its_end_is_waited_for
 
     daemon.has("/x", agent_handle="h")
     daemon.answers["workspace.destroy"] = late
-    assert despawn(session, "@h") == TerminalCommandSuccess("Despawned @h (row ws-a-1).")
+    assert despawn(session, "@h") == TerminalCommandSuccess("Despawned @h (terminal ws-a-1).")
 
 
 def test_despawn_when_the_daemon_refuses_or_is_silent_then_the_entry_stays(session: Session, daemon: Daemon) -> None:
@@ -425,7 +430,7 @@ def test_despawn_when_the_daemon_refuses_or_is_silent_then_the_entry_stays(sessi
         return {}
 
     daemon.answers["workspace.destroy"] = gone
-    why = f"FAILED: the daemon did not answer at {daemon.endpoint}; whether the row has ended is not known"
+    why = f"FAILED: the daemon did not answer at {daemon.endpoint}; whether the terminal has ended is not known"
     assert despawn(session, "@h") == TerminalCommandFailure(why)
     assert "h" in session.agents()
 
@@ -439,7 +444,7 @@ def test_probe_when_it_is_new_then_its_root_is_a_closed_folder_of_its_own_in_the
     """LAY-17: a probe row runs in `probe/<handle>/` under the comm home."""
     folder = Path(session.home.path, "probe", "probe-net-Box-A")
     assert probe(session, "net", "echo é") == TerminalCommandSuccess(
-        f"Probe row ws-a-1 (@probe-net-Box-A) at {folder}. Typed; Enter: sent."
+        f"Probe terminal ws-a-1 (@probe-net-Box-A) at {folder}. Typed; Enter: sent."
     )
     assert [path.stat().st_mode & 0o777 for path in (folder, folder.parent)] == [0o700, 0o700]
     said = daemon.asks("workspace.create")[0]
@@ -501,7 +506,7 @@ def test_commands_when_a_daemon_answers_then_one_line_each(
     out, err = capfd.readouterr()
     assert err == "  to see it: Enter on its line in the dashboard, sot-tui\n"
     assert [line.partition(" (")[0] for line in out.splitlines()] == [
-        "Spawned @new", "Despawned @new", "Probe row ws-a-1",
+        "Spawned @new", "Despawned @new", "Probe terminal ws-a-1",
     ]  # fmt: skip
 
 

@@ -188,7 +188,7 @@ def test_demo_when_it_has_a_terminal_then_the_dashboard_opens_on_it_and_its_end_
             see(f"> one {name}")
         terminal.press("H", "Right", "Enter")
         until((folder / "home/.claude/settings.json").exists, "the hooks are the demo's own")
-        terminal.until(lambda: terminal.says("Pushes are turned off") or terminal.press("P"), "no pushes")
+        terminal.until(lambda: terminal.says("Notifications are turned off") or terminal.press("P"), "no pushes")
         terminal.press("q")
         see(OVER, "ended with 0")
         assert not folder.exists()

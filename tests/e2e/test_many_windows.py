@@ -265,7 +265,7 @@ def test_duties_when_each_host_ends_in_its_own_way_then_the_next_has_them_and_no
     last.shows("ended with 0")
     said = "sot-tui: Your agent keeps running."
     if not last.says(f"{said} Run sot-tui to come back"):
-        assert last.says(f"{said} The daemon is still starting"), last.text()
+        assert last.says(f"{said} The background service is still starting"), last.text()
         assert time.monotonic() - left_at >= DAEMON_START_SECS
     back = windows.open()
     back.until(lambda: back.says("web"), "its row is still there")

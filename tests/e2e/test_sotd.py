@@ -139,10 +139,10 @@ def test_run_when_it_serves_then_verbs_find_it_and_sigterm_ends_it_cleanly(daemo
 
 
 def test_stop_when_a_daemon_runs_then_it_has_ended_and_nobody_else_is_touched(daemons: Daemons) -> None:
-    box, nobody = daemons.box, "sotd: no daemon is running\n"
+    box, nobody = daemons.box, "sotd: no background service is running\n"
     assert sotd(box, "stop") == (1, "", nobody)
     one = daemons.serve()
-    assert sotd(box, "stop") == (0, "Daemon stopped\n", "")
+    assert sotd(box, "stop") == (0, "Background service stopped\n", "")
     assert one.wait(DEADLINE_S) == 0
     assert sotd(box, "stop") == (1, "", nobody)
     with socket.socket(socket.AF_UNIX) as other:
@@ -151,7 +151,8 @@ def test_stop_when_a_daemon_runs_then_it_has_ended_and_nobody_else_is_touched(da
         code, out, err = sotd(box, "stop")
     assert (code, out) == (1, "")
     assert err == (
-        f"sotd: the process that listens at {daemons.socket} is not this sot-tui's daemon; nothing was stopped\n"
+        f"sotd: the process that listens at {daemons.socket} is not this "
+        "sot-tui's background service; nothing was stopped\n"
     )
 
 
@@ -168,7 +169,10 @@ def test_stop_when_a_dashboard_has_the_duties_then_says_how_it_is_closed(daemons
     assert found == (
         1,
         "",
-        f"sotd: there is no daemon to stop: the dashboard (pid {os.getpid()}) runs your agents. Close it with q\n",
+        (
+            "sotd: there is no background service to stop: the dashboard (pid "
+            f"{os.getpid()}) runs your agents. Close it with q\n"
+        ),
     )
 
 

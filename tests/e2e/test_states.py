@@ -52,7 +52,10 @@ def test_report_when_it_comes_then_every_way_of_asking_says_it_also_after_a_rest
     assert [(one["state"], one["since"]) for one in machine.listed()["agents"]] == [("blocked", line["since"])]
     until(lambda: machine.ask("tui.fleet")["counts"]["blocked"] == 1)
     machine.stop()
-    assert "no daemon runs" in subprocess.run([COMMAND, "list"], capture_output=True, text=True, check=True).stderr
+    assert (
+        "no background service runs"
+        in subprocess.run([COMMAND, "list"], capture_output=True, text=True, check=True).stderr
+    )
     machine.start()
     row.becomes("blocked", evidence="report", since=line["since"])
     do(row, report("idle"))
@@ -89,7 +92,7 @@ def test_dialog_when_it_shows_and_goes_then_it_is_stamped_and_resumed_and_never_
     row.becomes("blocked", "Bash command", evidence="screen")
     until(lambda: machine.entry().get("dialog") == "Bash command")
     machine.mail()
-    until(lambda: "not woken: dialog open" in machine.run("explain", "@Api-box"))
+    until(lambda: "not told of its messages: dialog open" in machine.run("explain", "@Api-box"))
     do(row, r"printf '\e[2J\e[Hnothing came before'")
     until(lambda: "dialog" not in machine.entry())
     until(lambda: row.text().strip() == "nothing came before", row.text)

@@ -54,7 +54,7 @@ def test_trust_when_asked_at_the_start_then_it_needs_you_gets_no_wake_and_is_ans
     assert f"[blocked] {words}" in machine.run("list")
     machine.mail()
     why = "dialog open" if agent == "claude" else "codex: never typed into"
-    until(lambda: f"not woken: {why}" in machine.run("explain", "@Api-box"))
+    until(lambda: f"not told of its messages: {why}" in machine.run("explain", "@Api-box"))
     assert not api.asked
     row.answer(key)
     until(lambda: row.line()["state"] in {"idle", "done", "working"}, row.text)
@@ -167,7 +167,7 @@ def test_mail_when_it_comes_in_a_turn_then_nothing_is_typed_and_its_tools_result
     row.say("please wait for go")
     row.becomes("working", "Running the test suite")
     machine.mail()
-    until(lambda: "not woken" in machine.run("explain", "@Api-box"))
+    until(lambda: "not told of its messages" in machine.run("explain", "@Api-box"))
     assert WAKE_LINE not in row.text()
     (machine.project / "go").touch()
     until(lambda: row.api.heard(NOTICE), row.text)

@@ -152,9 +152,9 @@ async def test_hooks_and_pushes_are_set_up_on_the_selected_agents_machine_only(c
             await opened.pilot.press("right", "enter")
             await sees(opened, "atlas: Set up Claude Code")
             await opened.pilot.press("P")
-            await sees(opened, "Send pushes from atlas to your phone?")
+            await sees(opened, "Send notifications from atlas to your phone?")
             await opened.pilot.press("right", "enter")
-            await sees(opened, "atlas: Pushes are on")
+            await sees(opened, "atlas: Notifications are on")
         assert "A push for a test." in server.bodies
     assert json.loads((there / "settings.json").read_text())["hooks"]
     assert not list(here.iterdir())

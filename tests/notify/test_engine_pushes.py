@@ -435,9 +435,9 @@ async def test_mail_when_it_comes_in_quiet_hours_then_one_digest_after_them(comm
     set_up("")
     async with engine(home, topic) as one:
         await until(lambda: topic.got, "the digest")
-        await until_said(one, "“2 pushes held back in quiet hours · ")
+        await until_said(one, "“2 notifications held back in quiet hours · ")
     (digest,) = topic.got
-    assert digest.headers["title"].startswith("2 pushes held back in quiet hours · ")
+    assert digest.headers["title"].startswith("2 notifications held back in quiet hours · ")
     assert "please look" in digest.body
     assert log()[-1]["reason"] == "quiet hours are over"
 
@@ -460,7 +460,9 @@ async def test_quiet_hours_when_the_settings_change_then_they_count_without_a_re
         set_up("")
         await until(lambda: topic.got, "the digest")
         await until_said(one, "was pushed (quiet hours are over)")
-    assert [each.headers["title"].partition(" · ")[0] for each in topic.got] == ["2 pushes held back in quiet hours"]
+    assert [each.headers["title"].partition(" · ")[0] for each in topic.got] == [
+        "2 notifications held back in quiet hours"
+    ]
 
 
 async def test_pushes_when_the_decision_log_cannot_be_written_then_said_and_sent_all_the_same(

@@ -103,13 +103,13 @@ def test_blocked_when_the_settings_let_it_pass_then_only_it_does() -> None:
 def test_digest_when_many_were_held_then_the_newest_are_told_the_others_counted_and_the_most_urgent_rules() -> None:
     many = [PushNotification(f"t{number} · box", "xy " * 200, DONE) for number in range(40)]
     told = quiet.build_digest_of_held_pushes([*many, NEED], "box")
-    assert told.title == "41 pushes held back in quiet hours · box"
+    assert told.title == "41 notifications held back in quiet hours · box"
     assert told.urgency == BLOCKED
     assert told.body.startswith("and 29 before these\nt29 · box: xy xy")
     assert told.body.endswith("\nb · box: Allow it?")
     assert len(told.body.encode()) < 4096
     assert quiet.build_digest_of_held_pushes([TURN], "box") == PushNotification(
-        "1 push held back in quiet hours · box", "a · box: built", DONE
+        "1 notification held back in quiet hours · box", "a · box: built", DONE
     )
 
 
@@ -222,7 +222,7 @@ def test_hook_when_it_delivers_by_itself_in_quiet_hours_then_held_and_the_next_o
     settings(f'quiet_hours = "{around_now(quiet_now=False)}"\n')
     hook(topic)
     assert [one.body.rpartition(": ")[2] for one in topic.got] == ["built", "built"]
-    assert topic.got[1].headers["title"].startswith("1 push held back in quiet hours")
+    assert topic.got[1].headers["title"].startswith("1 notification held back in quiet hours")
 
 
 def test_notifyd_when_quiet_then_accepted_and_held_and_the_next_one_sends_one_digest(topic: Ntfy) -> None:
@@ -242,7 +242,7 @@ def test_notifyd_when_quiet_then_accepted_and_held_and_the_next_one_sends_one_di
         until(lambda: len(topic.got) > 1, "the digest")
         assert daemon.answer(line(fields(STOP))) == ACCEPTED
         assert [one.headers["title"].partition(" · ")[0] for one in topic.got[1:]] == [
-            "3 pushes held back in quiet hours",
+            "3 notifications held back in quiet hours",
             "project",
         ]
         log = Path(base(), decision_log.FILE_NAME)

@@ -119,7 +119,7 @@ async def test_create_when_asked_below_a_projects_top_then_the_row_is_the_projec
         ),
         (CreateRow("", "{api}", "none", "a b"), "bad_agent_name", 'invalid agent_name "a b"'),
         (CreateRow("", "{api}", "none", command=("nope",)), "unsupported_agent_on_this_host", "nope not found"),
-        (CreateRow("", "{api}", "none", "peer-box"), "handle_in_use", "@peer-box has a registry row"),
+        (CreateRow("", "{api}", "none", "peer-box"), "handle_in_use", "@peer-box has a registry entry"),
         (CreateRow("", "{api}", "none", account="work"), "unknown_account", "there is no account 'work'"),
     ],
     ids=lambda one: one if isinstance(one, str) and " " not in one else "",

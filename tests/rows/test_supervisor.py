@@ -253,7 +253,7 @@ async def test_row_when_its_lock_cannot_be_looked_at_then_is_not_removed(supervi
         refused = await rows.destroy("api")
         assert isinstance(refused, TerminalRequestRefused)
         assert refused.code == "capsule_end_not_reached"
-        assert refused.sentence.endswith("whether its capsule lives cannot be told: Is a directory")
+        assert refused.sentence.endswith("whether its terminal process runs is not known: Is a directory")
         assert rows.find("api") is not None
 
 

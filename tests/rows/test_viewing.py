@@ -115,7 +115,10 @@ async def test_viewer_when_the_capsule_is_there_and_silent_then_it_is_not_taken_
     finally:
         os.kill(row.pids[0], signal.SIGCONT)
     assert isinstance(found, TerminalUnavailable)
-    assert found.sentence.startswith("the capsule cannot be asked: no answer") or "no capsule answers" in found.sentence
+    assert (
+        found.sentence.startswith("its terminal process cannot be asked: no answer")
+        or "no capsule answers" in found.sentence
+    )
     assert found.screen is None
 
 

@@ -81,7 +81,9 @@ async def test_engine_when_mail_is_sent_to_a_row_then_it_is_woken_and_the_messag
             return capfd.readouterr().out
 
         # In a thread, because the command asks the engine on this loop.
-        await asyncio.to_thread(machine.until, lambda: "not woken: draft in its input box" in explained())
+        await asyncio.to_thread(
+            machine.until, lambda: "not told of its messages: draft in its input box" in explained()
+        )
         monkeypatch.setattr(waking, "SPANS_KEPT", 1)
         assert not await lane.send_keys([KeyPress("u", ctrl=True)])
         await until(lambda: _submitted(row) == [WAKE_LINE] * 2)

@@ -89,4 +89,4 @@ def test_doctor_when_the_last_holders_number_is_another_process_now_then_it_is_n
     with listening(endpoints.local_socket_path(home, os.environ), os.geteuid()):
         (said,) = findings("daemon")
     assert "kill" not in said["step"]
-    assert "the daemon is not running" in ran("service", "status")
+    assert "the background service is not running" in ran("service", "status")

@@ -360,7 +360,9 @@ class RemoteEngineClient:
             return True, await self._decode_result(command, reply)
         if fate == "not_run":
             return False, command.build_refusal(f"the connection was lost before this reached {name}")
-        return None, command.build_failure(f"the daemon on {name} has restarted, so check whether this arrived")
+        return None, command.build_failure(
+            f"the background service on {name} has restarted, so check whether this arrived"
+        )
 
     async def _request_command_receipt(self, sent: _CommandWithLostReply) -> RemoteReply:
         while True:
@@ -382,7 +384,7 @@ class RemoteEngineClient:
             details = getattr(result, "sentence", "") or getattr(result, "fault", "")
             text = f"{subject} had arrived" + (f": {sanitize_line(details)}" if details else "")
         elif ran is None:
-            text = f"{subject} may or may not have arrived, because its daemon has restarted"
+            text = f"{subject} may or may not have arrived, because its background service has restarted"
         else:
             text = f"{subject} did not arrive, and nothing was done"
         for show in tuple(self._notice_listeners):

@@ -91,6 +91,6 @@ class CommHomeInitializer:
         try:
             ensure_comm_home(self._home)
         except OSError as error:
-            raise UnreadableError(f"the comm home {self._home.path} cannot be used: {error.strerror}") from error
+            raise UnreadableError(f"the message folder {self._home.path} cannot be used: {error.strerror}") from error
         named_hub = topology.is_hub(self._environ, self._core.fleet.host)
         return mounts.record_lock_manager(self._home, named_hub=named_hub).error

@@ -153,7 +153,9 @@ def _save_topic_and_send_test_push(
     )
     reason = sent.failure_description if sent.status or sent.user_fixable_failure_cause else "the server did not answer"
     summary = (
-        "Pushes are on, and a test was sent" if sent.delivered else f"Saved, but {reason}. Set it up again to retry"
+        "Notifications are on, and a test was sent"
+        if sent.delivered
+        else f"Saved, but {reason}. Set it up again to retry"
     )
     return CommandOutcome(
         sent.delivered and hooks_outcome.good, ". ".join(filter(None, (summary, hooks_outcome.sentence)))

@@ -65,7 +65,7 @@ def start_daemon_if_absent(home: CommHome, environ: Mapping[str, str]) -> None:
     if _socket_listener_pid(home, environ) is not None:
         return
     if reason := user_check.explain_why_caller_is_not_user(home, environ, os.getpid()):
-        raise RefusedError(f"no daemon is running, and this process may not start one: {reason}")
+        raise RefusedError(f"no background service is running, and this process may not start one: {reason}")
     if daemon_lock.find_current_lock_holder(home, environ).pid and _wait_until(
         home, lambda: _socket_listener_pid(home, environ) is not None, _QUERY_SECS
     ):
@@ -81,22 +81,30 @@ def stop_daemon(home: CommHome, environ: Mapping[str, str]) -> str:
     """Stop the daemon and return a message for the user. Raises RefusedError if there is none, or it does not exit."""
     pid, held = _socket_listener_pid(home, environ), daemon_lock.find_current_lock_holder(home, environ)
     if pid is None:
-        raise RefusedError("no daemon is running")
+        raise RefusedError("no background service is running")
     if held.pid != str(pid):
         path = endpoints.local_socket_path(home, environ)
-        raise RefusedError(f"the process that listens at {path} is not this sot-tui's daemon; nothing was stopped")
+        raise RefusedError(
+            f"the process that listens at {path} is not this sot-tui's background service; nothing was stopped"
+        )
     if held.process_kind != "daemon":
-        raise RefusedError(f"there is no daemon to stop: the dashboard (pid {pid}) runs your agents. Close it with q")
+        raise RefusedError(
+            f"there is no background service to stop: the dashboard (pid {pid}) runs your agents. Close it with q"
+        )
     rows = scan.fetch_terminals_from_daemon(home, environ, names.get_configured_host_name(environ, home.procs))
     os.kill(pid, signal.SIGTERM)
     if not _wait_until(
         home, lambda: daemon_lock.find_current_lock_holder(home, environ).pid != held.pid, EXIT_TIMEOUT_SECS
     ):
-        raise RefusedError(f"the daemon has not exited within {EXIT_TIMEOUT_SECS:g} s; to force it: kill -KILL {pid}")
+        raise RefusedError(
+            f"the background service has not exited within {EXIT_TIMEOUT_SECS:g} s; to force it: kill -KILL {pid}"
+        )
     if rows is None:
-        return "Daemon stopped. Any agents are still running"
+        return "Background service stopped. Any agents are still running"
     count = sum(row.phase in {"starting", "ready", "unreachable"} for row in rows)
-    return "Daemon stopped" + (f". {count} {'agents are' if count > 1 else 'agent is'} still running" if count else "")
+    return "Background service stopped" + (
+        f". {count} {'agents are' if count > 1 else 'agent is'} still running" if count else ""
+    )
 
 
 def restart_daemon(home: CommHome, environ: Mapping[str, str]) -> str:
@@ -106,10 +114,12 @@ def restart_daemon(home: CommHome, environ: Mapping[str, str]) -> str:
     """
     command, old = _find_daemon_command(), daemon_lock.find_current_lock_holder(home, environ)
     if old.pid and os.path.isdir(old.home) and os.path.realpath(old.home) != os.path.realpath(home.path):
-        raise RefusedError(f"the daemon serves {old.home}: set SOT_COMM_HOME to that, or run `sotd stop` first")
+        raise RefusedError(
+            f"the background service serves {old.home}: set SOT_COMM_HOME to that, or run `sotd stop` first"
+        )
     if manager_command := _find_service_restart_command(old):
         _run_command_or_raise(manager_command)
-        return "The daemon's service was restarted. Your agents keep running"
+        return "The background service was restarted. Your agents keep running"
     args = _build_daemon_arguments(home, environ, old)
     if old.pid:
         stop_daemon(home, environ)
@@ -118,7 +128,7 @@ def restart_daemon(home: CommHome, environ: Mapping[str, str]) -> str:
     )
     if new.process_kind == "dashboard":
         return f"The open dashboard (pid {new.pid}) has taken over; if you opened it before an upgrade, reopen it"
-    return f"Daemon started (pid {new.pid}). Your agents keep running"
+    return f"Background service started (pid {new.pid}). Your agents keep running"
 
 
 def upgrade_daemon(home: CommHome, environ: Mapping[str, str]) -> str | None:
@@ -145,9 +155,12 @@ def upgrade_daemon(home: CommHome, environ: Mapping[str, str]) -> str | None:
                 return None
             new = old if old.process_kind == "dashboard" else _replace_daemon(home, environ, old)
     except (SotError, OSError) as error:
-        return f"The daemon was not upgraded: {error.message if isinstance(error, SotError) else describe_error(error)}"
+        return (
+            "The background service was not upgraded: "
+            f"{error.message if isinstance(error, SotError) else describe_error(error)}"
+        )
     if not versions.is_engine_older_than_client(new):
-        return f"Upgraded the background daemon to {about.version()}. Your agents keep running"
+        return f"Upgraded the background service to {about.version()}. Your agents keep running"
     return f"An older version is still running: {versions.format_upgrade_advice(home, environ)}"
 
 
@@ -222,7 +235,7 @@ def _wait_for_new_engine(
         daemon.terminate()
         daemon.wait()
     if not is_new_engine_listening():
-        raise RefusedError(f"the new daemon did not start; see {paths.daemon_log_path(environ)}")
+        raise RefusedError(f"the new background service did not start; see {paths.daemon_log_path(environ)}")
     return new
 
 

@@ -72,7 +72,7 @@ class PullRequestJobs:
             await wait_for_event(changed := self._changed[job_id], WAIT_SECS)
             changed.clear()
         if job_id not in self._jobs:
-            raise RefusedError("The daemon has restarted, so it is not known how that ended. Look again")
+            raise RefusedError("The background service has restarted, so it is not known how that ended. Look again")
         return self._jobs[job_id]
 
     def cancel(self, job_id: str) -> None:

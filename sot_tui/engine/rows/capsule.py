@@ -172,7 +172,7 @@ def _read_start_report_from_child(reader: int) -> CapsuleStartReport:
     return (
         CapsuleStartReport(int(code), line)
         if code.isdecimal()
-        else build_refusal_report("the capsule ended before its agent ran")
+        else build_refusal_report("the terminal process ended before its agent ran")
     )
 
 

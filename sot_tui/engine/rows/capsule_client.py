@@ -335,7 +335,7 @@ class CapsuleClient:
 
     def _write_request(self, op: str, **fields: object) -> int:
         if self.closed.is_set():
-            raise CapsuleUnreachable(f"the capsule cannot be asked: {self.close_reason}")
+            raise CapsuleUnreachable(f"its terminal process cannot be asked: {self.close_reason}")
         self._last_request_id += 1
         line = capsule_protocol.encode_line({"id": self._last_request_id, "op": op, **fields})
         if len(line) > capsule_protocol.LINE_LIMIT or self._writer.transport.get_write_buffer_size() > _OUTGOING_LIMIT:
@@ -347,7 +347,7 @@ class CapsuleClient:
         """Close the connection and return the exception for the caller to raise."""
         self._listening.cancel()
         self._mark_closed(reason)
-        return CapsuleUnreachable(f"the capsule cannot be asked: {reason}")
+        return CapsuleUnreachable(f"its terminal process cannot be asked: {reason}")
 
     def _merge_changed_screen_rows(self, first: dict[str, Any], parts: list[dict[str, Any]]) -> ScreenSnapshot:
         columns, lines = last_screen.decode_size(first)
@@ -400,7 +400,7 @@ class CapsuleClient:
         self._writer.close()
         for pending in self._pending.values():
             if not pending.future.done():
-                pending.future.set_exception(CapsuleUnreachable(f"the capsule cannot be asked: {reason}"))
+                pending.future.set_exception(CapsuleUnreachable(f"its terminal process cannot be asked: {reason}"))
                 pending.future.exception()  # mark it as retrieved: the caller may be gone
         for closed in self._on_closed:
             closed()

@@ -301,7 +301,7 @@ class CapsuleLoop:
         for key, events in self._wait_for_events():
             key.data(events)
         if self._got_sigterm:
-            run.request_stop("its capsule was told to stop (SIGTERM)")
+            run.request_stop("its terminal process was told to stop (SIGTERM)")
         run.run_due_work()
         if copy := run.emulation.take_clipboard_copy():
             self._server.broadcast_clipboard(copy)

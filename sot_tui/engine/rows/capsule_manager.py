@@ -224,7 +224,7 @@ class CapsuleManager:
                 self._update_terminal_record(managed, phase=TerminalPhase.UNREACHABLE)
                 self._record_terminal_error(managed, orphan_error)
                 return None
-            reason = f"its capsule crashed {len(managed.crashes)} times within {CRASH_WINDOW_SECS:g} s"
+            reason = f"its terminal process crashed {len(managed.crashes)} times within {CRASH_WINDOW_SECS:g} s"
             self._update_terminal_record(
                 managed,
                 phase=TerminalPhase.TERMINAL,
@@ -359,13 +359,13 @@ class CapsuleManager:
             while not (has_exited := await self._has_capsule_exited(managed)) and clock.monotonic() < deadline:  # noqa: ASYNC110  (polls a lock file)
                 await asyncio.sleep(EXIT_POLL_SECS)
         except OSError as error:
-            return f"whether its capsule lives cannot be told: {error.strerror}"
+            return f"whether its terminal process runs is not known: {error.strerror}"
         if not has_exited:
             managed.poll_now.set()
             capsule_error = (
                 managed.status.fault if await self._refresh_status(managed) and managed.status is not None else ""
             )
-            return f"its capsule is there, and does not end{f': {capsule_error}' if capsule_error else ''}"
+            return f"its terminal process does not end{f': {capsule_error}' if capsule_error else ''}"
         await self._disconnect(managed)
         if managed.row.phase is not TerminalPhase.ENDED:
             # The capsule was killed before recording an exit, so the agent may have outlived it.

@@ -99,7 +99,7 @@ def start_capsule_process(disk: Disk, request: CapsuleStartRequest) -> CapsuleSt
     except subprocess.TimeoutExpired:
         process.kill()
         process.communicate()
-        return CapsuleStartFailure(f"its capsule was not up within {START_SECS:g} s")
+        return CapsuleStartFailure(f"its terminal process was not up within {START_SECS:g} s")
     return _parse_start_report(stdout, stderr, process.returncode)
 
 
@@ -110,7 +110,7 @@ def _parse_start_report(stdout: bytes, stderr: bytes, status: int) -> CapsuleSta
         if status == 0 and isinstance(report, dict) and isinstance(report.get("pid"), int):
             return CapsuleStarted(report["pid"])
     last_error_line = stderr.decode(errors="replace").strip().rpartition("\n")[2]
-    reason = line.removeprefix("refused: ") or last_error_line or f"its capsule ended with {status}"
+    reason = line.removeprefix("refused: ") or last_error_line or f"its terminal process ended with {status}"
     return CapsuleStartFailure(sanitize_line(reason)[:_MESSAGE_LIMIT], row_locked=status == EXIT_ROW_LOCKED)
 
 

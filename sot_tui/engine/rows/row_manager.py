@@ -383,7 +383,7 @@ class RowManager(CapsuleManager):
                         await self._save_terminal_changes(other, agent_handle="")
                         await self._read_identity_files()
             except OSError as error:
-                return TerminalRequestRefused("persist_failed", error.strerror or "the row could not be saved")
+                return TerminalRequestRefused("persist_failed", error.strerror or "the terminal could not be saved")
         self._notify_listeners("agent_joined", managed.row)
         return None
 

@@ -43,7 +43,7 @@ class TerminalRecordStore:
         except FileNotFoundError:
             return [], []
         except OSError as error:
-            return [], [f"{self._folder} could not be read, so no row is known: {error.strerror}"]
+            return [], [f"{self._folder} could not be read, so no terminal is known: {error.strerror}"]
         rows: list[Row] = []
         errors: list[str] = []
         for name in file_names:

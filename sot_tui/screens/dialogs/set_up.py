@@ -120,7 +120,9 @@ class PushSetupDialog(ConfirmDialog):
             ("Saves", f"The address in {preview.address_file}{also}."),
         )
         question = (
-            f"Pushes{source} are on. Change or test them?" if saved_address else f"Send pushes{source} to your phone?"
+            f"Notifications{source} are on. Change or test them?"
+            if saved_address
+            else f"Send notifications{source} to your phone?"
         )
         super().__init__(window_state, question, lines, "Save and test")
         self.address = saved_address or f"{SERVER}/sot-{os.urandom(10).hex()}"
@@ -150,7 +152,7 @@ async def confirm_push_setup(app: App[object], window_state: WindowState) -> Non
     dialog = PushSetupDialog(window_state, preview)
 
     async def apply_push_setup() -> None:
-        window_state.show_success("Sending a test push …")
+        window_state.show_success("Sending a test notification …")
         command = ApplyPushSetup(dialog.address, preview.agents_without_hooks)
         _show_setup_result(window_state, await window_state.client.run_command(command), "pushes")
 

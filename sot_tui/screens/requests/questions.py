@@ -32,7 +32,11 @@ class AnswerOption(NamedTuple):
         """Return why this answer must be confirmed. Empty if it need not be."""
         if not effects.effect_needs_confirmation(self.effect):
             return ""
-        return "changes the mode" if self.effect == effects.CHANGE_MODE else "allows later requests"
+        return (
+            "changes what it may do unasked"
+            if self.effect == effects.CHANGE_MODE
+            else "also says yes to later requests"
+        )
 
 
 class AgentQuestion(NamedTuple):

@@ -120,7 +120,7 @@ def _render_option(answer: AnswerOption, room: int, ticks: Collection[str], *, i
     first, *others = show.wrap_text(label, room - len(checkbox))
     lines = [Content(checkbox + first), *(Content(" " * len(checkbox) + line) for line in others)]
     if answer.warning:
-        warning = Content.styled(f"({answer.warning}: needs confirming)", "i $warning")
+        warning = Content.styled(f"({answer.warning})", "i $warning")
         lines += [lines.pop() + "  " + warning] if lines[-1].cell_length + 2 + len(warning) <= room else [warning]
     return [
         QuestionRow(_prefix_with_key(answer.key, lines[0]), answer.key),
@@ -142,13 +142,13 @@ def render_footer(question: AgentQuestion, width: int) -> list[QuestionRow]:
     lacks_no = question.answers_to_display == question.answers
     rows = render_answers(question._replace(answers=question.answers[-1:]), width) if lacks_no else []
     warnings = ", ".join(
-        f"{format_answer_key(answer.key)} {answer.warning}" for answer in question.answers if answer.warning
+        f"answer {format_answer_key(answer.key)} {answer.warning}" for answer in question.answers if answer.warning
     )
     if not warnings:
         return rows or [
             QuestionRow(Content(_INDENT))
         ]  # the pane tells by the footer whether the dialog's end is visible
-    note = Content.styled(f"({warnings}: needs confirming)", "i $warning")
+    note = Content.styled(f"({warnings})", "i $warning")
     if not rows:
         return [QuestionRow(Content(_INDENT) + note)]
     joined = rows[0].content + "    " + note

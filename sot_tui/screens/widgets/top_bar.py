@@ -59,7 +59,7 @@ class TopBar(show.Buttons):
         if needs and window_state.keys.next_need_key and not self._has_list():
             parts.append(
                 (
-                    f"{reserved_keys.format_key(window_state.keys.next_waiting_agent_keys[0])} next",
+                    f"{reserved_keys.format_key(window_state.keys.next_waiting_agent_keys[0])} goes there",
                     "$state-blocked",
                     "app.next_waiting",
                 )

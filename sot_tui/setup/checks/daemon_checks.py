@@ -26,9 +26,9 @@ if TYPE_CHECKING:
 
 
 _MISSING_SETTING_EFFECTS = {
-    "KillMode=process": (FindingLevel.FAULT, "stopping or restarting the daemon ends every agent"),
-    "AbandonProcessGroup": (FindingLevel.FAULT, "stopping or restarting the daemon ends every agent"),
-    "OOMPolicy=continue": (FindingLevel.WARN, "an agent that runs out of memory ends the daemon too"),
+    "KillMode=process": (FindingLevel.FAULT, "stopping or restarting the background service ends every agent"),
+    "AbandonProcessGroup": (FindingLevel.FAULT, "stopping or restarting the background service ends every agent"),
+    "OOMPolicy=continue": (FindingLevel.WARN, "an agent that runs out of memory ends the background service too"),
 }
 """The severity and consequence of each setting that a service file may lack."""
 
@@ -49,7 +49,7 @@ def check_daemon(subject: CheckContext) -> list[DoctorFinding]:
     )
     findings.append(assess_daemon(local.endpoint, local.warnings, ping_error, pid))
     if not local.endpoint and os.path.exists(paths.away_marker_path(os.environ)):
-        fact = "you are away, but no daemon runs, so no request reaches your phone with buttons"
+        fact = "you are away, but no background service runs, so no request reaches your phone with buttons"
         findings.append(DoctorFinding(FindingLevel.WARN, "away", fact, "sotd run"))
     if not ping_error:
         findings += assess_daemon_version(
@@ -175,7 +175,9 @@ def assess_hub_endpoint(endpoint: str, notes: Sequence[str], missing: str = "", 
         fact = f"{endpoint} does not exist: the socket of {hub} is not forwarded to this machine"
         to = f"{quote_for_shell(missing)}:$(ssh -- {quote_for_shell(hub)} sotd session-socket-path sot)"
         return DoctorFinding(FindingLevel.FAULT, "relay", fact, f"ssh -f -N -L {to} -- {quote_for_shell(hub)}")
-    return DoctorFinding(FindingLevel.OK, "relay", endpoint or "this machine is the hub, and its daemon is not running")
+    return DoctorFinding(
+        FindingLevel.OK, "relay", endpoint or "this machine is the hub, and its background service is not running"
+    )
 
 
 def assess_machine_links(
@@ -194,7 +196,7 @@ def assess_machine_links(
         return (DoctorFinding(FindingLevel.WARN, what, f"state unknown: {error}", f"tail {quote_for_shell(log)}"),)
     if standing is None:
         route = f"from {concern.hub} to agents here" if concern.hub else "to agents on other machines"
-        fact = f"the daemon is not running, so no messages get {route}"
+        fact = f"the background service is not running, so no messages get {route}"
         return (DoctorFinding(FindingLevel.WARN, what, fact, "sotd run"),)
     return (_assess_link_to_hub(concern.hub, standing, host),) if concern.hub else (_assess_incoming_links(standing),)
 
@@ -270,7 +272,10 @@ def assess_service(facts: ServiceDiagnostics) -> tuple[DoctorFinding, ...]:
     if facts.error:
         return (DoctorFinding(FindingLevel.WARN, what, facts.error, f"ls -l {quote_for_shell(facts.path)}"),)
     if facts.state is ServiceState.MISSING:
-        fact = "none is installed: the dashboard acts as the daemon, and starts `sotd run` if you quit while agents run"
+        fact = (
+            "none is installed: the dashboard acts as the background service, "
+            "and starts `sotd run` if you quit while agents run"
+        )
         return (DoctorFinding(FindingLevel.OK, what, fact, quiet=True),)
     by_hand = facts.state in {ServiceState.FOREIGN, ServiceState.CHANGED}
     install = f"sot-tui service install{' --force' if by_hand else ''}"
@@ -286,18 +291,20 @@ def assess_service(facts: ServiceDiagnostics) -> tuple[DoctorFinding, ...]:
     if facts.state is ServiceState.OLDER:
         findings.append(DoctorFinding(FindingLevel.WARN, what, f"{facts.path} is {facts.state.value}", install))
     if not findings:
-        pushes = f"; its daemon {facts.sender}" if facts.sender else ""
+        pushes = f"; its background service {facts.sender}" if facts.sender else ""
         findings.append(
             DoctorFinding(FindingLevel.OK, what, f"{facts.path}{', enabled' if facts.enabled else ''}{pushes}")
         )
     if facts.omitted_secrets:
         findings.append(DoctorFinding(FindingLevel.WARN, what, facts.omitted_secrets, "sot-tui service install"))
     if facts.lingers is False:
-        fact = "linger is off, so the daemon and its agents end at your last logout"
+        fact = "linger is off, so the background service and its agents end at your last logout"
         findings.append(DoctorFinding(FindingLevel.WARN, "linger", fact, "loginctl enable-linger"))
     elif facts.lingers:
         findings.append(
-            DoctorFinding(FindingLevel.OK, "linger", "linger is on, so the daemon keeps running after you log out")
+            DoctorFinding(
+                FindingLevel.OK, "linger", "linger is on, so the background service keeps running after you log out"
+            )
         )
     return tuple(findings)
 

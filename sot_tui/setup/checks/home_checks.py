@@ -290,7 +290,10 @@ def assess_delivery_without_daemon(
             FindingLevel.WARN, what, "messages cannot be sent until you open the dashboard once", DASHBOARD
         )
     if not hub and (record is None or record.manager != own):
-        fact = "this machine is not the hub and shares no file locks with it, so sending needs a running daemon"
+        fact = (
+            "this machine is not the hub and shares no file locks with "
+            "it, so sending needs a running background service"
+        )
         return DoctorFinding(FindingLevel.WARN, what, fact, f"cat {quote_for_shell(home.lock_manager_file_path)}")
     if record is not None and record.manager != own:
         if record.writer == home.procs.machine_id():
@@ -300,9 +303,9 @@ def assess_delivery_without_daemon(
         return DoctorFinding(FindingLevel.FAULT, what, fact, f"rm {quote_for_shell(home.lock_manager_file_path)}")
     if not linux:
         return DoctorFinding(
-            FindingLevel.WARN, what, f"{own}; on this system, sending needs a running daemon", DASHBOARD
+            FindingLevel.WARN, what, f"{own}; on this system, sending needs a running background service", DASHBOARD
         )
-    return DoctorFinding(FindingLevel.OK, what, f"works without a daemon: {own}")
+    return DoctorFinding(FindingLevel.OK, what, f"works without a background service: {own}")
 
 
 def report_invalid_cursors(home: CommHome, handles: Sequence[str]) -> tuple[DoctorFinding, ...]:

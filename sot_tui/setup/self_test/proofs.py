@@ -156,7 +156,7 @@ class SelfTest:
 
     def _check_terminal_joins(self) -> str:
         self._get_step_output_or_raise(stand_in_agent.JOINED, "`sot-tui join` did not finish")
-        failure = "the daemon did not link its address to the terminal"
+        failure = "the background service did not link its address to the terminal"
         return f"as @{self._poll_until(self._find_test_terminal_address, failure)}"
 
     def _check_mail_arrives(self) -> str:
@@ -188,7 +188,9 @@ class SelfTest:
         def is_test_session_entry(entry: Mapping[str, Any]) -> bool:
             return bool(entry["session"]) and entry["session"]["session_id"] == stand_in_agent.SESSION_ID
 
-        entries = self._poll_until(list_test_agent_entries, "the daemon did not find the terminal's session")
+        entries = self._poll_until(
+            list_test_agent_entries, "the background service did not find the terminal's session"
+        )
         if len(entries) != 1:
             raise RefusedError(f"the terminal and its session are listed as {len(entries)} agents")
         return "the terminal and its session are one agent"

@@ -32,7 +32,8 @@ Usage: sot-tui machine add HOST [--name NAME] [--install]
        sot-tui machine serve [--no-start]
 
 HOST is anything that ssh reaches: your ssh config, jump hosts and agent are used. No port is opened on either side.
-add starts the daemon there, and offers to install this version of sot-tui if it is missing; --install does so at once.
+add starts the background service there, and offers to install this version of sot-tui if it is missing;
+--install does so at once.
 serve is what other machines run here over ssh, and the forced command for a dedicated key (docs/guide/machines.md).
 """
 
@@ -62,7 +63,7 @@ def main(argv: list[str]) -> int:
         return _add_machine(home, operands[0], args.values.get("--name", ""), install=args.has_option("--install"))
     removed = stored.remove_machine(home, os.environ, operands[0])
     ssh.close_shared_connection(home, os.environ, removed)
-    print_result(f"Removed {removed.name}. Its agents and its daemon keep running")
+    print_result(f"Removed {removed.name}. Its agents and its background service keep running")
     return ExitCode.OK
 
 

@@ -62,7 +62,7 @@ def spawn_on_machine(
     except SotError as error:
         return TerminalCommandFailure(f"FAILED: {error.message}", notes, undelivered_task=request.task)
     row = sanitize_line(get_str(started, "row"))
-    return TerminalCommandSuccess(f"On {machine.name}: {sanitize_line(started['sentence'])} (row {row}).", notes)
+    return TerminalCommandSuccess(f"On {machine.name}: {sanitize_line(started['sentence'])} (terminal {row}).", notes)
 
 
 def _resolve_remote_folder_and_args(session: RemoteDaemonSession, request: SpawnRequest) -> tuple[str, list[str]]:

@@ -24,18 +24,19 @@ from sot_tui.wire.local_engine import LocalEngineClient
 
 USAGE = """\
 Examples:
-  sot-tui ask @Docs-box 'which branch?' --choice main --choice v2    ask an agent, and print the question's ID
+  sot-tui ask @Docs-mac 'which branch?' --choice main --choice v2    ask an agent, and print the question's ID
   sot-tui ask @operator 'ship it?' --choice yes --choice no          ask the user at this machine
-  sot-tui ask @Docs-box 'which port?' --wait --timeout 300           wait for the answer, and print it
+  sot-tui ask @Docs-mac 'which port?' --wait --timeout 300           wait for the answer, and print it
 
-Usage: sot-tui ask @HANDLE QUESTION... [--choice TEXT] [--wait] [--timeout SECS] [--json]
+Usage: sot-tui ask @ADDRESS QUESTION... [--choice TEXT] [--wait] [--timeout SECS] [--json]
 
-Give --choice up to nine times. The answer comes as a message, so an agent can end its turn and be woken by it.
+Give --choice up to nine times. The answer comes as a message, so an agent can end its turn and still get it.
 With --wait, the output and exit codes are those of sot-tui wait.
 """
 
 USER_UNREACHABLE = (
-    "nobody is there: no dashboard is open, and no daemon takes answers from a phone (sot-tui notify answers on); "
+    "nobody is there: no dashboard is open, and no background service "
+    "takes answers from a phone (sot-tui notify answers on); "
     "nothing was sent"
 )
 
@@ -82,7 +83,7 @@ def main(argv: list[str]) -> int:
 
 def _validate_question(args: options.ParsedArgs, target: str, text: str, choices: tuple[str, ...]) -> str:
     if not (target and text):
-        return "give @HANDLE and a question"
+        return "give @ADDRESS and a question"
     if len(text) > questions.MAX_TEXT_CHARS:
         return f"a question has up to {questions.MAX_TEXT_CHARS:,} characters; put the rest in a file"
     if len(choices) > questions.MAX_CHOICES or len(set(choices)) < len(choices):

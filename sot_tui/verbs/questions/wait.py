@@ -31,13 +31,13 @@ if TYPE_CHECKING:
 
 USAGE = """\
 Examples:
-  sot-tui wait @Docs-box --done --timeout 900             wait until its turn is over
-  sot-tui wait @Docs-box --reply 3fa9c210 --timeout 60    wait for the answer to a question, and print it
+  sot-tui wait @Docs-mac --done --timeout 900             wait until its turn is over
+  sot-tui wait @Docs-mac --reply 3fa9c210 --timeout 60    wait for the answer to a question, and print it
   sot-tui wait @Docs@atlas                                wait for an agent on the machine atlas
 
 Usage: sot-tui wait @AGENT [--done | --reply ID] [--timeout SECS] [--json]
 
-The defaults are --done and 600 seconds; --timeout 0 checks once. Waiting wakes nobody and marks no message as read.
+The defaults are --done and 600 seconds; --timeout 0 checks once. Waiting disturbs nobody and marks no message as read.
 Exit codes: 0 answered or done; 1 ended, failed or unanswered; 4 blocked (it prints what the agent asks); 124 timed out.
 """
 

@@ -44,7 +44,7 @@ def main(argv: list[str]) -> int:
         with suppress(FileNotFoundError):
             home.disk.unlink(switch.get_phone_answer_settings_path(os.environ))
     if switch.read_phone_answer_settings(home, os.environ, target):
-        print_result("Answers from away are on." + " A test push was sent: tap its button." * bool(enable))
+        print_result("Answers from away are on." + " A test notification was sent: tap its button." * bool(enable))
         if reason := _diagnose_phone_connection(home, _DAEMON_SECS if enable else 0.0):
             print_stderr(f"note: nothing listens for the buttons: {reason}")
     elif home.disk.exists(switch.get_phone_answer_settings_path(os.environ)):
@@ -61,7 +61,9 @@ def _enable_phone_answers(home: CommHome, target: settings.PushTarget | None, *,
     if reason := user_check.explain_why_caller_is_not_user(home, os.environ, home.procs.pid()):
         raise RefusedError(f"only a person may do this, and not this process: {reason}")
     if target is None:
-        raise RefusedError("pushes are off or not set up: press P in the dashboard, or see sot-tui notify --help")
+        raise RefusedError(
+            "notifications are off or not set up: press P in the dashboard, or see sot-tui notify --help"
+        )
     host, base, code = (
         settings.short_host_name(home),
         settings.notify_state_dir(os.environ),
@@ -98,7 +100,7 @@ def _enable_phone_answers(home: CommHome, target: settings.PushTarget | None, *,
     sent = sender.PushSender.with_shared_rate_limit(home, base, target, host).send(notice, button)
     if not sent.delivered:
         raise RefusedError(
-            f"the test push was not delivered ({sender.explain_send_failure(sent)}); nothing was changed"
+            f"the test notification was not delivered ({sender.explain_send_failure(sent)}); nothing was changed"
         )
     JsonFile(home.disk, switch.get_phone_answer_settings_path(os.environ)).write(setting._asdict())
     decision_log.log_engine_push_result(
@@ -118,4 +120,8 @@ def _diagnose_phone_connection(home: CommHome, seconds: float) -> str:
             home.clock.sleep(0.2)
     except RefusedError as refused:
         return refused.message
-    return "" if status["phone"] else "the daemon has another push topic, or none; sot-tui doctor says what to do"
+    return (
+        ""
+        if status["phone"]
+        else "the background service has another ntfy topic, or none; sot-tui doctor says what to do"
+    )

@@ -22,8 +22,8 @@ if TYPE_CHECKING:
 
 USAGE = """\
 Examples:
-  sot-tui changes @Docs-box           show an agent's branch and the files it has changed
-  sot-tui changes @Docs-box --json    the same as JSON (docs/reference/json.md)
+  sot-tui changes @Docs-mac           show an agent's branch and the files it has changed
+  sot-tui changes @Docs-mac --json    the same as JSON (docs/reference/json.md)
   sot-tui changes shop-4f             for an agent that has not joined, use its listed name or its ID
 
 Usage: sot-tui changes @AGENT [--json]

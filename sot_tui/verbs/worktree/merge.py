@@ -44,8 +44,8 @@ if TYPE_CHECKING:
 
 USAGE = """\
 Examples:
-  sot-tui merge @api-wt-login-box              merge its branch into its base, then clean up
-  sot-tui merge @api-wt-login-box --dry-run    only try it
+  sot-tui merge @api-wt-login-mac              merge its branch into its base, then clean up
+  sot-tui merge @api-wt-login-mac --dry-run    only try it
   sot-tui merge @cart @tax @docs --squash      merge several in turn, each as one commit
   sot-tui merge api/login@atlas                merge an agent on the machine atlas
   sot-tui merge --undo                         take back the last merge in this project
@@ -374,5 +374,5 @@ def _read_agents_or_raise(home: CommHome) -> Fleet:
         raise RefusedError("The address book could not be read, so it is not known who is working")
     fleet = scan.read_agent_states(home, os.environ, config.load_config(os.environ, home.disk), snapshot)
     if any(error.duty == "rows" for error in fleet.faults):
-        raise RefusedError("The daemon does not answer, so it is not known who is working")
+        raise RefusedError("The background service does not answer, so it is not known who is working")
     return fleet

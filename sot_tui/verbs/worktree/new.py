@@ -38,8 +38,8 @@ Usage: sot-tui worktree-new SHORTNAME [--base BRANCH] [--agent AGENT] [--task TE
 
 Creates the folder <repo>-wt-SHORTNAME on a new branch, wt/SHORTNAME. Its agent is @<repo>-wt-SHORTNAME-<host>.
 The base is fetched first; if the local branch is merely behind, the worktree starts from the remote one.
-If a dashboard or daemon is running, and you ran `sot-tui join` or give --task or ARGS, the agent is started too;
---no-row skips that. The task and ARGS work as in `sot-tui spawn`.
+If a dashboard or the background service is running, and you ran `sot-tui join` or give --task or ARGS,
+the agent is started too; --no-row skips that. The task and ARGS work as in `sot-tui spawn`.
 Ignored files named in .worktreeinclude are copied, and the command in `git config sot-tui.setup` runs first.
 Once the work is merged, `sot-tui worktree-clean` removes the worktree.
 """

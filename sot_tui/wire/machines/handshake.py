@@ -50,7 +50,7 @@ def parse_welcome(machine: RemoteMachine, payload: dict[str, Any]) -> RemoteDaem
     if response.error_code == "protocol_mismatch":
         raise MachineNeedsUpgrade(sanitize_line(response.error, 200))
     if response.error:
-        raise MachineUnreachable(f"its daemon refused the connection: {sanitize_line(response.error, 200)}")
+        raise MachineUnreachable(f"its background service refused the connection: {sanitize_line(response.error, 200)}")
     theirs = payload.get("remote_protocol")
     if not isinstance(theirs, int) or theirs < REMOTE_PROTOCOL:
         raise ssh.explain_old_daemon(machine, version)

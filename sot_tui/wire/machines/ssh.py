@@ -152,7 +152,8 @@ def build_ssh_exit_error(machine: RemoteMachine, code: int | None, stderr: bytes
 def explain_old_daemon(machine: RemoteMachine, version: str) -> MachineNeedsUpgrade:
     """Return the error for a daemon that answers, but cannot serve a dashboard on another machine."""
     return NotInstalledOnMachine(
-        f"its daemon ({sanitize_line(version, 60) or 'unknown version'}) is too old to show its agents here; "
+        f"its background service ({sanitize_line(version, 60) or 'unknown version'}) "
+        "is too old to show its agents here; "
         f"run `sot-tui machine add {machine.target}`, and close any old dashboard there"
     )
 

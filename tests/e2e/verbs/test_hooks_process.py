@@ -505,7 +505,7 @@ def test_claude_when_it_runs_the_notifiers_hooks_as_installed_then_one_push_for_
 
 def test_newcomer_when_the_pages_three_commands_are_typed_then_a_push_comes_and_the_hooks_stand(agents: Box) -> None:
     page = (Path(__file__).parents[3] / "docs" / "guide" / "phone.md").read_text(encoding="utf-8")
-    lines = page.partition("## Set up pushes from a shell")[2].partition("\n## ")[0].splitlines()
+    lines = page.partition("## Set up notifications from a shell")[2].partition("\n## ")[0].splitlines()
     typed = [line for line in lines if line.startswith("    ")]
     assert len(typed) == 3
     with ntfy.serving() as topic:

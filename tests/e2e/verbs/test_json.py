@@ -278,7 +278,11 @@ def test_doctor_when_all_is_well_then_says_so_briefly(joined: Box) -> None:
     lines = out.decode().splitlines()
     assert (code, err) == (0, b"")
     assert lines[-2:] == ["", "No problems found."]
-    assert [line.partition(":")[0] for line in lines[:-2]] == ["ok    machine", "ok    your address", "ok    daemon"]
+    assert [line.partition(":")[0] for line in lines[:-2]] == [
+        "ok    machine",
+        "ok    messages to you",
+        "ok    background service",
+    ]
     assert levels(joined) == {}
 
 
@@ -477,7 +481,7 @@ def test_info_when_boxes_are_listed_then_the_role_and_where_daemons_are_asked(jo
     assert (ways["daemon"], ways["relay"], ways["notes"]) == (None, "ssh:atlas", [])
     assert ways["socket"].endswith("/sot/sessions/sot.sock")
     lines = joined.run("info")[1].decode().splitlines()
-    for told in (f"role                      {role}", f"daemon socket             {ways['socket']}"):
+    for told in (f"role                      {role}", f"socket                    {ways['socket']}"):
         assert told in lines
     assert "hub                       ssh:atlas" in lines
 
@@ -645,7 +649,7 @@ def test_doctor_when_the_daemon_hangs_then_says_so_and_how_to_end_it(joined: Box
             end = time.monotonic() + 60  # the doctor gives it 2 s, which a daemon that is just starting may need
             while (ran := joined.run("doctor"))[0]:
                 assert time.monotonic() < end, ran
-            assert b"\nok    daemon: " in ran[1]
+            assert b"\nok    background service: " in ran[1]
             daemon.send_signal(signal.SIGSTOP)
             assert levels(joined, code=1)["daemon"] == ("FAULT", f"kill -CONT {daemon.pid}; kill {daemon.pid}")
         finally:

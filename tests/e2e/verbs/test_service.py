@@ -34,8 +34,8 @@ def test_service_when_installed_and_uninstalled_then_each_step_says_what_comes_n
         0,
         [
             f"{path}: installed",
-            "  its daemon sends no phone notifications: no topic is configured",
-            "  the daemon is not running; the dashboard or `sotd run` starts it",
+            "  its background service sends no phone notifications: no topic is configured",
+            "  the background service is not running; the dashboard or `sotd run` starts it",
         ],
     )
     assert f"ok    service: {path}" in box.run("doctor")[1].decode()
@@ -57,15 +57,15 @@ def test_service_when_pushes_are_configured_by_value_then_what_the_daemon_lacks_
     assert "set STEWARD_NTFY_URL_FILE to the path, and install again\n" in out
     assert "SECRET" not in unit(box).read_text() + out
     out = said(secret, "service", "status")
-    assert "  its daemon sends no phone notifications: no topic is configured\n" in out
+    assert "  its background service sends no phone notifications: no topic is configured\n" in out
     assert line in out
     assert f"warn  service: {line}" in said(secret, "doctor")
     (tmp_path / "topic").write_text(secret["STEWARD_NTFY_URL"])
     mended = {"STEWARD_NTFY_URL_FILE": str(tmp_path / "topic")}
     assert "installed from another path or environment" in said(mended, "service", "status")
     assert line not in said(mended, "service", "install")
-    assert "  its daemon sends phone notifications\n" in said(mended, "service", "status")
-    assert "; its daemon sends phone notifications" in said(mended, "doctor")
+    assert "  its background service sends phone notifications\n" in said(mended, "service", "status")
+    assert "; its background service sends phone notifications" in said(mended, "doctor")
 
 
 def test_service_when_the_file_is_another_s_then_refused_and_left_as_it_is(box: Box) -> None:

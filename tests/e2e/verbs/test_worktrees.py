@@ -128,7 +128,7 @@ def test_new_when_the_box_has_a_daemon_then_it_is_asked_for_a_row_there(repo: Re
     with ScriptedDaemon(repo.box.comm.parent / "d.sock", answers) as peer:
         repo.box.env["SOT_SOCKET"] = str(peer.path)
         out, _ = repo.run("worktree-new", "x", "--agent", "codex", "--task", "turn")
-        assert out.startswith(f"made {repo.tree('x')} on wt/x, from main\nSpawned @alpha-wt-x-box (row ws-w-1, ")
+        assert out.startswith(f"made {repo.tree('x')} on wt/x, from main\nSpawned @alpha-wt-x-box (terminal ws-w-1, ")
         asked = [said for op, said in peer.asked if op == "workspace.create"]
         assert [(said["project_root"], said["label"], said["agent"]) for said in asked] == [
             (str(repo.tree("x")), "alpha-wt-x", "codex")

@@ -19,7 +19,8 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.usefixtures("one_time_zone")
 REFUSAL = (
-    "REFUSING the label 'fix the login': a row is named after its repository ('Api'), never after its task; say the "
+    "REFUSING the label 'fix the login': a terminal is named after its "
+    "repository ('Api'), never after its task; say the "
     "task as the first task"
 )
 

@@ -267,7 +267,7 @@ async def test_leaving_when_the_daemon_cannot_run_then_says_where_it_says_why(co
     pool.close()
     log = Path(paths.daemon_log_path(environ()))
     assert leaving.exit_message.startswith(
-        "Your agent keeps running, but without the daemon: sotd run ended with 1; why: "
+        "Your agent keeps running, but without the background service: sotd run ended with 1; why: "
     )
     assert "daemon.lock could not be opened: Is a directory" in log.read_text()
 

@@ -97,7 +97,7 @@ IDLE = entry(state="idle", summary="")
             entry(state="x"), State.SILENT, "no signal", "no status reported yet", True, id="unknown-word"
         ),
         pytest.param(entry(state=7, floor=[]), State.WORKING, "working", "", False, id="facts-alone-still-tell"),
-        pytest.param([1], State.SILENT, "no signal", "its registry entry is not a JSON object", True, id="no-object"),
+        pytest.param([1], State.SILENT, "no signal", ("its registry entry is not a JSON object"), True, id="no-object"),
         pytest.param(
             WORKING | {"last_seen": format_timestamp(NOW - 600)}, State.STALE, "stale",
             "last seen 10m ago · was working: n", True,
@@ -226,7 +226,7 @@ def test_explanation_when_another_boxs_clock_is_ahead_then_says_so(ahead: int, t
 def test_explanation_when_asked_then_says_which_fact_and_since_when() -> None:
     fleet = fleet_of({"a": BLOCKED, "far": DONE | {"host": "far"}}, {"a": 2})
     told = dict(explain_agent_state(fleet, fleet.agents["a"], NOW))
-    assert told["why"].startswith("its agent shows a dialog, 8s ago (registry, ")
+    assert told["why"].startswith("its agent shows a dialog, 8s ago (at ")
     assert told["needs you"] == "it is waiting for your answer"
     assert told["live"] == "yes, seen 8s ago"
     assert told["mail"] == "2 unread"
@@ -246,7 +246,7 @@ def test_explanation_when_asked_then_says_which_fact_and_since_when() -> None:
             WORKING | {"last_seen": ""},
             "it was not seen for ten minutes or more; before that: a user started this turn",
         ),
-        (["x"], "its registry entry is not a JSON object"),
+        (["x"], "its entry in the address book is not a JSON object"),
     ],
 )
 def test_why_when_told_then_names_the_evidence(said: object, words: str) -> None:
@@ -407,7 +407,7 @@ def test_explain_when_nobody_woke_it_then_says_why_and_since_when_and_always_its
     fleet = fleet_of({"a": IDLE | {"root": "/src/a"}, "b": IDLE})
     fleet = fleet._replace(unwoken=MappingProxyType({"a": WakeFailure("it types", NOW - 120)}))
     told = {reason.label: reason.text for reason in explain_agent_state(fleet, fleet.agents["a"], NOW)}
-    assert (told["wake"], told["root"]) == ("not woken: it types, for 2m", "/src/a")
+    assert (told["wake"], told["root"]) == ("not told of its messages: it types, for 2m", "/src/a")
     told = {reason.label: reason.text for reason in explain_agent_state(fleet, fleet.agents["b"], NOW)}
     assert ("wake" in told, told["root"]) == (False, "unknown")
 

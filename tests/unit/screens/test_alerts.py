@@ -165,4 +165,4 @@ async def test_log_when_it_is_another_engines_then_all_of_it_and_no_push_is_show
 
 def test_toasts_when_pushes_are_many_then_they_are_one() -> None:
     lines = [*(line(str(number)) for number in range(5)), line("x", good=False)]
-    assert alerts.format_push_toasts(lines) == [("6 pushes, 1 of them failed; e shows them", False)]
+    assert alerts.format_push_toasts(lines) == [("6 notifications, 1 of them failed; e shows them", False)]

@@ -424,7 +424,7 @@ BRIDGE = (
             None,
             "",
             WARN,
-            "the daemon is not running, so no messages get from hub to agents here",
+            "the background service is not running, so no messages get from hub to agents here",
             "sotd run",
         ),
         (LAB, None, "it slept", WARN, "state unknown: it slept", "tail /s/events.log"),
@@ -443,7 +443,7 @@ BRIDGE = (
             None,
             "",
             WARN,
-            "the daemon is not running, so no messages get to agents on other machines",
+            "the background service is not running, so no messages get to agents on other machines",
             "sotd run",
         ),
     ],
@@ -643,7 +643,10 @@ def test_daemon_and_relay_when_they_are_found_or_not_then_this() -> None:
     fact = "unix:/r/sot-relay.sock does not exist: the socket of hub is not forwarded to this machine"
     step = "ssh -f -N -L /r/sot-relay.sock:$(ssh -- hub sotd session-socket-path sot) -- hub"
     assert gone == DoctorFinding(FAULT, "relay", fact, step)
-    assert daemon_checks.assess_hub_endpoint("", ()).fact == "this machine is the hub, and its daemon is not running"
+    assert (
+        daemon_checks.assess_hub_endpoint("", ()).fact
+        == "this machine is the hub, and its background service is not running"
+    )
 
 
 # -- the notifier -----------------------------------------------------------------------------------------------------

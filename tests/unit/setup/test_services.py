@@ -293,19 +293,22 @@ def test_doctor_when_no_row_would_outlive_the_daemon_then_a_fault_with_the_very_
     assert said(missing_settings=("KillMode=process", "OOMPolicy=continue"), state=ServiceFileState.FOREIGN) == [
         (
             FindingLevel.FAULT,
-            "/u/sotd.service lacks KillMode=process: stopping or restarting the daemon ends every agent",
+            "/u/sotd.service lacks KillMode=process: stopping or restarting the background service ends every agent",
             "sot-tui service install --force",
         ),
         (
             FindingLevel.WARN,
-            "/u/sotd.service lacks OOMPolicy=continue: an agent that runs out of memory ends the daemon too",
+            (
+                "/u/sotd.service lacks OOMPolicy=continue: an agent that runs "
+                "out of memory ends the background service too"
+            ),
             "sot-tui service install --force",
         ),
     ]
     assert said(state=ServiceFileState.OLDER)[0][2] == "sot-tui service install"
     assert said(enabled=True, lingers=False)[1] == (
         FindingLevel.WARN,
-        "linger is off, so the daemon and its agents end at your last logout",
+        "linger is off, so the background service and its agents end at your last logout",
         "loginctl enable-linger",
     )
     assert said(lingers=True)[1][0] is FindingLevel.OK
