@@ -175,25 +175,29 @@ def _strip_host_suffix(handle: str, hosts: tuple[str, ...]) -> str:
 
     `hosts` are the names of that machine. In an address, a long or unusual name is truncated and followed by a hash.
     """
+    match = _compile_host_suffix_pattern(hosts).fullmatch(handle) if any(hosts) else None
+    return match[1] if match else handle
+
+
+@lru_cache(64)
+def _compile_host_suffix_pattern(hosts: tuple[str, ...]) -> re.Pattern[str]:
     spellings = {name for host in hosts if host for name in (host, host.partition(".")[0])}
     spellings |= {names.sanitize_name_for_handle(name, names.HOST_LIMIT) for name in spellings}
     endings = "|".join(map(re.escape, sorted(spellings)))
-    match = re.fullmatch(rf"(.+?)-(?:{endings})(?:-[0-9a-f]{{6}})?", handle, re.IGNORECASE) if spellings else None
-    return match[1] if match else handle
+    return re.compile(rf"(.+?)-(?:{endings})(?:-[0-9a-f]{{6}})?", re.IGNORECASE)
 
 
 @lru_cache(8192)
 def _is_generated_handle(handle: str, hosts: tuple[str, ...], root: str) -> bool:
     """Return whether an agent's address (handle) was generated from its folder name rather than chosen by the user."""
-    stem = _strip_host_suffix(handle, hosts)
-    parent, base = (
-        names.sanitize_name_for_handle(os.path.basename(path), names.BASE_LIMIT)
-        for path in (os.path.dirname(root), root)
-    )
-    if stem == handle or not os.path.basename(root) or not f"{stem}-".startswith(f"{base}-"):
+    stem, folder = _strip_host_suffix(handle, hosts), os.path.basename(root)
+    base = names.sanitize_name_for_handle(folder, names.BASE_LIMIT)
+    if stem == handle or not folder or not f"{stem}-".startswith(f"{base}-"):
         return False
     middle = stem[len(base) + 1 :]
-    return middle in {"", parent} or bool(_GENERATED.fullmatch(middle))
+    if not middle or _GENERATED.fullmatch(middle):
+        return True
+    return middle == names.sanitize_name_for_handle(os.path.basename(os.path.dirname(root)), names.BASE_LIMIT)
 
 
 @lru_cache(8192)
