@@ -265,7 +265,7 @@ def _open_dashboard(*, readonly: bool, on: str = "") -> int:
         raise RefusedError(reason)
     try:
         lean_imports.import_dashboard_libraries()
-        from sot_tui.screens.app import main as open_dashboard
+        from sot_tui.screens.launch import main as open_dashboard
 
         return open_dashboard(readonly=readonly, on=on) if on else open_dashboard(readonly=readonly)
     except SotError:

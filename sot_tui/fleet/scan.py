@@ -8,13 +8,15 @@ a shared lock on the inbox while reading it.
 from __future__ import annotations
 
 import os
-from contextlib import suppress
+from contextlib import closing, suppress
 from types import MappingProxyType
 
 from sot_tui.agents import report
 from sot_tui.agents.sessions import handle_links
 from sot_tui.agents.sessions.discovery import SessionScanner
 from sot_tui.base import paths
+from sot_tui.base.config import load_config
+from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import inbox, lock_inspection, names, registry
 from sot_tui.comm.lock_files import LockFileState
@@ -169,6 +171,28 @@ def read_agent_states(home: CommHome, environ: Mapping[str, str], settings: Conf
     return scanned._replace(
         queues={key: queue.to_prompt_queue(line=lines.get(key, "")) for key, queue in queues.items()}
     )
+
+
+def add_sessions_to_startup_fleet(home: CommHome, environ: Mapping[str, str], fleet: Fleet | None) -> Fleet | None:
+    """Add the agents in other terminals to the snapshot that the dashboard shows while its engine starts.
+
+    `fleet` is None if the registry could not be read. Returns None if there are no such agents, if an engine is already
+    running, or on any error, which the engine will report.
+    """
+    try:
+        if endpoints.find_running_engine(home, environ):
+            return None
+        fleet = fleet or Fleet(home.path, names.get_configured_host_name(environ, home.procs))
+        with closing(SessionScanner(home, environ, load_config(environ).get_str("agent_folders"))) as scanner:
+            # Only the engine knows our own terminals, and which of them a session in a container belongs to.
+            sessions = [session for session in scanner.scan_sessions() if not session.row and not session.elsewhere]
+        if not sessions:
+            return None
+        links = handle_links.read_handle_links(home, environ, fleet.agents)
+    except (SotError, OSError):
+        return None
+    matched = session_matching.match_sessions_to_agents(fleet, sessions, links, home.clock.now())
+    return fleet._replace(sessions=MappingProxyType(matched), links=MappingProxyType(links))
 
 
 def fetch_terminals_from_daemon(

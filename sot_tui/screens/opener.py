@@ -38,7 +38,7 @@ async def import_screens_and_engine() -> None:
 
     A module imported later could come from a newer version, if sot-tui is upgraded while the dashboard runs.
     """
-    steps = preload.import_modules_one_by_one("sot_tui.screens.app")
+    steps = preload.import_modules_one_by_one("sot_tui.screens.launch")
     while await asyncio.to_thread(next, steps, None):  # in a thread, so that keys do not wait for imports
         pass
 

@@ -87,17 +87,21 @@ async def test_update_when_keys_come_first_then_requests_wait_and_run_once(monke
 async def test_screen_when_left_alone_then_ages_wait_but_states_keys_and_notices_do_not():
     app, updates = SotApp(FakeClient(fleet())), []
 
-    def ticks(count):
+    def ticks(count, *, painting=False):
         updates.clear()
         for _ in range(count):
             app._refresh_time_dependent_displays()
+            if painting:
+                app._display(app.screen, "a frame")
         return len(updates)
 
     app.set_interval = lambda *_, **__: None
     async with app.run_test(size=(120, 40)) as pilot:
         app._refresh_screens = lambda: updates.append(1)
-        ticks(20)
-        assert ticks(20) == 4
+        ticks(20, painting=True)
+        assert ticks(20, painting=True) == 4
+        ticks(5)
+        assert ticks(60) == 4, "no age counts seconds, so redraws are rarer"
         app.window_state.client.moment += 9000
         assert ticks(1) == 1
         app.window_state.show_success("Done")

@@ -107,6 +107,20 @@ class EngineConnection:
             self._call_listeners()
         return self._preview is not None
 
+    async def load_session_preview(self) -> bool:
+        """Add the agents that run in other terminals to what is shown before `start`. Return whether there are any."""
+
+        def read_sessions() -> Fleet | None:
+            from sot_tui.fleet import scan  # noqa: PLC0415  (slow: after the registered agents are drawn)
+
+            return scan.add_sessions_to_startup_fleet(self._home, self._environ, self._preview)
+
+        if self._readonly or (preview := await self._pool.run(read_sessions)) is None:
+            return False
+        self.fleet = self._preview = preview
+        self._call_listeners()
+        return True
+
     def start(self) -> asyncio.Future[None]:
         """Start the engine thread if it is not running yet. Return a future that completes when the engine stops."""
         if self.ended is None:

@@ -1,0 +1,167 @@
+"""Starts the dashboard: reads the settings, connects the app to an engine, runs it and exits cleanly.
+
+Only this module creates the connection to the engine. The engine and every screen but the agent list are loaded after
+the first frame. SIGTERM, SIGHUP and SIGINT restore the terminal and end the app. A crash is raised from `main`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import gc
+import os
+import signal
+import sys
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from sot_tui.base import config as settings
+from sot_tui.base.config import SettingSource
+from sot_tui.base.text import is_utf8_locale, sanitize_line
+from sot_tui.comm.home import get_current_comm_home
+from sot_tui.engine.window.connection import EngineConnection
+from sot_tui.fleet.user_marks import MarksFile
+from sot_tui.screens import opener
+from sot_tui.screens.app import SotApp
+from sot_tui.screens.glyphs import AsciiFilter
+from sot_tui.screens.live_settings import LiveSettings
+from sot_tui.screens.machines.connections import MachineConnections
+from sot_tui.screens.quiet_terminal import redirect_diagnostics
+
+if TYPE_CHECKING:
+    from sot_tui.base.config import Config
+    from sot_tui.comm.home import CommHome
+
+_SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
+"""Signals that close the dashboard. While it runs, Ctrl+C is an ordinary key."""
+_TERMINAL_POLL_SECS = 1.0
+"""How often to check that the terminal still exists."""
+_PRELOAD_DELAY_SECS = 0.5
+"""Delay between the engine being ready and importing the other screens. The agent list is drawn by then."""
+_PREVIEW_SECS = 0.5
+_SWITCH_SECS = 0.001
+"""How long a busy UI thread may hold the GIL. The engine thread needs it back after every system call."""
+
+
+def main(*, readonly: bool = False, on: str = "") -> int:
+    """Run the dashboard, with the engine in this process, and return the exit code.
+
+    Environment variables choose the directory that holds the agents' shared data. If `on` names another machine, only
+    that machine's agents are shown.
+    """
+    for name in () if os.environ.get("TEXTUAL_DRIVER") else ("COLUMNS", "LINES"):
+        # A size exported by the shell goes stale on resize, so ask the terminal instead.
+        os.environ.pop(name, None)
+    redirect_diagnostics()
+    sys.setswitchinterval(_SWITCH_SECS)
+    return asyncio.run(_run_dashboard(readonly=readonly, on=on))
+
+
+async def _run_dashboard(*, readonly: bool, on: str) -> int:
+    home, settings_file = get_current_comm_home(), settings.SettingsFile(os.environ)
+    config = settings_file.config
+    connection = EngineConnection(home, os.environ, readonly=readonly)
+    marks_file = MarksFile(home, os.environ)
+    marks = marks_file.read()
+    chosen_theme = (
+        marks.get_saved_preference("theme")
+        if marks.get_saved_preference("instead_of") == config.get_str("theme")
+        else ""
+    )
+    app = SotApp(
+        connection,
+        theme=chosen_theme or config.get_str("theme"),
+        signs=_make_ascii_filter(config),
+        osc=config.get_str("osc"),
+        bell=config.get_bool("bell"),
+    )
+    app.window_state.marks, app.window_state.marks_file, app.window_state.configured_theme = (
+        marks,
+        marks_file,
+        config.get_str("theme"),
+    )
+    app.window_state.home, app.reports_tab_status = home, config.get_bool("tab_status")
+    app.settings = LiveSettings(settings_file, app.window_state, app.apply_changed_settings, readonly=readonly)
+    app.window_state.show_error(marks.error)
+    for number in _SIGNALS:
+        # Nothing needs restoring before this point. A signal before the app starts keeps it from starting.
+        asyncio.get_running_loop().add_signal_handler(number, app.exit)
+    if config.sources["theme"] is SettingSource.DEFAULT and not chosen_theme:
+        app.adapt_theme_to_terminal()
+    machines = app.window_state.connections = MachineConnections(
+        app.window_state, home, os.environ, app.post_fleet_changed, readonly=readonly
+    )
+    if on:
+        machines.show_only_one_machine(on)
+    following = asyncio.create_task(machines.keep_in_sync_with_machine_list(after=app.shown))
+    starting = asyncio.create_task(_load_engine_and_screens(app, connection, home))
+    reloading = asyncio.create_task(app.settings.poll_settings_file_for_changes())
+    watching = asyncio.create_task(_exit_when_terminal_closes(app))
+    try:
+        await app.run_async(mouse=config.get_bool("mouse"))
+    finally:
+        watching.cancel()
+        reloading.cancel()
+        starting.cancel()
+        following.cancel()
+        await asyncio.wait([following])
+        await connection.close()
+    if connection.parting_message:
+        with suppress(OSError):  # the terminal may be gone
+            print(f"sot-tui: {sanitize_line(connection.parting_message)}", file=sys.stderr)  # noqa: T201  (after the screen)
+    if app.crash is not None:
+        raise app.crash
+    return app.return_code or 0
+
+
+async def _exit_when_terminal_closes(app: SotApp) -> None:
+    """Exit when the terminal closes. SIGHUP is not enough: only the session leader, such as `make run`, gets it."""
+    if os.isatty(0):
+        while os.isatty(0):  # noqa: ASYNC110  (there is no event for this, so poll)
+            await asyncio.sleep(_TERMINAL_POLL_SECS)
+        app.exit()
+
+
+async def _load_engine_and_screens(app: SotApp, connection: EngineConnection, home: CommHome) -> None:
+    """After the first frame, start the engine and then load the remaining screens."""
+    await app.shown.wait()
+    try:
+        await _paint_agents_early(app, connection)
+        connection.start().add_done_callback(lambda _: app.exit())  # `close` raises the error that ended it
+        await connection.wait_ready()
+        if connection.upgrade_news:
+            app.window_state.show_success(connection.upgrade_news)
+        await asyncio.sleep(_PRELOAD_DELAY_SECS)
+        await opener.import_screens_and_engine()
+        from sot_tui.screens.dialogs import set_up  # noqa: PLC0415  (not in the first frame)
+
+        if not app.window_state.only_machine:
+            await set_up.offer_missing_setup(app.window_state, home)
+    except Exception as error:  # noqa: BLE001  (`main` raises it)
+        app.crash = app.crash or error
+        connection.start()  # closing the app waits for commands
+        app.exit()
+    # Loaded modules are never freed. Scanning them in every collection would sometimes delay a key.
+    gc.freeze()
+    gc.enable()
+
+
+async def _paint_agents_early(app: SotApp, connection: EngineConnection) -> None:
+    """Draw the registered agents, and then those in other terminals, before the slow import of the engine starts.
+
+    Gives up if that takes longer than `_PREVIEW_SECS`.
+    """
+    with suppress(TimeoutError):
+        async with asyncio.timeout(_PREVIEW_SECS):
+            for load_preview in (connection.load_registry_preview, connection.load_session_preview):
+                painted = asyncio.Event()
+                if app.is_running and await load_preview() and app.call_after_refresh(painted.set):
+                    await painted.wait()
+
+
+def _make_ascii_filter(config: Config) -> AsciiFilter | None:
+    """Return the ASCII-only filter if it is configured or the locale is not UTF-8, else None."""
+    utf8 = is_utf8_locale(os.environ)
+    requested = config.get_bool("ascii")
+    if requested or (not utf8 and config.sources["ascii"] is SettingSource.DEFAULT):
+        return AsciiFilter(all_characters=not utf8)
+    return None

@@ -1,0 +1,33 @@
+"""Decides how often the ages on an untouched screen are redrawn (decision 0055)."""
+
+from __future__ import annotations
+
+ACTIVE_SECS = 11
+"""After input or a message, the screen is redrawn every second for this long. Messages expire by then."""
+IDLE_SECS = 5
+"""After that, it is redrawn at this interval while something on it changes."""
+STILL_SECS = 15
+"""The interval after a redraw that changed nothing. No age on the screen is counted in seconds then."""
+
+
+class RedrawSchedule:
+    """Counts the seconds between redraws of time-dependent text."""
+
+    def __init__(self) -> None:
+        self._active_secs_left, self._secs_since_redraw, self._has_painted = IDLE_SECS, 0, False
+
+    def record_activity(self) -> None:
+        """Redraw every second for a while, because the user did something or was shown a message."""
+        self._active_secs_left = ACTIVE_SECS
+
+    def record_paint(self) -> None:
+        self._has_painted = True
+
+    def advance_one_second(self) -> bool:
+        """Count a second, and return whether a redraw is due."""
+        self._active_secs_left -= 1
+        self._secs_since_redraw += 1
+        if self._active_secs_left <= 0 and self._secs_since_redraw < (IDLE_SECS if self._has_painted else STILL_SECS):
+            return False
+        self._secs_since_redraw, self._has_painted = 0, False
+        return True
