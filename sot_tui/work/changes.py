@@ -18,7 +18,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import short_hash
 from sot_tui.work import checkout, git, tree_edits
 from sot_tui.work.branches import landed
-from sot_tui.work.timed_process import GitReader
+from sot_tui.work.timed_process import BackgroundGitRead, GitReader
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -32,6 +32,7 @@ SQUASHED = "squashed"
 """The note for a branch whose earlier commits are in its base as a squash commit."""
 _SUMMARY_FILES = 4
 _STATUS = {"A": "added", "D": "deleted", "R": "renamed", "?": "added"}
+_STATUS_ARGS = ("status", "--porcelain=2", "-z", "-uall", "--no-renames", "--ignore-submodules=none")
 _MODE_NOTES = {"160000": "submodule", "120000": "link"}
 _WATCHED_GIT_FILES = ("HEAD", "index", "logs/HEAD", "rebase-merge", "rebase-apply", "MERGE_HEAD", "reftable")
 
@@ -109,21 +110,20 @@ def read_changes(
             snapshot = last._replace(files=None, tree="")
             reader.folder = snapshot.work_tree.top
         else:
-            work_tree = checkout.find_checkout(folder, reader)
-            reader.folder = work_tree.top
-            snapshot = snapshot._replace(
-                work_tree=work_tree,
-                notes=work_tree.notes,
-                base=work_tree.base,
-                fingerprints=_fingerprint_git_metadata(work_tree),
-            )
-            snapshot = _compare_with_base_branch(reader, snapshot)
-            started = time.monotonic()
-            status = reader.read_output_bytes(
-                "status", "--porcelain=2", "-z", "-uall", "--no-renames", "--ignore-submodules=none"
-            )
-            status = _omit_nested_worktrees(work_tree.top, status)
-            snapshot = snapshot._replace(clean=not status, status=status, status_secs=time.monotonic() - started)
+            located = checkout.locate_checkout(folder, reader)
+            reader.folder = located.top
+            fingerprints = _fingerprint_files(located.git_folder, _WATCHED_GIT_FILES)
+            with BackgroundGitRead(reader, *_STATUS_ARGS) as status_read:  # in a large repository it takes longest
+                work_tree = checkout.add_base_and_notes(located, reader)
+                snapshot = snapshot._replace(
+                    work_tree=work_tree,
+                    notes=work_tree.notes,
+                    base=work_tree.base,
+                    fingerprints=fingerprints + _fingerprint_refs(work_tree),
+                )
+                snapshot = _compare_with_base_branch(reader, snapshot)
+            status = _omit_nested_worktrees(work_tree.top, status_read.get_output())
+            snapshot = snapshot._replace(clean=not status, status=status, status_secs=status_read.seconds)
         with tempfile.TemporaryDirectory(prefix="sot-changes-", ignore_cleanup_errors=True) as scratch:
             redirect_git_object_writes(reader, snapshot.work_tree, store or scratch)
             tree, omitted = _write_working_files_as_git_tree(reader, snapshot, f"{scratch}/index")
@@ -155,12 +155,15 @@ def _file_fingerprint(path: str) -> object:
     return status.st_ino, status.st_mtime_ns, status.st_size
 
 
-def _fingerprint_git_metadata(work_tree: checkout.Checkout) -> tuple[tuple[str, object], ...]:
+def _fingerprint_files(folder: str, names: tuple[str, ...]) -> tuple[tuple[str, object], ...]:
+    return tuple((f"{folder}/{name}", _file_fingerprint(f"{folder}/{name}")) for name in names)
+
+
+def _fingerprint_refs(work_tree: checkout.Checkout) -> tuple[tuple[str, object], ...]:
     compared = work_tree.related_refs if work_tree.base else (f"refs/remotes/origin/{work_tree.branch}",)
-    refs = (f"refs/heads/{work_tree.branch}", *compared)
-    paths = [f"{work_tree.git_folder}/{name}" for name in _WATCHED_GIT_FILES]
-    paths += [f"{work_tree.common}/{name}" for name in ("packed-refs", "reftable", *refs)]
-    return tuple((path, _file_fingerprint(path)) for path in paths)
+    return _fingerprint_files(
+        work_tree.common, ("packed-refs", "reftable", f"refs/heads/{work_tree.branch}", *compared)
+    )
 
 
 def _compare_with_base_branch(reader: GitReader, snapshot: GitSnapshot) -> GitSnapshot:

@@ -45,12 +45,17 @@ def find_checkout(folder: str, reader: GitReader | None = None) -> Checkout:
 
     Raises RefusedError if there is none, and UnreadableError if git fails.
     """
+    reader = reader or GitReader(folder)
+    return add_base_and_notes(locate_checkout(folder, reader), reader)
+
+
+def locate_checkout(folder: str, reader: GitReader) -> Checkout:
+    """Return the folders, branch and head of the checkout that contains `folder`. Raises as `find_checkout` does."""
     if worktree_journal.is_half_removed(folder):  # git would look for a repository in the folders above
         raise RefusedError(HALF_REMOVED)
     if not os.path.isabs(folder) or not os.path.isdir(folder):
         raise RefusedError(NO_FOLDER)
     options = ("--show-toplevel", "--absolute-git-dir", "--git-common-dir")
-    reader = reader or GitReader(folder)
     try:
         paths = reader.read_output_text("rev-parse", *options).split("\n")
     except UnreadableError as failure:
@@ -63,6 +68,12 @@ def find_checkout(folder: str, reader: GitReader | None = None) -> Checkout:
     common = os.path.realpath(os.path.join(folder, common))
     branch = refs.read_checked_out_branch(reader, git_folder)
     head = reader.read_output_text("rev-parse", "-q", "--verify", "HEAD")
+    return Checkout(top, git_folder, common, branch, head, base="", notes=())
+
+
+def add_base_and_notes(located: Checkout, reader: GitReader) -> Checkout:
+    """Complete the result of `locate_checkout`. Raises UnreadableError if git fails."""
+    top, git_folder, common, branch, head, *_ = located
     try:
         names = os.listdir(git_folder)
         unfinished = worktree_journal.find_unfinished_operation(common, top, head) if git_folder != common else ""
@@ -92,4 +103,4 @@ def find_checkout(folder: str, reader: GitReader | None = None) -> Checkout:
         NO_BASE: not base.name,
     }
     labels = tuple(label for label, applies in notes.items() if applies)
-    return Checkout(top, git_folder, common, branch, head, base.name, labels, base.ref, related)
+    return located._replace(base=base.name, notes=labels, base_ref=base.ref, related_refs=related)

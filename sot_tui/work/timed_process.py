@@ -7,7 +7,11 @@ import time
 
 from sot_tui.base import runner
 from sot_tui.base.errors import UnreadableError
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work.git import READ_TIMEOUT_S, REPOSITORY_VARIABLES
+
+if TYPE_CHECKING:
+    from typing import Self
 
 _REMOVED_VARIABLES = (*REPOSITORY_VARIABLES, "GIT_DIFF_OPTS", "GH_REPO", "GH_FORCE_TTY", "GH_DEBUG", "CLICOLOR_FORCE")
 _READ_ONLY_ENV = {"LC_ALL": "C", "GIT_OPTIONAL_LOCKS": "0", "GIT_ALLOW_PROTOCOL": ""}
@@ -57,3 +61,43 @@ class GitReader:
     def read_output_text(self, *args: str) -> str:
         """Run git and return its output as a string, without the final newline."""
         return os.fsdecode(self.read_output_bytes(*args).removesuffix(b"\n"))
+
+
+class BackgroundGitRead:
+    """Runs one git command in a thread while the body of a `with` statement runs. Leaving the body waits for it."""
+
+    def __init__(self, reader: GitReader, *args: str) -> None:
+        import threading  # noqa: PLC0415  (slow to import, and most commands start no thread)
+
+        self._reader, self._args = reader, args
+        self._result: bytes | Exception = UnreadableError(f"git {args[0]} has not finished")
+        self._thread = threading.Thread(target=self._run_git, name="sot-git-background", daemon=True)
+        self.seconds = 0.0
+        """How long the command took."""
+
+    def __enter__(self) -> Self:
+        """Start the command."""
+        try:
+            self._thread.start()
+        except RuntimeError:  # the system cannot start another thread
+            self._run_git()
+        return self
+
+    def __exit__(self, error_type: type[BaseException] | None, *_: object) -> None:
+        """Wait for the command, unless the user has pressed Ctrl+C."""
+        if self._thread.is_alive() and (error_type is None or issubclass(error_type, Exception)):
+            self._thread.join()
+
+    def get_output(self) -> bytes:
+        """Return the finished command's output. Raises UnreadableError if it failed."""
+        if isinstance(self._result, Exception):
+            raise self._result
+        return self._result
+
+    def _run_git(self) -> None:
+        started = time.monotonic()
+        try:
+            self._result = self._reader.read_output_bytes(*self._args)
+        except Exception as error:  # noqa: BLE001  (re-raised in the caller's thread)
+            self._result = error
+        self.seconds = time.monotonic() - started

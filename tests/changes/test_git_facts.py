@@ -8,7 +8,7 @@ import tempfile
 
 import pytest
 
-from sot_tui.work import changes, diff, new_worktree
+from sot_tui.work import changes, checkout, diff, new_worktree
 from sot_tui.work.review.objects import ReviewDiffReader
 from sot_tui.work.review.values import DiffRange
 from tests.changes.repos import CODE, commit, files_below, git, look, repository, sizes
@@ -211,3 +211,22 @@ def test_tree_when_only_changed_folders_are_written_then_it_is_the_one_that_git_
     found = look(repo, DiffRange.UNCOMMITTED)
     git(repo, "add", "-A")
     assert found.snapshot.tree == git(repo, "write-tree")
+
+
+def test_snapshot_when_the_agent_commits_while_the_base_is_looked_up_then_it_is_outdated(repo, monkeypatch):
+    add_base_and_notes = checkout.add_base_and_notes
+
+    def commit_first(located, reader):
+        commit(repo, late="late\n")
+        return add_base_and_notes(located, reader)
+
+    assert not changes.read_changes(str(repo)).is_outdated()
+    monkeypatch.setattr(checkout, "add_base_and_notes", commit_first)
+    assert changes.read_changes(str(repo)).is_outdated()
+
+
+def test_snapshot_when_only_git_status_fails_then_the_branch_is_known_and_the_changes_are_not(repo):
+    (repo / git(repo, "rev-parse", "--git-path", "index").strip()).write_bytes(b"no index")
+    snapshot = changes.read_changes(str(repo))
+    assert (snapshot.base, snapshot.clean, snapshot.files) == ("main", None, None)
+    assert snapshot.notes[-1].startswith("changes not known: ")
