@@ -38,6 +38,8 @@ _TERMINAL_POLL_SECS = 1.0
 _PRELOAD_DELAY_SECS = 0.5
 """Delay between the engine being ready and importing the other screens. The agent list is drawn by then."""
 _PREVIEW_SECS = 0.5
+_GC_THRESHOLD = 10_000
+"""New objects between garbage collections. With Python's 700, opening a long diff causes a full collection."""
 _SWITCH_SECS = 0.001
 """How long a busy UI thread may hold the GIL. The engine thread needs it back after every system call."""
 
@@ -142,6 +144,7 @@ async def _load_engine_and_screens(app: SotApp, connection: EngineConnection, ho
         app.exit()
     # Loaded modules are never freed. Scanning them in every collection would sometimes delay a key.
     gc.freeze()
+    gc.set_threshold(_GC_THRESHOLD)
     gc.enable()
 
 

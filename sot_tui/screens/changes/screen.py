@@ -7,6 +7,7 @@ while the user writes a comment or selects a range.
 from __future__ import annotations
 
 import asyncio
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from textual import on, work
@@ -48,6 +49,7 @@ if TYPE_CHECKING:
 
 _NEEDS_DIFF = frozenset({"comment", "range", "fold", "mark", "open_editor", "search", "next_change", "previous_change"})
 _FIRST_PAINT_WAIT_SECS = 0.15
+_REQUEST_WAIT_SECS = 0.02
 
 
 class ChangesScreen(BaseScreen[None]):
@@ -74,7 +76,13 @@ class ChangesScreen(BaseScreen[None]):
         self._was_shown = False
         self._last_delivery_state: object = None
         self._layout_width = self._reload_count = 0
-        self._initial_load = asyncio.create_task(self._load_initial_diff())  # git runs while the screen is built
+        self._diff_requested = asyncio.Event()
+        self._initial_load = asyncio.create_task(self._load_initial_diff())
+
+    async def on_compose(self) -> None:
+        """Wait briefly until the diff has been requested, so that git runs while the widgets are built."""
+        with suppress(TimeoutError):
+            await asyncio.wait_for(self._diff_requested.wait(), _REQUEST_WAIT_SECS)
 
     def compose(self) -> ComposeResult:
         yield StuckLockBanner(self.window_state)
@@ -96,6 +104,7 @@ class ChangesScreen(BaseScreen[None]):
         rest.
         """
         await self._load_review()
+        self._diff_requested.set()
         try:
             return await self._loader.load_diff(quick=True)
         except UnreadableError as error:
