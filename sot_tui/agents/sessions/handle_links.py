@@ -163,13 +163,21 @@ def read_handle_links(
                 links[handle] = HandleSessionLink(
                     str(stored.get("session", "")), str(stored.get("asked", "")), gone, pid, worktree
                 )
-    for handle, entry in handles.items():
-        link = links.get(handle, HandleSessionLink())
-        if (link.gone or not link.session) and (
-            session := _read_row_conversation_id(home, environ, getattr(entry, "workspace_id", ""))
-        ):
-            links[handle] = link._replace(session=session)
+    local_rows = _list_local_row_ids(home, environ)
+    for handle, entry in handles.items() if local_rows else ():
+        if (row := getattr(entry, "workspace_id", "")) in local_rows:
+            link = links.get(handle, HandleSessionLink())
+            if (link.gone or not link.session) and (session := _read_row_conversation_id(home, environ, row)):
+                links[handle] = link._replace(session=session)
     return links
+
+
+def _list_local_row_ids(home: CommHome, environ: Mapping[str, str]) -> set[str]:
+    """Return the ids of the agent terminals that have a state folder on this machine; none if that is unreadable."""
+    try:
+        return set(home.disk.listdir(os.path.dirname(paths.row_folder(environ, ""))))
+    except OSError:
+        return set()
 
 
 def _read_row_conversation_id(home: CommHome, environ: Mapping[str, str], row: object) -> str:

@@ -1,5 +1,7 @@
 """A session in a container is listed on its row's line, and only if it is that row's."""
 
+import os
+
 import pytest
 
 from sot_tui.agents import conversations
@@ -44,3 +46,14 @@ def test_session_when_it_is_in_a_container_then_it_is_on_one_line(comm_home, row
         list(lines)
         == {"row": [rules.terminal_list_key(row.id)], "own": [rules.session_key(session)], "nowhere": []}[where]
     )
+
+
+def test_links_when_most_agents_have_no_terminal_here_then_their_folders_are_not_looked_for(comm_home, monkeypatch):
+    home, environ = get_current_comm_home(), {"HOME": str(comm_home.parent)}
+    conversations.store_conversation_id(home, paths.row_folder(environ, "ws-1"), "claude", "started")
+    agents = {f"agent-{number}": Agent(f"agent-{number}", workspace_id=f"ws-{number}") for number in range(100)}
+    listed, listdir = [], os.listdir
+    monkeypatch.setattr(os, "listdir", lambda path: listed.append(path) or listdir(path))
+    links = handle_links.read_handle_links(home, environ, agents)
+    assert {handle: link.session for handle, link in links.items()} == {"agent-1": "started"}
+    assert [os.path.basename(path) for path in listed if "/ws-" in path] == ["ws-1"]
