@@ -27,7 +27,7 @@ from sot_tui.engine.hand_over import needs_daemon
 from sot_tui.engine.hosting import EngineWriteLock
 from sot_tui.engine.maintenance.restart import EXIT_TIMEOUT_SECS
 from sot_tui.engine.service import Engine
-from sot_tui.engine.service_supervisor import wait_for_any_event, wait_for_event
+from sot_tui.engine.service_supervisor import wait_for_any_event, wait_for_event, wait_for_next_poll
 from sot_tui.fleet.values import EngineRole
 from sot_tui.wire import daemon_lock, versions
 
@@ -143,8 +143,8 @@ async def _stop_when_lock_lost(hosting: EngineWriteLock, stop: asyncio.Event) ->
     """Set `stop` if the daemon lock's folder is removed or recreated, since a second daemon could then start."""
     disk = SingleThreadExecutor("sotd-lock")
     try:
-        while await disk.run(hosting.is_still_held):  # noqa: ASYNC110  (there is no event for this file)
-            await asyncio.sleep(LOCK_CHECK_SECS)
+        while await disk.run(hosting.is_still_held):
+            await wait_for_next_poll(LOCK_CHECK_SECS)
         stop.set()
     finally:
         await disk.close(1.0)

@@ -46,7 +46,7 @@ from sot_tui.engine.refusal_log import RefusalLog
 from sot_tui.engine.registry_observer import RegistryObserver
 from sot_tui.engine.rows.dialogs import TerminalDialogs
 from sot_tui.engine.rows.row import STARTUP_CONCURRENCY
-from sot_tui.engine.service_supervisor import ServiceSupervisor, wait_for_event
+from sot_tui.engine.service_supervisor import ServiceSupervisor, wait_for_event, wait_for_next_poll
 from sot_tui.engine.session_watch import SessionWatcher
 from sot_tui.engine.window_state_store import WindowStateStore
 from sot_tui.fleet import notice_policy, scan, snoozes
@@ -350,7 +350,7 @@ class Engine:
             if rows is not None and not self._is_host() and rows != tuple(self.fleet.rows.values()):
                 self._publish_terminal_states(rows)
             mark_healthy()
-            await asyncio.sleep(self._tick_s)
+            await wait_for_next_poll(self._tick_s)
         await asyncio.Event().wait()
 
     def _publish_terminal_states(self, rows: tuple[RowSnapshot, ...]) -> None:
@@ -429,7 +429,7 @@ class Engine:
             self._mail_hint.set()
             mark_healthy()
             free = self.fleet.lock.phase is LockPhase.FREE
-            await wait_for_event(self.core.rescan_requested, self._tick_s if free else HELD_TICK_SECS)
+            await wait_for_next_poll(self._tick_s if free else HELD_TICK_SECS, self.core.rescan_requested)
 
     async def _count_unread_mail(self, mark_healthy: Callable[[], None]) -> None:
         """Count the unread messages in every inbox whose contents or read position have changed."""
@@ -473,7 +473,7 @@ class Engine:
         """
         while not await self.core.run_in_thread("watch", lambda: os.path.isdir(self._home.inbox_folder)):
             mark_healthy()
-            await asyncio.sleep(self._tick_s)
+            await wait_for_next_poll(self._tick_s)
 
     async def _supervise_terminals(self, mark_healthy: Callable[[], None]) -> None:
         """Supervise this machine's agent terminals (rows), and keep their agents marked as alive in the registry.

@@ -22,6 +22,8 @@ if TYPE_CHECKING:
 FIRST_BACKOFF_SECS = 0.5
 """Seconds before the first restart of a service. Each consecutive failure doubles the delay."""
 MAX_BACKOFF_SECS = 30.0
+SHARED_TICK_SECS = 2.0
+"""Periodic checks run at multiples of this, because waking the process costs more than most of them do."""
 
 
 class ServiceSupervisor:
@@ -81,6 +83,17 @@ async def wait_for_event(event: asyncio.Event, seconds: float | None) -> bool:
             return await event.wait()
     except TimeoutError:
         return False
+
+
+def shorten_to_shared_tick(seconds: float, now: float) -> float:
+    """Return the delay until the last shared tick that is at most `seconds` away. Shorter delays are left as is."""
+    return seconds if seconds < SHARED_TICK_SECS else seconds - (now + seconds) % SHARED_TICK_SECS
+
+
+async def wait_for_next_poll(seconds: float, event: asyncio.Event | None = None) -> None:
+    """Wait for at most `seconds`, or until `event` is set, and wake together with the other services that poll."""
+    delay = shorten_to_shared_tick(seconds, asyncio.get_running_loop().time())
+    await (asyncio.sleep(delay) if event is None else wait_for_event(event, delay))
 
 
 async def wait_for_any_event(*events: asyncio.Event) -> None:

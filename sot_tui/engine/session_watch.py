@@ -26,7 +26,7 @@ from sot_tui.engine.answers.subagent_dialogs import SubagentDialogCloser
 from sot_tui.engine.fleet_events import ServiceFailed, ServiceRecovered
 from sot_tui.engine.maintenance.process_exits import ProcessExitWatcher
 from sot_tui.engine.maintenance.watched_turns import FocusedTurnMarker
-from sot_tui.engine.service_supervisor import wait_for_event
+from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.fleet import session_matching
 from sot_tui.fleet.state_changes import SESSION_FILES_SERVICE
 from sot_tui.fleet.values import EngineRole
@@ -267,7 +267,7 @@ class SessionWatcher:
         for descriptor in servers:
             loop.add_reader(descriptor, self._hint.set)
         try:
-            await wait_for_event(self._hint, secs)
+            await wait_for_next_poll(secs, self._hint)
         finally:
             for descriptor in servers:
                 loop.remove_reader(descriptor)

@@ -24,7 +24,7 @@ from sot_tui.comm.registry_json import Registry
 from sot_tui.engine.client import MessageKind, YesNoUnknown
 from sot_tui.engine.rows import launch
 from sot_tui.engine.rows.row import FINAL_PHASES, TerminalPhase, TerminalRequestRefused
-from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
+from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_next_poll
 from sot_tui.fleet import wake_reasons
 from sot_tui.fleet.values import WakeFailure
 from sot_tui.session import announced_mail as marks
@@ -129,7 +129,7 @@ class WakeService:
                 )
                 await self._save_reasons_for_not_waking()
                 mark_healthy()
-                await wait_for_event(hint, TICK_SECS)
+                await wait_for_next_poll(TICK_SECS, hint)
                 hint.clear()
         finally:
             await self.close()

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 from sot_tui.base import jsonline, paths, peers, processes
 from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.engine.control import listener as listeners
-from sot_tui.engine.service_supervisor import cancel_and_wait
+from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_next_poll
 from sot_tui.hooks.hook_input import HookInput
 from sot_tui.wire import endpoints, hook_to_engine
 
@@ -50,7 +50,7 @@ class HookSocketServer:
                 await server.start_serving()
                 while await self._core.run_in_thread("desk", lambda: listeners.owns_socket_file(home, listener)):
                     mark_healthy()
-                    await asyncio.sleep(SOCKET_CHECK_SECS)
+                    await wait_for_next_poll(SOCKET_CHECK_SECS)
             finally:
                 server.close()
             raise UnreadableError(f"{listener.path} is not this engine's socket any more")

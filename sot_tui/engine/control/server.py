@@ -34,6 +34,7 @@ from sot_tui.engine.ops import rows as row_ops, terminal_relay
 from sot_tui.engine.ops.about import hash_hosts_file
 from sot_tui.engine.ops.request import InvalidRequestPayload, OpContext, OpReply, OpRequest
 from sot_tui.engine.ops.table import build_op_table
+from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.session import ancestry
 from sot_tui.wire import client as wire, endpoints, links
 from sot_tui.wire.links import LinkStatus
@@ -193,8 +194,8 @@ class ControlServer:
                 )
                 self.ready.set()
                 mark_healthy()
-                while await self._pool.run(self._owns_socket_file):  # noqa: ASYNC110  (there is no event for this file)
-                    await asyncio.sleep(SOCKET_CHECK_SECS)
+                while await self._pool.run(self._owns_socket_file):
+                    await wait_for_next_poll(SOCKET_CHECK_SECS)
                 raise UnreadableError(f"{self.config.path} is not this daemon's socket any more")
         except BaseExceptionGroup as errors:
             expected, others = errors.split(SotError)

@@ -12,7 +12,7 @@ from time import monotonic
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.engine.executors import GrowingThreadPool
-from sot_tui.engine.service_supervisor import wait_for_event
+from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.state import get_agent_work_folder
 from sot_tui.fleet.values import State
@@ -67,7 +67,7 @@ class GitStatusService:
         self._forecasts: dict[str, dict[str, ConflictForecast]] = {}
         """By the repository's git folder, and then by the checkout's top folder."""
         self._selection_changed, self._refresh_needed = asyncio.Event(), asyncio.Event()
-        self._forecast_needed = asyncio.Event()
+        self._forecast_needed, self._agents_changed = asyncio.Event(), asyncio.Event()
 
     def subscribe_to_snapshots(self, callback: Callable[[str, GitSnapshot], None]) -> Callable[[], None]:
         """Call `callback(folder, snapshot)` after each read of a folder. Return a function that unsubscribes."""
@@ -77,6 +77,7 @@ class GitStatusService:
     def set_dashboard_open(self, *, watched: bool) -> None:
         """Start or stop running git, depending on whether a dashboard is open."""
         (self.watched.set if watched else self.watched.clear)()
+        self._agents_changed.set()
 
     def prioritize_selected_folder(self, folder: str) -> None:
         """Read the folder that the user has just selected, ahead of all others."""
@@ -113,16 +114,17 @@ class GitStatusService:
 
     async def _queue_refreshes_on_agent_changes(self, mark_healthy: Callable[[], None]) -> None:
         """Queue a git refresh for new agent folders and after each finished turn, until the last dashboard closes."""
-        changed = asyncio.Event()
+        changed = self._agents_changed
         stop_listening = self._core.subscribe_to_changes(changed.set)
         changed.set()
         try:
-            while self.watched.is_set():
-                if await wait_for_event(changed, STAT_SECS):
-                    await asyncio.sleep(min(STAT_SECS, SETTLE_SECS * max(1, len(self._turns) / _MANY_FOLDERS)))
-                    changed.clear()
-                    self._queue_refreshes_after_turns()
-                    mark_healthy()
+            while await changed.wait():
+                await asyncio.sleep(min(STAT_SECS, SETTLE_SECS * max(1, len(self._turns) / _MANY_FOLDERS)))
+                changed.clear()
+                if not self.watched.is_set():
+                    return
+                self._queue_refreshes_after_turns()
+                mark_healthy()
         finally:
             stop_listening()
 
@@ -150,7 +152,7 @@ class GitStatusService:
 
     async def _poll_git_folders(self) -> None:
         while True:
-            await asyncio.sleep(STAT_SECS)
+            await wait_for_next_poll(STAT_SECS)
             if self._unpublished:
                 self._publish_statuses()
             if snapshots := {folder: snapshot for folder, snapshot in self.snapshots.items() if snapshot.fingerprints}:

@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
-import asyncio
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.comm import mounts
 from sot_tui.comm.home import ensure_comm_home
 from sot_tui.engine.fleet_events import FleetFieldsUpdated, ServiceFailed
+from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.fleet import former_names, snoozes
 from sot_tui.wire import topology
 
 if TYPE_CHECKING:
+    import asyncio
     from collections.abc import Callable
 
     from sot_tui.engine.core import EngineCore
@@ -68,7 +69,7 @@ class CommHomeInitializer:
             mark_healthy()
             initial = current = await self._core.run_in_thread("look", self._folder_fingerprint)
             while current is None or current == initial:
-                await asyncio.sleep(self._tick_s)
+                await wait_for_next_poll(self._tick_s)
                 current = await self._core.run_in_thread("look", self._folder_fingerprint)
 
     def _folder_fingerprint(self) -> tuple[int, int, bool] | None:

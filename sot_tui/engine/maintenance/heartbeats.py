@@ -15,7 +15,7 @@ from sot_tui.comm import registry
 from sot_tui.engine import liveness, operator
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.fleet_events import LogEvent, ServiceFailed
-from sot_tui.engine.service_supervisor import wait_for_event
+from sot_tui.engine.service_supervisor import wait_for_event, wait_for_next_poll
 from sot_tui.fleet import from_registry, notice_policy, scan
 from sot_tui.fleet.values import RegistryReadStatus
 
@@ -138,7 +138,7 @@ class RegistryHeartbeats:
                 if warning:
                     self._core.apply_event(LogEvent(EventTopic.ROW, warning, good=False))
             mark_healthy()
-            await asyncio.sleep(liveness.TICK_SECS)
+            await wait_for_next_poll(liveness.TICK_SECS)
 
     async def _should_skip_heartbeat(self, handles: tuple[str, ...], next_s: float) -> bool:
         """Return whether to skip a heartbeat, so that the user can decide about a dead process's registry lock.

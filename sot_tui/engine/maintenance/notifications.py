@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.core import SHUTDOWN_SECS
 from sot_tui.engine.fleet_events import LogEvent
-from sot_tui.engine.service_supervisor import wait_for_event
+from sot_tui.engine.service_supervisor import wait_for_next_poll
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -59,7 +59,7 @@ class NotificationServices:
         engine_kind = "dashboard" if self._window else "daemon"
         target = partial(running_senders.resolve_engine_push_topic, self._home, self._environ, engine_kind)
         while (push_target := await self._core.run_in_thread("desk", target)) is None:
-            await wait_for_event(self._decided, SENDER_SECS)
+            await wait_for_next_poll(SENDER_SECS, self._decided)
             self._decided.clear()
         from sot_tui.engine.pushing import PushService  # noqa: PLC0415  (most users have no push notifications)
 
@@ -103,7 +103,7 @@ class NotificationServices:
                     )
                 self.following_decisions.set()
                 mark_healthy()
-                await asyncio.sleep(DECISIONS_SECS)
+                await wait_for_next_poll(DECISIONS_SECS)
         finally:
             feed.close()
 

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
 from sot_tui.engine.executors import GrowingThreadPool
-from sot_tui.engine.service_supervisor import wait_for_event
+from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.state import get_agent_work_folder
 from sot_tui.fleet.values import EngineRole
@@ -71,7 +71,7 @@ class PullRequestPoller:
                     if (request is None or request.done()) and (git_dir := self._find_clone_due_for_poll()):
                         request = group.create_task(self._poll_clone(git_dir))
                     mark_healthy()
-                    await wait_for_event(self._wake, CHECK_SECS)
+                    await wait_for_next_poll(CHECK_SECS, self._wake)
         finally:
             stop_listening()
             self._pool.close()

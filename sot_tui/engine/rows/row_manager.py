@@ -29,7 +29,7 @@ from sot_tui.engine.rows.row import (
     TerminalRequestRefused,
 )
 from sot_tui.engine.rows.store import TerminalRecordStore, resolve_duplicate_addresses
-from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
+from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event, wait_for_next_poll
 from sot_tui.session.rows import SIDE_SHELL_HAS_NO_HANDLE
 
 if TYPE_CHECKING:
@@ -488,8 +488,11 @@ class RowManager(CapsuleManager):
         """Poll an agent terminal's process until the terminal is removed. Errors are reported and polling continues."""
         while True:
             steady = managed.client is not None and managed.row.phase is TerminalPhase.READY
-            healthy_secs = max(HEALTHY_POLL_SECS, len(self._rows) / HEALTHY_POLLS_PER_SEC)
-            await wait_for_event(managed.poll_now, healthy_secs if steady else POLL_SECS)
+            if steady:
+                healthy_secs = max(HEALTHY_POLL_SECS, len(self._rows) / HEALTHY_POLLS_PER_SEC)
+                await wait_for_next_poll(healthy_secs, managed.poll_now)
+            else:
+                await wait_for_event(managed.poll_now, POLL_SECS)
             managed.poll_now.clear()
             try:
                 pause = await self._poll_capsule_health(managed)

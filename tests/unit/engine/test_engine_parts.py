@@ -18,7 +18,12 @@ from sot_tui.engine.client import ANOTHER_WRITER, LockRecoveryStatus
 from sot_tui.engine.executors import GrowingThreadPool, SingleThreadExecutor
 from sot_tui.engine.fleet_events import FleetEvent, ServiceFailed, ServiceRecovered
 from sot_tui.engine.registry_observer import RegistryObserver
-from sot_tui.engine.service_supervisor import FIRST_BACKOFF_SECS, ServiceSupervisor
+from sot_tui.engine.service_supervisor import (
+    FIRST_BACKOFF_SECS,
+    SHARED_TICK_SECS,
+    ServiceSupervisor,
+    shorten_to_shared_tick,
+)
 from sot_tui.session import identity
 
 if TYPE_CHECKING:
@@ -251,3 +256,12 @@ def test_operator_when_the_home_is_reached_otherwise_or_was_moved_then_is_the_sa
     linked.unlink()
     comm_home.rename(moved)
     assert sender(moved) is None
+
+
+@pytest.mark.parametrize("seconds", [2.0, 5.0, 30.0, 3600.0])
+def test_poll_delay_when_services_start_apart_then_they_wake_on_a_shared_tick_and_never_late(seconds: float) -> None:
+    for now in (100.0, 100.25, 101.75):
+        delay = shorten_to_shared_tick(seconds, now)
+        assert (now + delay) % SHARED_TICK_SECS == 0
+        assert seconds - SHARED_TICK_SECS < delay <= seconds
+    assert shorten_to_shared_tick(0.5, 101.75) == 0.5
