@@ -205,6 +205,9 @@ def _run_daemon(extra: list[str], values: dict[str, str]) -> int:
     socket = user_input.parse_path(values.get("--socket", ""), os.environ)
     if extra or (socket and not socket.startswith("/")):
         raise UsageError(f"unexpected word {extra[0]}" if extra else "the path of a socket is absolute")
+    from sot_tui.base import lean_imports  # noqa: PLC0415  (only the daemon needs it)
+
+    lean_imports.import_terminal_libraries()
     from sot_tui.engine import daemon  # noqa: PLC0415  (slow to import)
 
     return daemon.main(

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 import os
 import re
-from hashlib import sha256
 
 from sot_tui.agents.doors.effects import CHOICE, classify_effect_by_label
 from sot_tui.agents.doors.request_form import QUESTION
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.text import short_hash
 from sot_tui.fleet import explanation, labels, state as rules
 from sot_tui.fleet.state import AttentionReason
 from sot_tui.fleet.values import MAIL, Agent, Request
@@ -36,7 +36,7 @@ UNLISTED_SECS = 86400
 
 def make_attention_item_id(*facts: object) -> str:
     """Return a short id for an item that awaits the user. It is a hash, so it is stable across engine restarts."""
-    return sha256(ascii(facts).encode()).hexdigest()[:8]
+    return short_hash(ascii(facts))[:8]
 
 
 def get_request_command_or_file(command: str, paths: Sequence[str]) -> str:

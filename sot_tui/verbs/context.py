@@ -7,7 +7,8 @@ import shlex
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.verbs.shared.console import identify_caller, print_json, report_failure, report_usage_error, write_stdout
+from sot_tui.verbs.shared.caller import identify_caller
+from sot_tui.verbs.shared.console import print_json, report_failure, report_usage_error, write_stdout
 
 USAGE = """\
 Examples:

@@ -12,7 +12,8 @@ from sot_tui.base import config, options, user_input
 from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.session import spawning
-from sot_tui.verbs.shared.console import identify_caller, report_usage_error
+from sot_tui.verbs.shared.caller import identify_caller
+from sot_tui.verbs.shared.console import report_usage_error
 from sot_tui.verbs.spawn import report_outcome
 
 USAGE = """\

@@ -15,7 +15,8 @@ from sot_tui.comm import names
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.session import routes
 from sot_tui.verbs.send import parse_recipient, send_message
-from sot_tui.verbs.shared.console import identify_caller, print_result, print_stderr, report_failure, report_usage_error
+from sot_tui.verbs.shared.caller import identify_caller
+from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error
 from sot_tui.wire import client as wire, endpoints
 
 if TYPE_CHECKING:

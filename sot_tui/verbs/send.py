@@ -11,7 +11,8 @@ from sot_tui.comm import names, registry
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.comm.registry import Registry, RegistryReadFailed
 from sot_tui.session import handle_spelling, identity, routes
-from sot_tui.verbs.shared.console import identify_caller, print_result, print_stderr, report_failure, report_usage_error
+from sot_tui.verbs.shared.caller import identify_caller
+from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome

@@ -12,14 +12,8 @@ from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.session import identity, operators, routes
 from sot_tui.verbs.questions import wait
 from sot_tui.verbs.send import parse_recipient
-from sot_tui.verbs.shared.console import (
-    identify_caller,
-    print_json,
-    print_result,
-    print_stderr,
-    report_failure,
-    report_usage_error,
-)
+from sot_tui.verbs.shared.caller import identify_caller
+from sot_tui.verbs.shared.console import print_json, print_result, print_stderr, report_failure, report_usage_error
 from sot_tui.wire.local_engine import LocalEngineClient
 
 USAGE = """\

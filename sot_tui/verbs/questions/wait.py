@@ -22,7 +22,8 @@ from sot_tui.fleet.queries import turn_progress
 from sot_tui.session import handle_spelling
 from sot_tui.verbs.machines import remote_agents
 from sot_tui.verbs.shared import agent_lookup
-from sot_tui.verbs.shared.console import identify_caller, print_json, print_result, report_usage_error
+from sot_tui.verbs.shared.caller import identify_caller
+from sot_tui.verbs.shared.console import print_json, print_result, report_usage_error
 from sot_tui.wire.machines.status import MachineUnreachable
 
 if TYPE_CHECKING:

@@ -10,13 +10,7 @@ import os
 
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, StdoutWriteError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_for_stderr, sanitize_for_stdout
-from sot_tui.session import identity, operators
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
-    from sot_tui.session.identity import SessionIdentity
 
 OUT, ERR = 1, 2
 _NEWLINE_SYMBOL = "\u240a"
@@ -89,14 +83,6 @@ def report_usage_error(usage: str, message: str) -> ExitCode:
     """Print an error and the usage text, and return the usage exit code."""
     print_stderr(message, *usage.rstrip("\n").split("\n"))
     return ExitCode.USAGE
-
-
-def identify_caller(home: CommHome, *, rebind: bool = False) -> SessionIdentity:
-    """Return the identity of the agent session that runs this command, and print any warnings to stderr."""
-    caller = identity.resolve_identity(home, os.environ, identity.working_folder(), rebind=rebind)
-    print_stderr(*caller.notes)
-    refusal = operators.explain_operator_handle_refusal(home, caller.name, home.procs.pid())
-    return caller._replace(name="", refusal=refusal) if refusal else caller
 
 
 def _write_all(descriptor: int, text: str) -> None:

@@ -20,15 +20,9 @@ from sot_tui.history.merge_status import locate_removed_worktree
 from sot_tui.session import identity, spawning, user_check
 from sot_tui.verbs import send
 from sot_tui.verbs.shared import agent_lookup
+from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.command_output import CommandOutputForwarder
-from sot_tui.verbs.shared.console import (
-    identify_caller,
-    print_result,
-    print_stderr,
-    report_failure,
-    report_usage_error,
-    write_stdout,
-)
+from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error, write_stdout
 from sot_tui.verbs.worktree import pull_request
 from sot_tui.wire.local_engine import NO_ENGINE, LocalEngineClient
 from sot_tui.wire.machines.ssh import TERMINAL_VARIABLE
