@@ -50,7 +50,7 @@ START_SECS = 30.0
 FIRST_HEARTBEAT_SECS = 90.0
 """The same for one that has never been seen. The daemon's first heartbeat for it can take a minute."""
 
-_VERDICT_CACHE_SIZE = 4096
+_CACHED_AGENTS = 4096
 _ORDER = "BLOCKED ERROR LIMITED INTERRUPTED WORKING WAITING DONE IDLE SHELL SILENT YOU ELSEWHERE ENDED STALE"
 _RANK = {State[name]: rank for rank, name in enumerate(_ORDER.split())}
 _BETWEEN_TURNS = frozenset({State.DONE, State.IDLE, State.WAITING, State.ENDED, State.SILENT})
@@ -317,7 +317,13 @@ def _has_registry_entry(fleet: Fleet, row: RowSnapshot, registered_rows: set[str
 
 
 def _agent_from_terminal(fleet: Fleet, row: RowSnapshot) -> Agent:
-    return Agent(terminal_list_key(row.id), fleet.host, row.id, root=row.root, label=row.label or row.slug)
+    return _make_terminal_agent(row.id, fleet.host, row.root, row.label or row.slug)
+
+
+@lru_cache(_CACHED_AGENTS)
+def _make_terminal_agent(terminal_id: str, host: str, root: str, label: str) -> Agent:
+    """Cached, because every pass over the agents asks for each terminal again."""
+    return Agent(terminal_list_key(terminal_id), host, terminal_id, root=root, label=label)
 
 
 def program_name(row: RowSnapshot | None) -> str:
@@ -461,7 +467,7 @@ def _derive_state_from_inputs(fleet: Fleet, agent: Agent, now: float) -> Derived
     return derive_agent_state(collect_state_inputs(fleet, agent), now)
 
 
-@lru_cache(_VERDICT_CACHE_SIZE)
+@lru_cache(_CACHED_AGENTS)
 def _derive_state_from_registry_entry(agent: Agent) -> DerivedState:
     """Derive a state from the registry entry alone. Cached, because each repaint asks several times per agent."""
     return derive_agent_state(StateInputs(agent), 0.0)

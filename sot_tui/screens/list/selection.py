@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from itertools import takewhile
+from operator import attrgetter
 from time import monotonic
 from typing import TYPE_CHECKING
 
@@ -216,11 +218,13 @@ class AgentSelection:
         self.by_user, self.last_chosen = False, chosen
 
     def _choose_next_waiting_agent(self, *, shown_only: bool, after_this: bool) -> NextAgentChoice:
-        lines, current = self._window_state.all_agents.entries, self.entry_key
+        lines = self._window_state.all_agents.entries
+        waiting = takewhile(attrgetter("why"), lines.values())  # they are sorted to the top
+        candidates = {self.entry_key, *(line.key for line in waiting)}
         agents = [
             ListedAgent(key, line.why is not None, line.sort_key[2] if self._has_open_question(line) else None)
-            for key in (self.lines.keys if shown_only else lines)
-            if (line := lines.get(key)) and (line.why or key == current)
+            for key in filter(candidates.__contains__, self.lines.keys if shown_only else lines)
+            if (line := lines.get(key))
         ]
         selected = (after_this and self.entry_key) or ""
         # From anywhere but the end of the last step, the questions that were skipped come first again.
