@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.engine.client import CommandOutcome, RemoteScreen
 from sot_tui.engine.executors import GrowingThreadPool
-from sot_tui.fleet.state import DONE_ON_OTHER_MACHINE
+from sot_tui.fleet.status.display import DONE_ON_OTHER_MACHINE
 from sot_tui.fleet.values import EngineRole
 from sot_tui.wire import client as wire, endpoints
 from sot_tui.wire.topology import NoRoute

@@ -10,13 +10,21 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import explanation, labels, prompts, state as rules, usage
 from sot_tui.fleet.state import get_agent_work_folder
+from sot_tui.fleet.status.attention import (
+    collect_attention_items,
+    compute_fleet_counts,
+    get_attention_item,
+    is_snoozed,
+    sorted_agent_keys,
+)
+from sot_tui.fleet.status.display import display_status
 from sot_tui.fleet.values import LockPhase, MailCountStatus
 
 if TYPE_CHECKING:
     from typing import Any
 
     from sot_tui.agents.sessions.session import Session
-    from sot_tui.fleet.state import AttentionItem
+    from sot_tui.fleet.status.attention import AttentionItem
     from sot_tui.fleet.user_marks import UserMarks
     from sot_tui.fleet.values import Agent, Fleet, LockState, Mail, RowSnapshot
 
@@ -29,8 +37,8 @@ def serialize_fleet(fleet: Fleet, now: float, marks: UserMarks | None = None) ->
 
     Agents are in list order, with those that need the user first.
     """
-    counts = rules.compute_fleet_counts(fleet, now)
-    agents = [agent for key in rules.sorted_agent_keys(fleet, now) if (agent := rules.find_agent(fleet, key))]
+    counts = compute_fleet_counts(fleet, now)
+    agents = [agent for key in sorted_agent_keys(fleet, now) if (agent := rules.find_agent(fleet, key))]
     version = fleet.registry.version
     is_valid_version = isinstance(version, int) and not isinstance(version, bool) and abs(version) < _VERSION_LIMIT
     return {
@@ -45,7 +53,7 @@ def serialize_fleet(fleet: Fleet, now: float, marks: UserMarks | None = None) ->
             **{state.value: number for state, number in counts.by_state.items()},
             "working?": counts.doubted,
         },
-        "needs_you": [serialize_attention_item(fleet, need) for need in rules.collect_attention_items(fleet, now)],
+        "needs_you": [serialize_attention_item(fleet, need) for need in collect_attention_items(fleet, now)],
         "registry_lock": _serialize_lock(fleet.lock, now),
         "agents": [
             serialize_agent(fleet, agent, now, marks) for agent in agents if not rules.is_standalone_session(agent)
@@ -62,11 +70,11 @@ def serialize_agent(fleet: Fleet, agent: Agent, now: float, marks: UserMarks | N
     """Serialize one agent. Its address (`handle`) is null if it is not in the agent registry."""
     row = rules.find_terminal(fleet, agent)
     status, verdict, session = (
-        rules.display_status(fleet, agent, now),
+        display_status(fleet, agent, now),
         rules.get_state_with_source(fleet, agent, now),
         rules.find_session(fleet, agent),
     )
-    need, queue = rules.get_attention_item(fleet, agent, now), prompts.get_prompt_queue(fleet, agent)
+    need, queue = get_attention_item(fleet, agent, now), prompts.get_prompt_queue(fleet, agent)
     label = labels.build_label(fleet, agent, marks)
     return {
         "handle": None if agent.label else agent.handle,
@@ -84,7 +92,7 @@ def serialize_agent(fleet: Fleet, agent: Agent, now: float, marks: UserMarks | N
         "since": _format_timestamp(status.since),
         "age_s": _age_seconds(status.since, now),
         "needs_you": need.why.name.lower() if need else None,
-        "set_aside": rules.is_snoozed(fleet, agent),
+        "set_aside": is_snoozed(fleet, agent),
         "live": rules.is_live(fleet, agent, now),
         "last_seen": agent.last_seen or None,
         "done": agent.done,

@@ -11,20 +11,19 @@ from sot_tui.comm import facts
 from sot_tui.fleet import notice_policy, usage
 from sot_tui.fleet.evidence import NONE, PROCESS, DerivedState
 from sot_tui.fleet.state import (
-    DONE_ON_OTHER_MACHINE,
     describe_how_program_ended,
     find_session,
     find_terminal,
-    get_attention_item_ignoring_snooze,
     get_state,
     get_state_with_source,
     is_live,
     is_local,
-    is_snoozed,
     is_starting,
     is_working_state_uncertain,
     program_name,
 )
+from sot_tui.fleet.status.attention import get_attention_item_ignoring_snooze, is_snoozed
+from sot_tui.fleet.status.display import DONE_ON_OTHER_MACHINE
 from sot_tui.fleet.values import MAIL, Agent, Fleet, Mail, MailCountStatus, State, WakeFailure
 
 if TYPE_CHECKING:

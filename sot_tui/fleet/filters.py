@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from sot_tui.base import user_input
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.fleet.state import DisplayStatus, display_status
+from sot_tui.fleet.status.display import DisplayStatus, display_status
 
 if TYPE_CHECKING:
     from collections.abc import Iterable

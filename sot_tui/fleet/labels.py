@@ -136,7 +136,7 @@ def assign_unique_names(fleet: Fleet, projects: Iterable[tuple[Agent, str]]) -> 
     groups: dict[str, list[Agent]] = {}
     for agent, project in projects:
         groups.setdefault(project, []).append(agent)
-    unique_names = {}
+    unique_names: dict[str, str] = {}
     for project, group in groups.items():
         unique_names |= _disambiguate_agent_names(fleet, project, group) if group[1:] else {group[0].handle: project}
     # A qualified name can still equal another project's name. Fall back to the key, which is unique.

@@ -14,7 +14,8 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import short_hash
 from sot_tui.fleet import explanation, labels, state as rules
-from sot_tui.fleet.state import AttentionReason
+from sot_tui.fleet.status.attention import AttentionReason, collect_attention_items
+from sot_tui.fleet.status.display import display_status
 from sot_tui.fleet.values import MAIL, Agent, Request
 
 if TYPE_CHECKING:
@@ -55,7 +56,7 @@ def list_items_needing_user(fleet: Fleet, by_keys: Mapping[str, Request], now: f
     Those that can be answered come first. `by_keys` maps agent keys to the dialogs on their screens.
     """
     needs = []
-    for need in rules.collect_attention_items(fleet, now):
+    for need in collect_attention_items(fleet, now):
         agent = rules.find_agent(fleet, need.handle)
         requests = (
             _replace_request_with_dialog(rules.all_pending_requests(fleet, agent), by_keys.get(need.handle))
@@ -63,7 +64,7 @@ def list_items_needing_user(fleet: Fleet, by_keys: Mapping[str, Request], now: f
             else []
         )
         if not requests and not (agent and rules.get_state_with_source(fleet, agent, now).source == MAIL):
-            summary = (rules.display_status(fleet, agent, now).summary if agent else "") or need.why.value
+            summary = (display_status(fleet, agent, now).summary if agent else "") or need.why.value
             need_id = make_attention_item_id(need.handle, need.why.name, agent and need.since)
             plain = Request(need_id, "", "", need.since or 0.0, need.why.name.lower(), summary, (summary,), ())
             requests = [by_keys.get(need.handle, plain)]

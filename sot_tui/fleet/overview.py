@@ -12,7 +12,7 @@ from operator import attrgetter
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet import labels, state as rules
 from sot_tui.fleet.machine_keys import prefix_key_with_machine
-from sot_tui.fleet.state import AttentionReason
+from sot_tui.fleet.status.attention import AttentionReason, get_attention_item, is_snoozed
 from sot_tui.fleet.values import RegistryReadStatus, State
 
 if TYPE_CHECKING:
@@ -146,9 +146,9 @@ def build_entry(fleet: Fleet, agent: Agent, name: str, marks: UserMarks, now: fl
     """
     stable_key = prefix_key_with_machine(machine, identity(fleet, agent))
     mark = marks.for_agent(labels.find_user_marks_key(fleet, agent, marks, machine))
-    state, need = rules.get_state(fleet, agent, now), rules.get_attention_item(fleet, agent, now)
+    state, need = rules.get_state(fleet, agent, now), get_attention_item(fleet, agent, now)
     why = need.why if need else None
-    if mark.unseen and why is None and state not in _BUSY and not rules.is_snoozed(fleet, agent):
+    if mark.unseen and why is None and state not in _BUSY and not is_snoozed(fleet, agent):
         state, why = State.DONE, AttentionReason.DONE
     label = labels.build_label_with_name(fleet, agent, f"{name}@{machine}" if machine else name, mark.name)
     # NUL sorts first, which keeps a repository next to its worktrees. Within a project the name decides, because the

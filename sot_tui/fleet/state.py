@@ -1,34 +1,28 @@
-"""Derives the agent list: its entries, their status and order, which of them need the user, and the counts.
+"""Finds agents, with their terminals, sessions and requests, and derives the state by which each is displayed.
 
-The list, header, window title, notifications and all `--json` output use this module; `evidence.derive_agent_state`
-decides the state itself. Liveness depends only on `last_seen`: a registered agent that is not live is `stale`, unless
-it was just started, or its session or terminal (row) provides evidence. No state defaults to idle. No I/O: the current
-time is an argument.
+The list, notifications and all `--json` output use this module; `evidence.derive_agent_state` weighs the evidence.
+Liveness depends only on `last_seen`: a registered agent that is not live is `stale`, unless it was just started, or its
+session or terminal provides evidence. No state defaults to idle. No I/O: the current time is an argument.
 """
 
 from __future__ import annotations
 
 import os
-from enum import Enum
 from functools import lru_cache
-from types import MappingProxyType
 
 from sot_tui.agents import catalog
 from sot_tui.agents.report import ASKED, BLOCKED, ERROR, FILE, NO_REPORT, REPORT, StatusReport
 from sot_tui.agents.sessions.usage import NO_USAGE
-from sot_tui.base.clock import CLOCK_SLACK_SECS, format_age, is_last_seen_recent, parse_timestamp
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.clock import CLOCK_SLACK_SECS, is_last_seen_recent, parse_timestamp
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.evidence import NO_LINK, NO_SESSION, NONE, REGISTRY, DerivedState, StateInputs, derive_agent_state
-from sot_tui.fleet.usage import UsagePlan, format_usage_limit_summary
-from sot_tui.fleet.values import MAIL, Agent, Fleet, LockPhase, Request, RowSnapshot, Snooze, State
+from sot_tui.fleet.values import MAIL, Agent, Fleet, Request, RowSnapshot, State
 from sot_tui.github import status_text
 from sot_tui.github.values import MERGED, NO_PULL_REQUEST
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
-
     from sot_tui.agents.sessions.session import Session
-    from sot_tui.github.values import PullRequest, PullRequestStatus
+    from sot_tui.github.values import PullRequestStatus
 
 
 REGISTRY_UNREADABLE = "FAILED: the registry could not be read; nothing was listed"
@@ -37,8 +31,6 @@ MISSING_REGISTRY_ADVICE = "nothing is to be done by hand: the next join makes it
 """The advice for a missing registry."""
 UNREADABLE_REGISTRY_ADVICE = "fixed by hand: move {path} aside; the next comm command creates an empty one"
 """The protocol's advice for a registry that stays unreadable. It is never repaired automatically."""
-DONE_ON_OTHER_MACHINE = "done, its machine clears it"
-"""The summary of a finished agent on another machine."""
 
 UNPROVED_NEED_SECS = 86400.0
 """How long a session in a container counts as a need. It cannot be proved alive, and its file may be left over."""
@@ -51,63 +43,12 @@ FIRST_HEARTBEAT_SECS = 90.0
 """The same for one that has never been seen. The daemon's first heartbeat for it can take a minute."""
 
 _CACHED_AGENTS = 4096
-_ORDER = "BLOCKED ERROR LIMITED INTERRUPTED WORKING WAITING DONE IDLE SHELL SILENT YOU ELSEWHERE ENDED STALE"
-_RANK = {State[name]: rank for rank, name in enumerate(_ORDER.split())}
-_BETWEEN_TURNS = frozenset({State.DONE, State.IDLE, State.WAITING, State.ENDED, State.SILENT})
+BETWEEN_TURNS = frozenset({State.DONE, State.IDLE, State.WAITING, State.ENDED, State.SILENT})
 
 _ENDED_PHASES = {"stopped": "it is not running", "ended_no_respawn": "its run has ended", "terminal": "it was given up"}
 """The phases of a row that is not running, with their descriptions."""
 _ROW_KEY, _SESSION_KEY = "row:", "session:"
 """Key prefixes for list entries without a handle. Handles cannot contain a colon."""
-
-
-class DisplayStatus(NamedTuple):
-    """The status that the list displays for one agent."""
-
-    state: State
-    word: str
-    summary: str
-    since: float | None
-    """The time from which the age is counted; None if unknown."""
-    doubtful: bool = False
-    """The status may be out of date, and is shown dimmed."""
-
-
-class AttentionReason(Enum):
-    """The reasons why an agent or the registry lock needs the user's attention."""
-
-    BLOCKED = "it is waiting for your answer"
-    ERROR = "its turn failed"
-    LIMITED = "a limit has stopped it"
-    CRASHED = "it crashed"
-    INTERRUPTED = "its turn was cut off"
-    UNDELIVERED = "a queued prompt could not be delivered"
-    FEEDBACK = "its pull request has failed checks or new comments"
-    DONE = "it is done and nobody has viewed it"
-    MAIL = "you have a new message"
-    DEAF = "it is offline and has unread messages"
-    WEDGED = "the address book is locked"
-    UNREADABLE = "the address book's lock could not be read"
-
-
-class AttentionItem(NamedTuple):
-    """Something that needs the user's attention, with the reason and start time."""
-
-    handle: str
-    """The agent's list key; empty for the registry lock."""
-    why: AttentionReason
-    since: float | None
-
-
-class FleetCounts(NamedTuple):
-    """The totals shown in the dashboard's header."""
-
-    needs: int
-    by_state: Mapping[State, int]
-    mail: int
-    """The number of messages that the user has not opened."""
-    doubted: int = 0
-    """The number of working agents whose status is uncertain, for example because it is old."""
 
 
 def label_or_address(agent: Agent) -> str:
@@ -218,16 +159,10 @@ def find_pull_request_status(fleet: Fleet, agent: Agent) -> PullRequestStatus:
     )
 
 
-def _find_pull_request_with_feedback(fleet: Fleet, agent: Agent, state: State) -> PullRequest | None:
-    """Return an agent's pull request if it has new feedback for the user. Returns None while the agent is in a turn."""
-    pull = find_pull_request_status(fleet, agent).pull
-    return pull if pull and state in _BETWEEN_TURNS and pull.new_feedback else None
-
-
 def describe_pull_request_news(fleet: Fleet, agent: Agent, state: State) -> str:
     """Describe the news on an agent's pull request: new feedback, ready to merge, or merged. Empty if there is none."""
     status = find_pull_request_status(fleet, agent)
-    if status.pull is None or state not in _BETWEEN_TURNS:
+    if status.pull is None or state not in BETWEEN_TURNS:
         return ""
     if status.pull.new_feedback:
         return status_text.describe_new_feedback(status.pull)
@@ -369,7 +304,8 @@ def is_newly_registered(agent: Agent, now: float) -> bool:
     return registered is not None and -CLOCK_SLACK_SECS <= now - registered < limit
 
 
-def _is_offline(fleet: Fleet, agent: Agent, now: float) -> bool:
+def is_offline(fleet: Fleet, agent: Agent, now: float) -> bool:
+    """Return whether an agent has no recent heartbeat, and was not just started either."""
     return not is_live(fleet, agent, now) and not is_starting(fleet, agent, now)
 
 
@@ -478,10 +414,11 @@ def get_state(fleet: Fleet, agent: Agent, now: float) -> State:
 
     Besides the work states, this may be STALE (no recent heartbeat) or YOU (the user's own entry).
     """
-    return _choose_displayed_state(fleet, agent, get_state_with_source(fleet, agent, now), now)
+    return choose_displayed_state(fleet, agent, get_state_with_source(fleet, agent, now), now)
 
 
-def _choose_displayed_state(fleet: Fleet, agent: Agent, derived: DerivedState, now: float) -> State:
+def choose_displayed_state(fleet: Fleet, agent: Agent, derived: DerivedState, now: float) -> State:
+    """Return the same as `get_state`, for a caller that has already derived the agent's state."""
     if agent.handle == fleet.operator:
         return State.YOU
     if agent.malformed:
@@ -489,257 +426,10 @@ def _choose_displayed_state(fleet: Fleet, agent: Agent, derived: DerivedState, n
     remembered = derived.source in {REGISTRY, NONE, MAIL} or (
         derived.state is State.ENDED and find_terminal(fleet, agent) is None
     )
-    return State.STALE if remembered and not agent.label and _is_offline(fleet, agent, now) else derived.state
-
-
-def display_status(fleet: Fleet, agent: Agent, now: float) -> DisplayStatus:
-    """Return the state, summary and age that the list displays for an agent."""
-    derived = get_state_with_source(fleet, agent, now)
-    state, summary = _choose_displayed_state(fleet, agent, derived, now), derived.summary
-    if state is State.YOU:
-        return _build_status_for_user_entry(fleet, agent)
-    if agent.malformed:
-        return DisplayStatus(
-            State.SILENT, State.SILENT.value, "its registry entry is not a JSON object", None, doubtful=True
-        )
-    if state is State.STALE:
-        return _build_stale_agent_status(fleet, agent, now)
-    if state is State.LIMITED:
-        others = (
-            len(list_agents_at_same_usage_limit(fleet, agent, now))
-            if _is_first_to_hit_usage_limit(fleet, agent, now)
-            else 0
-        )
-        summary = format_usage_limit_summary(derived.until, summary, now) + f", with {others} more" * bool(others)
-    if is_working_state_uncertain(fleet, derived, now):
-        return DisplayStatus(state, "working?", summary, derived.since, doubtful=True)
-    if state is State.DONE and not is_local(fleet, agent):
-        return DisplayStatus(
-            state,
-            state.value,
-            f"{DONE_ON_OTHER_MACHINE} · {summary}" if summary else DONE_ON_OTHER_MACHINE,
-            derived.since,
-            doubtful=True,
-        )
-    row = find_terminal(fleet, agent)
-    if row is not None and state is not State.ENDED and row.phase not in {"starting", "ready"}:
-        summary = " · ".join(filter(None, (row.phase, row.error, summary)))
-    summary = " · ".join(filter(None, (describe_pull_request_news(fleet, agent, state), summary)))
-    dim = state in {State.SILENT, State.ELSEWHERE} or (state is State.ENDED and not (row and row.crashed))
-    return DisplayStatus(state, state.value, summary, derived.since, dim)
+    return State.STALE if remembered and not agent.label and is_offline(fleet, agent, now) else derived.state
 
 
 def is_working_state_uncertain(fleet: Fleet, derived: DerivedState, now: float) -> bool:
     """Return whether an agent is shown as `working` on weak evidence: an ambiguous sign or an old registry entry."""
     old = derived.source == REGISTRY and (derived.since is None or now - derived.since >= fleet.doubt_secs)
     return derived.state is State.WORKING and (old or derived.unsure)
-
-
-def has_unseen_result(fleet: Fleet, agent: Agent, now: float) -> bool:
-    """Return whether the agent has finished work that the user has not viewed yet.
-
-    True if its registry entry has the `done` flag, or if its terminal or transcript shows a finished turn that no hook
-    has recorded.
-    """
-    is_unrecorded = agent.state in {None, State.IDLE}
-    return agent.done or (is_unrecorded and get_state_with_source(fleet, agent, now).state is State.DONE)
-
-
-def _build_status_for_user_entry(fleet: Fleet, agent: Agent) -> DisplayStatus:
-    mail = fleet.get_mail(agent.handle)
-    if mail.unseen_count:
-        summary = f"{mail.unseen_count} message{'s' if mail.unseen_count > 1 else ''} for you"
-        return DisplayStatus(State.YOU, State.YOU.value, summary, parse_timestamp(mail.oldest_unseen_at))
-    return DisplayStatus(State.YOU, State.YOU.value, "no new mail", None, doubtful=True)
-
-
-def _build_stale_agent_status(fleet: Fleet, agent: Agent, now: float) -> DisplayStatus:
-    last_seen = parse_timestamp(agent.last_seen)
-    parts = [f"last seen {format_age(now - last_seen)} ago" if last_seen is not None else "never seen"]
-    unread = fleet.get_mail(agent.handle).unread
-    if unread:
-        parts.insert(0, f"{unread} unread")
-    if agent.state is not None and agent.state is not State.IDLE:
-        parts.append(f"was {agent.state.value}{': ' + agent.summary if agent.summary else ''}")
-    return DisplayStatus(State.STALE, State.STALE.value, " · ".join(parts), last_seen, doubtful=True)
-
-
-def get_attention_item(fleet: Fleet, agent: Agent, now: float) -> AttentionItem | None:
-    """Return why an agent needs the user, or None if it does not or the user has snoozed it."""
-    agent_need = get_attention_item_ignoring_snooze(fleet, agent, now)
-    if (
-        agent_need
-        and agent_need.why is AttentionReason.LIMITED
-        and get_state_with_source(fleet, agent, now).has_usage_limit_reset(now)
-    ):
-        return agent_need  # snoozing a limit only lasts until it resets
-    return None if agent_need is None or is_snoozed(fleet, agent) else agent_need
-
-
-def make_snooze(fleet: Fleet, agent: Agent) -> Snooze:
-    """Capture the agent's current state, mail and pull request feedback. A snooze lasts while these stay the same."""
-    snooze, pull = _snapshot_agent_for_snooze(fleet, agent), find_pull_request_status(fleet, agent).pull
-    return snooze._replace(status_at=f"{snooze.status_at} {pull.feedback_at}") if pull and pull.new_feedback else snooze
-
-
-def _snapshot_agent_for_snooze(fleet: Fleet, agent: Agent) -> Snooze:
-    mail = fleet.get_mail(agent.handle)
-    derived = get_state_with_source(fleet, agent, float("inf"))  # a snooze outlasts background work
-    if derived.source not in {REGISTRY, NONE} and not derived.fact:
-        newest = list_questions_mailed_to_user(fleet, agent)[-1].id if derived.source == MAIL else ""
-        return Snooze(derived.state.value, newest or f"{derived.since}", mail.unseen_count, mail.oldest_unseen_at)
-    return Snooze(agent.state.value if agent.state else "", agent.status_at, mail.unseen_count, mail.oldest_unseen_at)
-
-
-def is_snoozed(fleet: Fleet, agent: Agent) -> bool:
-    """Return whether the agent is snoozed. Any change to its state or mail ends the snooze."""
-    return agent.handle in fleet.aside and fleet.aside[agent.handle] == make_snooze(fleet, agent)
-
-
-def get_attention_item_ignoring_snooze(fleet: Fleet, agent: Agent, now: float) -> AttentionItem | None:
-    """Return why an agent needs the user, even if the user has snoozed it."""
-    mail = fleet.get_mail(agent.handle)
-    if agent.handle == fleet.operator:
-        return (
-            AttentionItem(agent.handle, AttentionReason.MAIL, parse_timestamp(mail.oldest_unseen_at))
-            if mail.unseen_count
-            else None
-        )
-    derived = get_state_with_source(fleet, agent, now)
-    if derived.state in {State.BLOCKED, State.ERROR, State.INTERRUPTED} or (
-        derived.state is State.LIMITED and _is_first_to_hit_usage_limit(fleet, agent, now)
-    ):
-        return AttentionItem(agent.handle, AttentionReason[derived.state.name], derived.since)
-    if (
-        derived.state is State.ENDED
-        and (row := find_terminal(fleet, agent)) is not None
-        and (row.crashed or row.interrupted)
-    ):
-        return AttentionItem(
-            agent.handle, AttentionReason.CRASHED if row.crashed else AttentionReason.INTERRUPTED, derived.since
-        )
-    if stuck := next((queue for queue in fleet.queues.values() if queue.stuck_line == agent.handle), None):
-        return AttentionItem(agent.handle, AttentionReason.UNDELIVERED, stuck.prompts[0].queued_at)
-    if fleet.pull_requests and (
-        pull := _find_pull_request_with_feedback(fleet, agent, _choose_displayed_state(fleet, agent, derived, now))
-    ):
-        return AttentionItem(agent.handle, AttentionReason.FEEDBACK, pull.feedback_at or None)
-    if derived.state is State.DONE and has_unseen_result(fleet, agent, now) and is_local(fleet, agent):
-        return AttentionItem(agent.handle, AttentionReason.DONE, derived.since)
-    if mail.unread and _is_offline(fleet, agent, now):
-        return AttentionItem(agent.handle, AttentionReason.DEAF, parse_timestamp(agent.last_seen))
-    return None
-
-
-_last_limited: list[tuple[Fleet, int, dict[UsagePlan, list[tuple[Agent, DerivedState]]]]] = []
-
-
-def group_usage_limited_agents_by_plan(
-    fleet: Fleet, now: float
-) -> Mapping[UsagePlan, list[tuple[Agent, DerivedState]]]:
-    """Group the agents that are stopped by a usage limit by their subscription plan.
-
-    Only the first of each group is shown as needing the user. The last result is cached, because this is called once
-    per agent.
-    """
-    for cached_fleet, second, plans in _last_limited:
-        if cached_fleet is fleet and second == int(now):
-            return plans
-    plans = {}
-    stopped = [
-        (agent, derived)
-        for agent in list_agents(fleet)
-        if (derived := get_state_with_source(fleet, agent, now)).state is State.LIMITED
-    ]
-    for agent, derived in sorted(
-        stopped, key=lambda pair: (pair[1].has_usage_limit_reset(now), pair[1].since or 0.0, pair[0].handle)
-    ):
-        session, table = (
-            find_session(fleet, agent),
-            catalog.find_agent_by_app_name(collect_state_inputs(fleet, agent).report.app),
-        )
-        unknown = UsagePlan((table or catalog.DEFAULT).key, "", "" if is_local(fleet, agent) else agent.host or "?")
-        if _choose_displayed_state(fleet, agent, derived, now) is State.LIMITED:
-            plans.setdefault(UsagePlan(session.agent, session.account) if session else unknown, []).append(
-                (agent, derived)
-            )
-    _last_limited[:] = [(fleet, int(now), plans)]
-    return plans
-
-
-def list_local_usage_limited_agents(fleet: Fleet, now: float) -> list[tuple[Agent, DerivedState]]:
-    """Return the local agents that are stopped by a usage limit, across all plans."""
-    return [
-        pair
-        for plan, stopped in group_usage_limited_agents_by_plan(fleet, now).items()
-        if not plan.host
-        for pair in stopped
-    ]
-
-
-def list_local_interrupted_agents(fleet: Fleet, now: float) -> list[tuple[Agent, DerivedState]]:
-    """Return the local agents whose turn was interrupted, whether or not they have been restarted."""
-    agents = (find_agent(fleet, terminal_list_key(row.id)) for row in fleet.rows.values() if row.interrupted)
-    verdicts = ((agent, get_state_with_source(fleet, agent, now)) for agent in agents if agent)
-    return [(agent, derived) for agent, derived in verdicts if derived.state in {State.INTERRUPTED, State.ENDED}]
-
-
-def list_agents_at_same_usage_limit(fleet: Fleet, agent: Agent, now: float) -> list[Agent]:
-    """Return the other agents that are stopped by the same usage limit."""
-    groups = (
-        {other.handle: other for other, _ in stopped}
-        for stopped in group_usage_limited_agents_by_plan(fleet, now).values()
-    )
-    return [
-        other for group in groups if agent.handle in group for other in group.values() if other.handle != agent.handle
-    ]
-
-
-def _is_first_to_hit_usage_limit(fleet: Fleet, agent: Agent, now: float) -> bool:
-    return any(
-        stopped[0][0].handle == agent.handle for stopped in group_usage_limited_agents_by_plan(fleet, now).values()
-    )
-
-
-def collect_attention_items(fleet: Fleet, now: float) -> tuple[AttentionItem, ...]:
-    """Return everything that needs the user: a stuck registry lock first, then agents, longest wait first."""
-    needs = [agent_need for agent in list_agents(fleet) if (agent_need := get_attention_item(fleet, agent, now))]
-    needs.sort(key=_oldest_first_sort_key)
-    if fleet.lock.is_stuck:
-        why = AttentionReason.UNREADABLE if fleet.lock.phase is LockPhase.UNREADABLE else AttentionReason.WEDGED
-        needs.insert(0, AttentionItem("", why, now - fleet.lock.held_seconds(now)))
-    return tuple(needs)
-
-
-def _oldest_first_sort_key(agent_need: AttentionItem) -> tuple[float, str]:
-    # A need of unknown age may be the oldest, so it sorts first.
-    return (agent_need.since if agent_need.since is not None else 0.0, agent_need.handle)
-
-
-def sorted_agent_keys(fleet: Fleet, now: float) -> tuple[str, ...]:
-    """Return the agents' keys in list order: those that need the user (oldest first), then by state and name."""
-    needed = [agent_need.handle for agent_need in collect_attention_items(fleet, now) if agent_need.handle]
-    needed_keys = set(needed)
-    rest = [agent for agent in list_agents(fleet) if agent.handle not in needed_keys]
-    rest.sort(
-        key=lambda agent: (
-            _RANK[get_state(fleet, agent, now)],
-            label_or_address(agent).lower(),
-            label_or_address(agent),
-            agent.handle,
-        )
-    )
-    return (*needed, *(agent.handle for agent in rest))
-
-
-def compute_fleet_counts(fleet: Fleet, now: float) -> FleetCounts:
-    """Return the dashboard header's totals: items that need the user, agents by state, and unopened mail."""
-    by_state = dict.fromkeys(State, 0)
-    doubted = 0
-    for agent in list_agents(fleet):
-        derived = get_state_with_source(fleet, agent, now)
-        state = _choose_displayed_state(fleet, agent, derived, now)
-        by_state[state] += 1
-        doubted += state is State.WORKING and is_working_state_uncertain(fleet, derived, now)
-    mail = fleet.get_mail(fleet.operator).unseen_count
-    return FleetCounts(len(collect_attention_items(fleet, now)), MappingProxyType(by_state), mail, doubted)

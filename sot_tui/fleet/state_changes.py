@@ -13,6 +13,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.fleet import labels, state as rules, usage
 from sot_tui.fleet.evidence import NO_REASON, REGISTRY
+from sot_tui.fleet.status.stopped_agents import group_usage_limited_agents_by_plan
 from sot_tui.fleet.values import State
 
 if TYPE_CHECKING:
@@ -51,7 +52,7 @@ def find_unreported_usage_limits(
 
     Once a plan's limit has been reported, further agents that it stops are not reported until it resets.
     """
-    for plan, stopped in rules.group_usage_limited_agents_by_plan(fleet, now).items():
+    for plan, stopped in group_usage_limited_agents_by_plan(fleet, now).items():
         agent, verdict = stopped[0]
         since, prefix = verdict.since or 0.0, f"limit:{plan.agent}:{plan.account!a}"
         ends = (

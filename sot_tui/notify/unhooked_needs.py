@@ -14,14 +14,15 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import labels, state as rules
 from sot_tui.fleet.evidence import COMMAND_SECS
 from sot_tui.fleet.needs import SERVER
-from sot_tui.fleet.state import AttentionReason
+from sot_tui.fleet.status.attention import AttentionReason, get_attention_item
+from sot_tui.fleet.status.display import display_status
 from sot_tui.fleet.user_marks import UserMarks
 from sot_tui.notify import engine_pushes, event, text
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from sot_tui.fleet.state import AttentionItem
+    from sot_tui.fleet.status.attention import AttentionItem
     from sot_tui.fleet.values import Agent, Fleet
 
 DIALOG_DELAY_SECS = 6.0
@@ -52,7 +53,7 @@ def build_pushes_for_waiting_agents(
     """
     for key in dict.fromkeys((*map(rules.terminal_list_key, fleet.rows), *fleet.sessions)):
         agent = rules.find_agent(fleet, key)
-        need = agent and rules.get_attention_item(fleet, agent, now)
+        need = agent and get_attention_item(fleet, agent, now)
         if (
             agent
             and need
@@ -62,7 +63,7 @@ def build_pushes_for_waiting_agents(
             and now - need.since < MAX_NEED_AGE_SECS
             and _should_push_without_hook(fleet, agent, need, now, hooks_push)
         ):
-            summary = rules.display_status(fleet, agent, now).summary or need.why.value
+            summary = display_status(fleet, agent, now).summary or need.why.value
             heading = text.strip_markdown(labels.build_label(fleet, agent, read_marks()).heading)
             title = f"{text.truncate_end(heading, 64)} · {host}"
             about = engine_pushes.FINISHED if need.why is AttentionReason.DONE else engine_pushes.NEED
@@ -80,7 +81,7 @@ def iter_codex_dialog_dedup_keys(fleet: Fleet, now: float) -> Iterator[tuple[str
         agent = rules.find_agent(fleet, key)
         if (
             agent
-            and (need := rules.get_attention_item(fleet, agent, now))
+            and (need := get_attention_item(fleet, agent, now))
             and need.since
             and need.why is AttentionReason.BLOCKED
         ):

@@ -16,7 +16,8 @@ from textual.notifications import Notification
 from sot_tui.base.text import sanitize_line
 from sot_tui.engine.client import EventTopic
 from sot_tui.fleet import labels, overview, state as rules
-from sot_tui.fleet.state import AttentionReason
+from sot_tui.fleet.status.attention import AttentionReason, collect_attention_items
+from sot_tui.fleet.status.display import display_status
 from sot_tui.fleet.values import RegistryReadStatus
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.event_reader import EventLogReader
@@ -25,7 +26,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
     from sot_tui.engine.client import EventLogEntry
-    from sot_tui.fleet.state import AttentionItem
+    from sot_tui.fleet.status.attention import AttentionItem
     from sot_tui.fleet.values import Fleet
     from sot_tui.screens.window_state import WindowState
 
@@ -69,7 +70,7 @@ class WaitingAgentDetector:
         is_complete = fleet.registry.reading is RegistryReadStatus.PRESENT and fleet.mail.keys() >= fleet.agents.keys()
         if not is_complete:
             return ()
-        needs, known = rules.collect_attention_items(fleet, now), self._known
+        needs, known = collect_attention_items(fleet, now), self._known
         self._known = frozenset(map(_alert_dedup_key, needs))
         return () if known is None else tuple(need for need in needs if _alert_dedup_key(need) not in known)
 
@@ -107,7 +108,7 @@ def format_notification(fleet: Fleet, need: AttentionItem, now: float, heading: 
     """Return the notification text for an agent that needs the user: its name, the reason and its summary."""
     agent = rules.find_agent(fleet, need.handle)
     summary = (
-        rules.display_status(fleet, agent, now).summary
+        display_status(fleet, agent, now).summary
         if agent is not None and need.why not in {AttentionReason.MAIL, AttentionReason.DEAF}
         else ""
     )

@@ -8,7 +8,8 @@ from sot_tui.base.errors import ExitCode, RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.fleet import as_json, explanation, labels, state as rules
+from sot_tui.fleet import as_json, explanation, labels
+from sot_tui.fleet.status.display import display_status
 from sot_tui.verbs.shared import agent_lookup, fleet_snapshot
 from sot_tui.verbs.shared.console import print_json, report_failure, report_usage_error, write_stdout
 from sot_tui.verbs.worktree.changes import add_git_status
@@ -60,7 +61,7 @@ def _reasons_as_json(fleet: Fleet, agent: Agent, now: float) -> list[dict[str, s
 
 def _format_explanation(fleet: Fleet, agent: Agent, now: float) -> str:
     """Format the agent's status line, followed by one line for each reason."""
-    status = rules.display_status(fleet, agent, now)
+    status = display_status(fleet, agent, now)
     age = "" if status.since is None else format_age(now - status.since)
     name = labels.display_name(fleet, agent) if agent.label else f"@{agent.handle}"
     lines = ["  ".join(part for part in (name, status.word, status.summary, age) if part)]

@@ -8,6 +8,8 @@ from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.sessions.usage import RateLimitWindow, SessionUsage
 from sot_tui.base.clock import format_timestamp, parse_timestamp
 from sot_tui.fleet import state as rules, state_changes, usage
+from sot_tui.fleet.status.attention import collect_attention_items, make_snooze
+from sot_tui.fleet.status.stopped_agents import list_agents_at_same_usage_limit
 from sot_tui.fleet.values import Fleet, RowSnapshot, State
 
 NOW = parse_timestamp("2026-12-25T16:00:00Z")
@@ -49,14 +51,14 @@ def test_reset_when_named_in_words(words, reset):
     ],
 )
 def test_failure_when_no_limit_of_a_plan_then_each_is_a_need(words):
-    assert len(rules.collect_attention_items(fleet_of(*[HIT._replace(says=words)] * 2), NOW)) == 2
+    assert len(collect_attention_items(fleet_of(*[HIT._replace(says=words)] * 2), NOW)) == 2
 
 
 def test_twenty_when_they_stop_and_go_on_one_by_one_then_one_need_and_one_push_until_the_next_limit():
     stops, told = [HIT._replace(since=NOW + 3 * n) for n in range(20)], []
     for n in range(1, 40):
         fleet, now = fleet_of(*stops[max(0, n - 20) : n]), NOW + 3 * n
-        assert len(rules.collect_attention_items(fleet, now)) == 1
+        assert len(collect_attention_items(fleet, now)) == 1
         told += [one.key for one in state_changes.find_unreported_usage_limits(fleet, now, told)]
     assert len(told) == 1
     assert (
@@ -73,13 +75,13 @@ def test_twenty_when_they_stop_and_go_on_one_by_one_then_one_need_and_one_push_u
 
 def test_limit_when_of_two_accounts_then_two_needs():
     fleet = fleet_of(HIT, HIT, HIT)._replace(sessions={"row:r0": Session("claude", "a", account="/work")})
-    assert len(rules.collect_attention_items(fleet, NOW)) == 2
+    assert len(collect_attention_items(fleet, NOW)) == 2
 
 
 def test_limit_when_snoozed_then_back_at_its_reset():
     fleet = fleet_of(HIT, HIT)
-    fleet = fleet._replace(aside={"row:r0": rules.make_snooze(fleet, rules.find_agent(fleet, "row:r0"))})
-    assert [len(rules.collect_attention_items(fleet, now)) for now in (NOW, RESET)] == [0, 1]
+    fleet = fleet._replace(aside={"row:r0": make_snooze(fleet, rules.find_agent(fleet, "row:r0"))})
+    assert [len(collect_attention_items(fleet, now)) for now in (NOW, RESET)] == [0, 1]
 
 
 def test_top_bar_when_a_window_resets_then_its_figure_is_gone():
@@ -113,4 +115,4 @@ def test_others_at_a_limit_when_an_entry_has_changed_since_it_was_chosen_then_th
     """The dialog for an account offered to move one agent alone: its entry had been stamped while it was open."""
     fleet = fleet_of(HIT, HIT, HIT)
     first, *others = rules.list_agents(fleet)
-    assert rules.list_agents_at_same_usage_limit(fleet, first._replace(last_seen=format_timestamp(NOW)), NOW) == others
+    assert list_agents_at_same_usage_limit(fleet, first._replace(last_seen=format_timestamp(NOW)), NOW) == others

@@ -11,6 +11,7 @@ from sot_tui.agents.sessions.session import Session
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.git.status import ChangeTotals, GitStatus
 from sot_tui.fleet import overview, state as rules
+from sot_tui.fleet.status.attention import make_snooze
 from sot_tui.fleet.user_marks import CONVERSATION, UserMarks
 from sot_tui.fleet.values import MAIL, Agent, Fleet, Mail, PromptQueue, QueuedPrompt, Request, RowSnapshot, State
 from sot_tui.screens.list.entry_text import EntryTextCache, collect_entry_text
@@ -92,7 +93,7 @@ def test_cached_list_when_anything_changes_then_it_equals_a_full_rebuild(random,
             marks = marks.with_preferences(prefix + random.choice(LIST_KEYS), random.choice([mark, {"unseen": True}]))
         elif action < 0.78 and (agents := rules.list_agents(fleet)):
             agent = random.choice(agents)
-            fleet = fleet._replace(aside={agent.handle: rules.make_snooze(fleet, agent)})
+            fleet = fleet._replace(aside={agent.handle: make_snooze(fleet, agent)})
         else:
             now = max(NOW, now + random.choice([1, 1, 1, 1, 2, 7, 25, -40]))
         client.fleet, client.moment, state.marks = fleet, now, marks

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from sot_tui.engine.client import CreateRow, EndRow
 from sot_tui.engine.window.connection import EngineConnection
 from sot_tui.fleet import state as rules
+from sot_tui.fleet.status.attention import sorted_agent_keys
 from sot_tui.fleet.values import EngineRole, LockPhase
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
@@ -103,7 +104,7 @@ async def test_window_when_its_engine_ends_then_the_chosen_line_stays_chosen(com
                 seen: list[tuple[bool, str]] = []
 
                 def look() -> None:
-                    there = key in rules.sorted_agent_keys(second.fleet, second.now())
+                    there = key in sorted_agent_keys(second.fleet, second.now())
                     seen.append((there, rules.describe_how_program_ended(second.fleet.rows.get(done.row))))
 
                 unheard = second.subscribe_to_changes(look)

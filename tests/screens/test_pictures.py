@@ -5,7 +5,7 @@ import pytest
 from sot_tui.comm.lock_inspection import ReclaimMarkers
 from sot_tui.engine.client import AllLockStates
 from sot_tui.fleet.proc_locks import InboxLocks
-from sot_tui.fleet.state import make_snooze
+from sot_tui.fleet.status.attention import make_snooze
 from sot_tui.fleet.values import EngineRole, Fleet, LockCleared, RegistryReadStatus, RegistryState, ServiceFailure
 from tests.screens.fleets import ALIEN, DEAD, ENTRIES, FREE, NOW, agents, counted, fleet
 from tests.screens.pictures import check_when, opened, states

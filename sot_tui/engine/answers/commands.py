@@ -11,6 +11,7 @@ from sot_tui.engine.client import CommandOutcome, EventTopic
 from sot_tui.engine.command_types import needs
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.fleet import snoozes, state as rules
+from sot_tui.fleet.status.attention import get_attention_item, has_unseen_result, is_snoozed, make_snooze
 from sot_tui.fleet.values import MailCountStatus
 
 if TYPE_CHECKING:
@@ -78,7 +79,7 @@ async def _mark_turn_seen(context: CommandContext, command: needs.MarkTurnSeen) 
         return await context.remote.mark_turn_seen(fleet, key)
     agent = rules.find_agent(fleet, key)
     row, session = (rules.find_terminal(fleet, agent), rules.find_session(fleet, agent)) if agent else (None, None)
-    is_in_registry = agent is None or agent.done or not rules.has_unseen_result(fleet, agent, core.home.clock.now())
+    is_in_registry = agent is None or agent.done or not has_unseen_result(fleet, agent, core.home.clock.now())
     if session and session.unseen:
         try:
             await core.run_in_thread(
@@ -110,14 +111,14 @@ async def _mark_turn_seen(context: CommandContext, command: needs.MarkTurnSeen) 
 async def _snooze_waiting_agent(context: CommandContext, command: needs.SnoozeWaitingAgent) -> CommandOutcome:
     core, fleet, handle = context.core, context.core.fleet, command.handle
     agent = rules.find_agent(fleet, handle)
-    if agent is None or (command.aside and rules.get_attention_item(fleet, agent, core.home.clock.now()) is None):
+    if agent is None or (command.aside and get_attention_item(fleet, agent, core.home.clock.now()) is None):
         return CommandOutcome.failure(f"@{handle} does not need you")
     name, marks = (
         rules.format_agent_name(agent),
         {key: mark for key, mark in fleet.aside.items() if _should_keep_snooze(fleet, key)},
     )
     if command.aside:
-        marks[handle] = rules.make_snooze(fleet, agent)
+        marks[handle] = make_snooze(fleet, agent)
     else:
         marks.pop(handle, None)
     if error := await core.run_in_thread("desk", lambda: snoozes.write_snoozes(core.home, core.environ, marks)):
@@ -136,6 +137,4 @@ def _should_keep_snooze(fleet: Fleet, handle: str) -> bool:
     agent = rules.find_agent(fleet, handle)
     if agent is None:
         return False
-    return rules.is_snoozed(fleet, agent) or (
-        not agent.label and fleet.get_mail(handle).trust is not MailCountStatus.COUNTED
-    )
+    return is_snoozed(fleet, agent) or (not agent.label and fleet.get_mail(handle).trust is not MailCountStatus.COUNTED)

@@ -23,6 +23,7 @@ from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.labels import build_label
 from sot_tui.fleet.needs import KEYS
+from sot_tui.fleet.status.attention import is_snoozed
 from sot_tui.fleet.user_marks import MarksFile
 from sot_tui.fleet.values import MAIL, Agent, Request
 from sot_tui.notify import engine_pushes, unhooked_needs
@@ -180,7 +181,7 @@ class PhoneButtonService:
     def _seconds_until_push(self, need: AgentRequest, tapped: bool) -> float | None:
         """Return the seconds until an agent's request should be pushed to the phone, or None if it should not be."""
         (request, agent), fleet, now = need, self._core.fleet, self._home.clock.now()
-        if rules.is_snoozed(fleet, agent):
+        if is_snoozed(fleet, agent):
             return None
         if request.door == MAIL:
             # A recent question from an offline agent is still pushed, but gets new buttons only once they work.

@@ -15,6 +15,7 @@ from sot_tui.engine.prompts import keyboard
 from sot_tui.engine.rows.launch import DEFAULT_ACCOUNT
 from sot_tui.engine.rows.row import TerminalRequestRefused
 from sot_tui.fleet import labels, overview, prompts, state as rules
+from sot_tui.fleet.status.stopped_agents import list_local_interrupted_agents, list_local_usage_limited_agents
 from sot_tui.fleet.values import State
 
 if TYPE_CHECKING:
@@ -41,8 +42,8 @@ class UsageLimitHandler:
         due = {
             agent: verdict.since
             for agent, verdict in (
-                *rules.list_local_usage_limited_agents(fleet, now),
-                *rules.list_local_interrupted_agents(fleet, now),
+                *list_local_usage_limited_agents(fleet, now),
+                *list_local_interrupted_agents(fleet, now),
             )
             if (command.early or verdict.until <= now)
             and command.only in {"", agent.handle, overview.identity(fleet, agent)}

@@ -24,6 +24,7 @@ from sot_tui.engine.fleet_events import LogEvent
 from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.fleet import labels, state as rules, state_changes
 from sot_tui.fleet.evidence import SESSION_ENDED
+from sot_tui.fleet.status.display import display_status
 from sot_tui.fleet.user_marks import MarksFile
 
 if TYPE_CHECKING:
@@ -102,7 +103,7 @@ def _build_command_environment(
     variables = {
         "STATE": change.state.value,
         "PREVIOUS_STATE": change.previous.value if change.previous else "",
-        "SUMMARY": SESSION_ENDED if change.fleet else rules.display_status(fleet, agent, now).summary,
+        "SUMMARY": SESSION_ENDED if change.fleet else display_status(fleet, agent, now).summary,
         "SINCE": format_timestamp(now if change.fleet else verdict.since or now),
         "UNTIL": format_timestamp(verdict.until) if verdict.until else "",
         "NAME": label.name,

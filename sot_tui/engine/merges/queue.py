@@ -20,6 +20,7 @@ from sot_tui.engine.rows import environment_origin
 from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.fleet import labels, occupants, state as rules
 from sot_tui.fleet.merges import MergeProgress, MergeState
+from sot_tui.fleet.status.attention import has_unseen_result
 from sot_tui.fleet.values import RegistryReadStatus
 
 if TYPE_CHECKING:
@@ -254,7 +255,7 @@ class MergeQueue:
         """After a merge, mark its agent's last turn as seen, unless that turn ended after the merge was queued."""
         fleet, now = self._core.fleet, self._core.home.clock.now()
         agent = rules.find_agent(fleet, job.progress.agent)
-        if agent is None or not rules.has_unseen_result(fleet, agent, now):
+        if agent is None or not has_unseen_result(fleet, agent, now):
             return
         if (rules.get_state_with_source(fleet, agent, now).since or 0.0) <= job.queued_at:
             await self._run_command(MarkTurnSeen(agent.handle))

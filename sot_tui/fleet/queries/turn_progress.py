@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet import notice_policy, prompts, state as rules
+from sot_tui.fleet.status.display import display_status
 from sot_tui.fleet.values import State
 
 if TYPE_CHECKING:
@@ -37,7 +38,7 @@ def get_turn_progress(fleet: Fleet, agent: Agent, now: float, *, turn_is_due: bo
 
     The agent is not done while unread mail is about to start a turn, or while prompts are queued for it.
     """
-    status, evidence = rules.display_status(fleet, agent, now), rules.collect_state_inputs(fleet, agent)
+    status, evidence = display_status(fleet, agent, now), rules.collect_state_inputs(fleet, agent)
     words = ": ".join(filter(None, (status.word, "it has unread messages" if turn_is_due else status.summary)))
     if status.state is State.YOU:
         return TurnProgress("no answer yet", None if rules.is_live(fleet, agent, now) else "ended", "nobody is there")

@@ -8,7 +8,8 @@ from sot_tui.agents import catalog
 from sot_tui.comm.names import is_handle
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.prompts import get_prompt_queue
-from sot_tui.fleet.state import AttentionReason
+from sot_tui.fleet.status.attention import AttentionReason, get_attention_item_ignoring_snooze
+from sot_tui.fleet.status.stopped_agents import list_local_interrupted_agents, list_local_usage_limited_agents
 from sot_tui.fleet.values import EngineRole, State
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.changes import status_text
@@ -142,7 +143,7 @@ class ActionAvailability:
             self._selection.entry,
         )
         if name == "continue_agents":
-            stopped = self._list_usage_limits() or rules.list_local_interrupted_agents(fleet, now)
+            stopped = self._list_usage_limits() or list_local_interrupted_agents(fleet, now)
             return "" if stopped else "No agent on this machine is interrupted or stopped by a limit"
         row = rules.find_terminal(fleet, line.agent) if line else None
         return (
@@ -156,7 +157,7 @@ class ActionAvailability:
         machine = self._selection.machine_state
         if State.LIMITED not in {line.state for line in machine.overview.entries.values()}:  # quicker, and usual
             return []
-        return [limit for _, limit in rules.list_local_usage_limited_agents(machine.fleet, machine.now())]
+        return [limit for _, limit in list_local_usage_limited_agents(machine.fleet, machine.now())]
 
     def _why_agent_action_unavailable(self, name: str, line: AgentListEntry) -> str:
         fleet, now, agent = self._selection.machine_state.fleet, self._selection.machine_state.now(), line.agent
@@ -173,7 +174,7 @@ class ActionAvailability:
             return f"{line.name} has no finished work to mark as seen"
         if name == "snooze" and rules.get_state_with_source(fleet, agent, now).has_usage_limit_reset(now):
             return f"Its limit has reset. Press {key_label_for('continue_agents')} to continue"
-        if name == "snooze" and not rules.get_attention_item_ignoring_snooze(fleet, agent, now):
+        if name == "snooze" and not get_attention_item_ignoring_snooze(fleet, agent, now):
             return (
                 f"Press {key_label_for('mark_seen')} to mark it as seen" if line.why else "There is nothing to snooze"
             )

@@ -8,6 +8,7 @@ from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet import state as rules, usage
 from sot_tui.fleet.overview import ListSection
 from sot_tui.fleet.prompts import get_prompt_queue
+from sot_tui.fleet.status.display import display_status
 from sot_tui.fleet.values import MailCountStatus, State
 from sot_tui.screens import show
 from sot_tui.screens.changes import status_text
@@ -76,7 +77,7 @@ def collect_entry_text(machine: WindowState, line: AgentListEntry, list_width: i
 
 def _format_message_counts_and_age(fleet: Fleet, line: AgentListEntry, now: float, list_width: int) -> list[LineSpan]:
     narrow = list_width < layout.BELOW_FROM
-    mail, since = fleet.get_mail(line.agent.handle), rules.display_status(fleet, line.agent, now).since
+    mail, since = fleet.get_mail(line.agent.handle), display_status(fleet, line.agent, now).since
     context = usage.format_context_usage_if_high(rules.find_session(fleet, line.agent), short=narrow)
     tail = [LineSpan(context, "strong")] if context else []
     badge = progress_text.format_merge_badge_for_agent_list(fleet, line)

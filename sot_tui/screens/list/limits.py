@@ -7,6 +7,11 @@ from typing import TYPE_CHECKING
 from sot_tui.agents import catalog
 from sot_tui.engine.client import ChangeAccount, ContinueStoppedAgents, ListFolders
 from sot_tui.fleet import state as rules, usage
+from sot_tui.fleet.status.stopped_agents import (
+    list_agents_at_same_usage_limit,
+    list_local_interrupted_agents,
+    list_local_usage_limited_agents,
+)
 from sot_tui.fleet.values import State
 from sot_tui.screens import show
 from sot_tui.screens.dialogs.account import AccountPicker
@@ -27,7 +32,7 @@ async def continue_stopped_agents(screen: BaseScreen[None], line: AgentListEntry
     """
     window_state = screen.window_state.machine_state_for_entry(line)
     now = window_state.now()
-    limited = rules.list_local_usage_limited_agents(window_state.fleet, now)
+    limited = list_local_usage_limited_agents(window_state.fleet, now)
     if line and wording.is_interrupted(window_state.fleet, line, now):
         window_state.show_success_or_error(
             await window_state.client.run_command(
@@ -35,7 +40,7 @@ async def continue_stopped_agents(screen: BaseScreen[None], line: AgentListEntry
             ),
             f"Told {line.name} to continue",
         )
-    elif interrupted := rules.list_local_interrupted_agents(window_state.fleet, now):
+    elif interrupted := list_local_interrupted_agents(window_state.fleet, now):
         ready = [agent for agent, limit in limited if limit.until <= now]
         groups = (("Interrupted", [agent for agent, _ in interrupted]), ("Limit reset", ready))
         names = tuple(
@@ -75,7 +80,7 @@ async def _move_to_account(
     if not (account := await screen.push_screen_and_await_result(AccountPicker(window_state, line, accounts))):
         return
     line = window_state.find_entry(identity) or line  # a session may have joined in its terminal meanwhile
-    agents = (line.agent, *rules.list_agents_at_same_usage_limit(window_state.fleet, line.agent, window_state.now()))
+    agents = (line.agent, *list_agents_at_same_usage_limit(window_state.fleet, line.agent, window_state.now()))
     rows = [row.id for agent in agents if (row := rules.find_terminal(window_state.fleet, agent))]
     facts = (
         ("Restart", "Stops the agent and all it started, and runs it again. Text in its prompt is not kept."),

@@ -19,6 +19,7 @@ from sot_tui.engine.client import CommandOutcome, SetAway, SnoozeWaitingAgent
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.prompts import get_prompt_queue_key
 from sot_tui.fleet.state import get_agent_work_folder
+from sot_tui.fleet.status.attention import is_snoozed
 from sot_tui.fleet.values import EngineRole, State
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, find_action, key_label_for
@@ -470,7 +471,7 @@ class NavScreen(BaseScreen[None]):
     @work(group="aside", exit_on_error=False)
     async def action_snooze(self) -> None:
         line = self.selection.get_selected_entry_or_raise()
-        snooze = not rules.is_snoozed(self.selection.machine_state.fleet, line.agent)
+        snooze = not is_snoozed(self.selection.machine_state.fleet, line.agent)
         success = f"Snoozed {line.name} until something changes" if snooze else f"{line.name} needs you again"
         self.window_state.show_success_or_error(
             await self.selection.machine_state.client.run_command(SnoozeWaitingAgent(line.agent.handle, snooze)),

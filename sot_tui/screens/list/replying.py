@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.prompts import accepts_prompts
+from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.screens.prompts.recipients import is_mail_recipient, recipient_for_agent
 
 if TYPE_CHECKING:
@@ -56,7 +57,7 @@ def _find_question_answerable_by_mail(window_state: WindowState, line: AgentList
 
     A message cannot answer a dialog in the agent's terminal.
     """
-    if line.why is not rules.AttentionReason.BLOCKED or line.agent.label:
+    if line.why is not AttentionReason.BLOCKED or line.agent.label:
         return ""
     verdict = rules.get_state_with_source(window_state.fleet, line.agent, window_state.now())
     return verdict.summary if verdict.fact == "question" or not accepts_prompts(window_state.fleet, line.agent) else ""

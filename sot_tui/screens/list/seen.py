@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import MarkTurnSeen
 from sot_tui.fleet import state as rules
+from sot_tui.fleet.status.attention import has_unseen_result
 from sot_tui.fleet.values import EngineRole
 
 if TYPE_CHECKING:
@@ -24,7 +25,7 @@ class SeenWorkTracker:
     def has_unseen_work(self, line: AgentListEntry) -> bool:
         """Return whether an agent has finished work that the user has not seen."""
         machine = self._window_state.machine_state_for_entry(line)
-        return line.mark.unseen or rules.has_unseen_result(machine.fleet, line.agent, machine.now())
+        return line.mark.unseen or has_unseen_result(machine.fleet, line.agent, machine.now())
 
     @property
     def can_undo(self) -> bool:
@@ -57,7 +58,7 @@ class SeenWorkTracker:
         self._history = [*(other for other in self._history if other != identity), identity]
         if line.mark.unseen:
             window_state.update_agent_marks(identity, unseen=False)
-        if rules.has_unseen_result(window_state.fleet, line.agent, window_state.now()):
+        if has_unseen_result(window_state.fleet, line.agent, window_state.now()):
             outcome = await window_state.client.run_command(MarkTurnSeen(line.agent.handle))
             if not outcome.good:
                 self._history = [other for other in self._history if other != identity]

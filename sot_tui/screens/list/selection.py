@@ -8,6 +8,7 @@ from time import monotonic
 from typing import TYPE_CHECKING
 
 from sot_tui.fleet import filters, overview, state as rules
+from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
@@ -233,4 +234,4 @@ class AgentSelection:
 
     def _has_open_question(self, line: AgentListEntry) -> bool:
         machine = self._window_state.machine_state_for_entry(line)
-        return line.why is rules.AttentionReason.BLOCKED and machine.answered_at(line.agent.handle) is None
+        return line.why is AttentionReason.BLOCKED and machine.answered_at(line.agent.handle) is None

@@ -25,9 +25,11 @@ from sot_tui.fleet.state import (
     MISSING_REGISTRY_ADVICE,
     REGISTRY_UNREADABLE,
     UNREADABLE_REGISTRY_ADVICE,
-    AttentionReason,
     get_agent_work_folder,
 )
+from sot_tui.fleet.status.attention import AttentionReason, is_snoozed
+from sot_tui.fleet.status.display import display_status
+from sot_tui.fleet.status.stopped_agents import list_local_interrupted_agents
 from sot_tui.fleet.values import EngineRole, RegistryReadStatus, State
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
@@ -82,7 +84,7 @@ def describe_how_agent_exited(row: RowSnapshot) -> str:
 
 def is_interrupted(fleet: Fleet, line: AgentListEntry, now: float) -> bool:
     """Return whether an agent's turn was cut off, whether or not the agent is running again."""
-    return any(agent.handle == line.agent.handle for agent, _ in rules.list_local_interrupted_agents(fleet, now))
+    return any(agent.handle == line.agent.handle for agent, _ in list_local_interrupted_agents(fleet, now))
 
 
 def _capitalize_first(text: str) -> str:
@@ -92,7 +94,7 @@ def _capitalize_first(text: str) -> str:
 def format_agent_summary(fleet: Fleet, line: AgentListEntry, now: float, *, answered: bool = False) -> str:
     """Return the summary shown after an agent's name in the list."""
     agent, state = line.agent, line.state
-    derived = rules.display_status(fleet, agent, now)
+    derived = display_status(fleet, agent, now)
     text = derived.summary
     if line.why is AttentionReason.UNDELIVERED:
         text = "A prompt was not delivered"
@@ -123,7 +125,7 @@ def format_agent_summary(fleet: Fleet, line: AgentListEntry, now: float, *, answ
         text = f"Waiting {text}"
     elif state is State.WORKING and derived.doubtful:
         text = f"Working? {text}".strip()
-    prefix = "Snoozed · " if rules.is_snoozed(fleet, agent) and not line.why else "Answered · " if answered else ""
+    prefix = "Snoozed · " if is_snoozed(fleet, agent) and not line.why else "Answered · " if answered else ""
     return prefix + (text or line.state_label)
 
 
@@ -146,7 +148,7 @@ def format_pane_header(
     if folder == agent.root:
         folder = (row and (row.folder or row.root)) or (session and session.folder) or agent.root
     home = fleet.user_home or ("" if line.machine else os.path.expanduser("~"))
-    state_name = line.state_label + "?" * rules.display_status(fleet, agent, now).word.endswith("?")
+    state_name = line.state_label + "?" * display_status(fleet, agent, now).word.endswith("?")
     program = session.agent if session else rules.program_name(row)
     is_outside = bool(line.label.place)
     title = show.fit_to_width(show.sanitize(line.label.title), width // 3).rstrip()
@@ -246,7 +248,7 @@ def format_terminal_placeholder(fleet: Fleet, line: AgentListEntry, now: float, 
         advice = f"Press {key_label_for('open')} to open your messages"
     elif line.state is State.STALE:
         advice = (
-            f"{_capitalize_first(rules.display_status(fleet, line.agent, now).summary)}. Press "
+            f"{_capitalize_first(display_status(fleet, line.agent, now).summary)}. Press "
             f"{key_label_for('end')} to remove it"
         )
     elif is_interrupted(fleet, line, now):

@@ -5,8 +5,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from sot_tui.engine.client import CommandOutcome, DismissMerge, MarkTurnSeen, PlanMergeUndo, UndoMerge
-from sot_tui.fleet import overview, state as rules
+from sot_tui.fleet import overview
 from sot_tui.fleet.merges import find_unresolved_merge
+from sot_tui.fleet.status.attention import has_unseen_result
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.prompts.recipients import recipient_for_agent
@@ -30,7 +31,7 @@ async def send_fix_prompt(
     line = machine.find_entry(agent)
     if line is None:
         return CommandOutcome.failure(f"Not sent: {AGENT_REMOVED_MESSAGE}")
-    if rules.has_unseen_result(machine.fleet, line.agent, machine.now()):
+    if has_unseen_result(machine.fleet, line.agent, machine.now()):
         # Before sending, because the agent may finish again immediately.
         await machine.client.run_command(MarkTurnSeen(line.agent.handle))
     sent = await send_prompt_or_message(machine, recipient_for_agent(machine.fleet, line), prompt, source)

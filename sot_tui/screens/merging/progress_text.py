@@ -6,9 +6,10 @@ from collections import Counter
 from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import CommandOutcome
-from sot_tui.fleet import overview, state as rules
+from sot_tui.fleet import overview
 from sot_tui.fleet.merges import MergeState, find_unresolved_merge
-from sot_tui.fleet.state import AttentionReason
+from sot_tui.fleet.status.attention import AttentionReason
+from sot_tui.fleet.status.display import display_status
 from sot_tui.fleet.values import State
 from sot_tui.screens.actions import key_label_for
 
@@ -55,7 +56,7 @@ def format_merge_summary_for_agent_list(fleet: Fleet, line: AgentListEntry, now:
     merge = _find_unresolved_merge_of_agent(fleet, line)
     if merge is None or line.why not in {None, AttentionReason.DONE} or line.state in {State.WORKING, State.BLOCKED}:
         return ""
-    has_moved_on = (rules.display_status(fleet, line.agent, now).since or 0.0) > merge.since
+    has_moved_on = (display_status(fleet, line.agent, now).since or 0.0) > merge.since
     return "" if has_moved_on and not merge.is_pending else merge.text
 
 

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
 from sot_tui.engine.client import MarkTurnSeen, PullRequestJob, WaitForPullRequestJob
-from sot_tui.fleet import state as rules
+from sot_tui.fleet.status.attention import has_unseen_result
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -36,5 +36,5 @@ async def run_pull_request_job(
 async def mark_turn_seen(window_state: WindowState, key: str) -> None:
     """Mark an agent's finished turn as seen, since the user has acted on it."""
     line = window_state.find_entry(key)
-    if line and rules.has_unseen_result(window_state.fleet, line.agent, window_state.now()):
+    if line and has_unseen_result(window_state.fleet, line.agent, window_state.now()):
         await window_state.client.run_command(MarkTurnSeen(line.agent.handle))

@@ -16,7 +16,7 @@ from textual.content import Content
 
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.overview import ListSection
-from sot_tui.fleet.state import AttentionReason
+from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.values import State
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for

@@ -12,7 +12,7 @@ from sot_tui.engine.client import (
     SnoozeWaitingAgent,
     TerminalUnavailable,
 )
-from sot_tui.fleet import state as rules
+from sot_tui.fleet.status.attention import make_snooze
 from sot_tui.fleet.values import PromptQueue, QueuedPrompt, RowSnapshot
 from sot_tui.screens.app import SotApp
 from tests.screens.fleets import NOW, FakeClient, agents, counted, entry, fleet
@@ -125,7 +125,7 @@ class Scene(FakeClient):
             case MarkTurnSeen(handle):
                 self.put(handle.removesuffix("-box"), "o")
             case SnoozeWaitingAgent(handle):
-                self.show(self.fleet._replace(aside={handle: rules.make_snooze(self.fleet, self.fleet.agents[handle])}))
+                self.show(self.fleet._replace(aside={handle: make_snooze(self.fleet, self.fleet.agents[handle])}))
         return answer
 
 

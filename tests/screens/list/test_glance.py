@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.engine.client import BroadcastResult, CommandOutcome, SendBroadcast, SendMessage
-from sot_tui.fleet import state as rules
+from sot_tui.fleet.status.attention import make_snooze
 from sot_tui.fleet.values import ServiceFailure
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.messages.compose import ComposeScreen
@@ -80,7 +80,7 @@ async def test_search_when_a_broadcast_lies_in_many_inboxes_then_it_is_one_line(
 async def test_need_when_set_aside_then_its_line_looks_another(width: int) -> None:
     shown = fleet()
     one = shown.agents["MyRepo-box"]
-    aside = shown._replace(aside=MappingProxyType({"MyRepo-box": rules.make_snooze(shown, one)}))
+    aside = shown._replace(aside=MappingProxyType({"MyRepo-box": make_snooze(shown, one)}))
     app = SotApp(FakeClient(aside))
     async with app.run_test(size=(width, 40)) as pilot:
         await pilot.pause()

@@ -11,20 +11,19 @@ from sot_tui.fleet import overview
 from sot_tui.fleet.explanation import explain_agent_state
 from sot_tui.fleet.filters import describe_unknown_filter_field, filter_agent_list
 from sot_tui.fleet.registry_entry import parse_agent
-from sot_tui.fleet.state import (
+from sot_tui.fleet.state import is_live, program_kind
+from sot_tui.fleet.status.attention import (
     AttentionItem,
     AttentionReason,
     FleetCounts,
     collect_attention_items,
     compute_fleet_counts,
-    display_status,
     get_attention_item,
-    is_live,
     is_snoozed,
     make_snooze,
-    program_kind,
     sorted_agent_keys,
 )
+from sot_tui.fleet.status.display import display_status
 from sot_tui.fleet.user_marks import UserMarks
 from sot_tui.fleet.values import (
     Agent,

@@ -15,19 +15,17 @@ from sot_tui.fleet.filters import filter_agent_list
 from sot_tui.fleet.queries.turn_progress import get_turn_progress
 from sot_tui.fleet.registry_entry import parse_agent
 from sot_tui.fleet.state import (
-    collect_attention_items,
-    compute_fleet_counts,
     describe_how_program_ended,
-    display_status,
     find_agent,
     find_live_address_in_terminal,
     find_terminal,
     label_or_address,
     list_agents,
     program_name,
-    sorted_agent_keys,
     terminal_list_key,
 )
+from sot_tui.fleet.status.attention import collect_attention_items, compute_fleet_counts, sorted_agent_keys
+from sot_tui.fleet.status.display import display_status
 from sot_tui.fleet.user_marks import UserMarks
 from sot_tui.fleet.values import Fleet, LockPhase, LockState, Mail, MailCountStatus, RowSnapshot, State
 

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, cast
 import pytest
 
 from sot_tui.engine.client import EventLogEntry, EventLogPage, EventTopic
-from sot_tui.fleet.state import AttentionItem, AttentionReason
+from sot_tui.fleet.status.attention import AttentionItem, AttentionReason
 from sot_tui.fleet.values import RegistryReadStatus
 from sot_tui.screens import alerts
 from sot_tui.screens.event_reader import EventLogReader

@@ -1,0 +1,88 @@
+"""Builds the state, summary and age that are displayed for an agent. No I/O: the current time is an argument."""
+
+from __future__ import annotations
+
+from sot_tui.base.clock import format_age, parse_timestamp
+from sot_tui.base.light_typing import NamedTuple
+from sot_tui.fleet.state import (
+    choose_displayed_state,
+    describe_pull_request_news,
+    find_terminal,
+    get_state_with_source,
+    is_local,
+    is_working_state_uncertain,
+)
+from sot_tui.fleet.status.stopped_agents import is_first_to_hit_usage_limit, list_agents_at_same_usage_limit
+from sot_tui.fleet.usage import format_usage_limit_summary
+from sot_tui.fleet.values import Agent, Fleet, State
+
+DONE_ON_OTHER_MACHINE = "done, its machine clears it"
+"""The summary of a finished agent on another machine."""
+
+
+class DisplayStatus(NamedTuple):
+    """The status that the list displays for one agent."""
+
+    state: State
+    word: str
+    summary: str
+    since: float | None
+    """The time from which the age is counted; None if unknown."""
+    doubtful: bool = False
+    """The status may be out of date, and is shown dimmed."""
+
+
+def display_status(fleet: Fleet, agent: Agent, now: float) -> DisplayStatus:
+    """Return the state, summary and age that the list displays for an agent."""
+    derived = get_state_with_source(fleet, agent, now)
+    state, summary = choose_displayed_state(fleet, agent, derived, now), derived.summary
+    if state is State.YOU:
+        return _build_status_for_user_entry(fleet, agent)
+    if agent.malformed:
+        return DisplayStatus(
+            State.SILENT, State.SILENT.value, "its registry entry is not a JSON object", None, doubtful=True
+        )
+    if state is State.STALE:
+        return _build_stale_agent_status(fleet, agent, now)
+    if state is State.LIMITED:
+        others = (
+            len(list_agents_at_same_usage_limit(fleet, agent, now))
+            if is_first_to_hit_usage_limit(fleet, agent, now)
+            else 0
+        )
+        summary = format_usage_limit_summary(derived.until, summary, now) + f", with {others} more" * bool(others)
+    if is_working_state_uncertain(fleet, derived, now):
+        return DisplayStatus(state, "working?", summary, derived.since, doubtful=True)
+    if state is State.DONE and not is_local(fleet, agent):
+        return DisplayStatus(
+            state,
+            state.value,
+            f"{DONE_ON_OTHER_MACHINE} · {summary}" if summary else DONE_ON_OTHER_MACHINE,
+            derived.since,
+            doubtful=True,
+        )
+    row = find_terminal(fleet, agent)
+    if row is not None and state is not State.ENDED and row.phase not in {"starting", "ready"}:
+        summary = " · ".join(filter(None, (row.phase, row.error, summary)))
+    summary = " · ".join(filter(None, (describe_pull_request_news(fleet, agent, state), summary)))
+    dim = state in {State.SILENT, State.ELSEWHERE} or (state is State.ENDED and not (row and row.crashed))
+    return DisplayStatus(state, state.value, summary, derived.since, dim)
+
+
+def _build_status_for_user_entry(fleet: Fleet, agent: Agent) -> DisplayStatus:
+    mail = fleet.get_mail(agent.handle)
+    if mail.unseen_count:
+        summary = f"{mail.unseen_count} message{'s' if mail.unseen_count > 1 else ''} for you"
+        return DisplayStatus(State.YOU, State.YOU.value, summary, parse_timestamp(mail.oldest_unseen_at))
+    return DisplayStatus(State.YOU, State.YOU.value, "no new mail", None, doubtful=True)
+
+
+def _build_stale_agent_status(fleet: Fleet, agent: Agent, now: float) -> DisplayStatus:
+    last_seen = parse_timestamp(agent.last_seen)
+    parts = [f"last seen {format_age(now - last_seen)} ago" if last_seen is not None else "never seen"]
+    unread = fleet.get_mail(agent.handle).unread
+    if unread:
+        parts.insert(0, f"{unread} unread")
+    if agent.state is not None and agent.state is not State.IDLE:
+        parts.append(f"was {agent.state.value}{': ' + agent.summary if agent.summary else ''}")
+    return DisplayStatus(State.STALE, State.STALE.value, " · ".join(parts), last_seen, doubtful=True)
