@@ -104,3 +104,13 @@ def test_cached_list_when_anything_changes_then_it_equals_a_full_rebuild(random,
                 state.record_answer(entry.key)
             width = 50 if random.random() < 0.02 else 120
             assert texts.get(state, entry, width) == collect_entry_text(state, entry, width)
+
+
+def test_pin_when_the_conversation_that_had_it_closes_then_the_next_one_at_that_address_gets_it():
+    earlier, later = (Session("claude", conversation, "/src/shop") for conversation in "ab")
+    agents = {"web": Agent("web", "box")}
+    client = FakeClient(Fleet(host="box", agents=agents, sessions={"web": later, CONVERSATIONS[0]: earlier}))
+    window = WindowState(client, marks=UserMarks({"web": {"pinned": True, CONVERSATION: CONVERSATIONS[0]}}))
+    assert not window.overview.entries["web"].mark.pinned
+    client.fleet = client.fleet._replace(sessions={"web": later})
+    assert window.overview.entries["web"].mark.pinned
