@@ -79,8 +79,8 @@ def test_tasks_when_walked_through_then_each_reaches_the_right_terminal(machine,
     api.type("ask\r")
     api.shows("2. No")
     api_is("blocked", "Allow Bash?", dialog="Allow Bash?")
-    terminal.shows("1 needs you F9 goes there")
-    do("F9", "F9 goes there")
+    terminal.shows("1 needs you F9 go")
+    do("F9", "F9 go")
     if not has_pane:
         terminal.shows("1 show question")
         terminal.click(" 1 ", beside="show question") if mouse else terminal.press("1")

@@ -32,11 +32,7 @@ class AnswerOption(NamedTuple):
         """Return why this answer must be confirmed. Empty if it need not be."""
         if not effects.effect_needs_confirmation(self.effect):
             return ""
-        return (
-            "changes what it may do unasked"
-            if self.effect == effects.CHANGE_MODE
-            else "also says yes to later requests"
-        )
+        return "changes its permissions" if self.effect == effects.CHANGE_MODE else "also allows later requests"
 
 
 class AgentQuestion(NamedTuple):

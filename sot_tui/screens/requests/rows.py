@@ -142,13 +142,13 @@ def render_footer(question: AgentQuestion, width: int) -> list[QuestionRow]:
     lacks_no = question.answers_to_display == question.answers
     rows = render_answers(question._replace(answers=question.answers[-1:]), width) if lacks_no else []
     warnings = ", ".join(
-        f"answer {format_answer_key(answer.key)} {answer.warning}" for answer in question.answers if answer.warning
+        f"{format_answer_key(answer.key)} {answer.warning}" for answer in question.answers if answer.warning
     )
     if not warnings:
         return rows or [
             QuestionRow(Content(_INDENT))
         ]  # the pane tells by the footer whether the dialog's end is visible
-    note = Content.styled(f"({warnings})", "i $warning")
+    note = Content.styled(f"(answer {warnings})", "i $warning")
     if not rows:
         return [QuestionRow(Content(_INDENT) + note)]
     joined = rows[0].content + "    " + note

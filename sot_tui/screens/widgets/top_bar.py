@@ -18,6 +18,8 @@ if TYPE_CHECKING:
 
     from sot_tui.screens.window_state import WindowState
 
+_NARROW_BELOW = 60
+
 
 class TopBar(show.Buttons):
     """The bar at the top of every screen, with counts of waiting agents, unread messages and drafts.
@@ -57,9 +59,10 @@ class TopBar(show.Buttons):
                 text = f"{problems[0]}, and {len(problems) - 1} more"
             parts.append((show.sanitize(text), "b $error", "app.show('machines')"))
         if needs and window_state.keys.next_need_key and not self._has_list():
+            label = "go" if self.size.width < _NARROW_BELOW else "goes there"
             parts.append(
                 (
-                    f"{reserved_keys.format_key(window_state.keys.next_waiting_agent_keys[0])} goes there",
+                    f"{reserved_keys.format_key(window_state.keys.next_waiting_agent_keys[0])} {label}",
                     "$state-blocked",
                     "app.next_waiting",
                 )

@@ -134,7 +134,7 @@ async def test_a_digit_without_an_answer_says_so(keys):
 @pytest.mark.parametrize(("scene", "answer"), [(lambda: door(**LASTING), (2,)), (lambda: {"api": "? make"}, "2")])
 async def test_a_lasting_answer_is_marked_and_asks_once_more(scene, answer):
     async with cockpit(scene()) as one:
-        assert "also says yes to later requests)" in one.says("#ask")
+        assert "also allows later requests)" in one.says("#ask")
         await press(one, "2")
         assert "from now on?" in one.says("#confirm-question")
         await press(one, "2", "enter")
