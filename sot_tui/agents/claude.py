@@ -27,7 +27,7 @@ TABLE = AgentDefinition(
     turn_over=r"^\d+ .* still running$",
     command_part=r"^b[a-z0-9]{8}$",
     vague="dialog open",
-    restart_advice="Restart Claude Code to prompt or message it; answering needs no restart.",
+    restart_advice="Restart Claude Code only to prompt or message it.",
     headings=(
         ("question", r"\A(?:(?:← +)?[☐☒✔] |Ask ·)"),
         ("permission", r"\A(?:Bash command|(?:Edit|Create|Overwrite|Read) file|Tool use)"),

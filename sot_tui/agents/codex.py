@@ -86,7 +86,7 @@ TABLE = AgentDefinition(
     without_hooks="it learns of messages only once it is idle",
     trial=("--sandbox", "read-only", "--ask-for-approval", "on-request"),
     restart_advice="Codex needs no restart to be answered or prompted.",
-    after_install="At its next start, Codex asks you to review the new hooks: trust them.",
+    after_install="When Codex asks to review the new hooks, trust them.",
 )
 
 
