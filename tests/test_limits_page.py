@@ -12,7 +12,7 @@ from sot_tui.engine import event_log, screen_verb, waking, window_state_store
 from sot_tui.engine.answers import hook_requests, requests
 from sot_tui.engine.client import CONVERSATIONS_LIMIT, FINISHED_TASKS_LIMIT
 from sot_tui.engine.command_types import mail as mail_commands, prompts as prompt_commands
-from sot_tui.engine.control import connection, server
+from sot_tui.engine.control import connection, replay, server
 from sot_tui.engine.machines import decoding
 from sot_tui.engine.mail import hub, search
 from sot_tui.engine.maintenance import on_change
@@ -108,7 +108,7 @@ LIMITS = {
     "Connections": [server.CONNECTIONS_LIMIT],
     "Requests in progress": [connection.PENDING_LIMIT, server.REQUESTS_PER_PROCESS],
     "Events waiting for a client": [connection.EVENTS_BYTES],
-    "Events kept for a client that reconnects": [server.REPLAY_EVENTS, server.REPLAY_BYTES],
+    "Events kept for a client that reconnects": [replay.REPLAY_EVENTS, replay.REPLAY_BYTES],
     "Part of a long reply": [window_ops.PART_CHARS],
     "Unfinished long replies per connection": [window_ops.PARTS_LIMIT],
     "`origin` of `pty.input`": [row_ops.ORIGIN_BYTES],

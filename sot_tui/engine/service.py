@@ -1,35 +1,31 @@
 """The engine: starts the services in order and wires up their dependencies. Shared state is in `core`.
 
-The folder with the registry and inboxes (comm home) is polled every 2 s, and immediately after a file event. Events can
-be lost, so the poll is authoritative. Every read and write is a `comm` function that runs in a named thread; the event
-loop does no disk I/O. An engine without the daemon lock only reads, and writes nothing at all.
+Every read and write runs in a named thread; the event loop does no disk I/O. An engine without the daemon lock only
+reads, and writes nothing at all.
 """
 
 from __future__ import annotations
 
 import asyncio
-import os
 import sys
 from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Self, TypeVar
 
 from sot_tui.base import about, config, paths
-from sot_tui.base.errors import SotError, UnreadableError
-from sot_tui.comm import names, registry, registry_lock
+from sot_tui.base.errors import SotError
+from sot_tui.comm import names, registry_lock
 from sot_tui.engine import event_log, row_commands
 from sot_tui.engine.answers import away, commands as door_commands
 from sot_tui.engine.answers.requests import PendingRequests
 from sot_tui.engine.client import IN_PROCESS, Command, CommandChannel, CommandOrigin, EventTopic
 from sot_tui.engine.commands import CommandContext, RunningServices
 from sot_tui.engine.core import EngineCore
-from sot_tui.engine.executors import GrowingThreadPool
-from sot_tui.engine.fleet_events import LogEvent, ServiceFailed, ServiceRecovered, UnreadCountsUpdated
+from sot_tui.engine.fleet_events import LogEvent, ServiceFailed, ServiceRecovered
 from sot_tui.engine.git import commands as git_commands
 from sot_tui.engine.git.reviews import ReviewService
 from sot_tui.engine.git.status import GitStatusService
 from sot_tui.engine.history import commands as history_commands
-from sot_tui.engine.home_watch import MailboxChangeTracker, watch_comm_home
 from sot_tui.engine.hosting import HOST_TRY_SECS, EngineWriteLock
 from sot_tui.engine.limits import commands as limit_commands
 from sot_tui.engine.mail import commands as mail_commands
@@ -37,7 +33,9 @@ from sot_tui.engine.mail.mail_service import MailService
 from sot_tui.engine.maintenance import commands as upkeep_commands, free_memory, machine_setup, stay_awake
 from sot_tui.engine.maintenance.comm_home import CommHomeInitializer
 from sot_tui.engine.maintenance.heartbeats import RegistryHeartbeats
+from sot_tui.engine.maintenance.home_scan import MessageFolderScanner
 from sot_tui.engine.maintenance.notifications import NotificationServices
+from sot_tui.engine.maintenance.terminal_services import TerminalServices
 from sot_tui.engine.merges import commands as merge_commands
 from sot_tui.engine.prompts import commands as prompt_commands
 from sot_tui.engine.pulls import commands as pull_request_commands
@@ -45,13 +43,12 @@ from sot_tui.engine.pulls.polling import PullRequestPoller
 from sot_tui.engine.refusal_log import RefusalLog
 from sot_tui.engine.registry_observer import RegistryObserver
 from sot_tui.engine.rows.dialogs import TerminalDialogs
-from sot_tui.engine.rows.row import STARTUP_CONCURRENCY
-from sot_tui.engine.service_supervisor import ServiceSupervisor, wait_for_event, wait_for_next_poll
+from sot_tui.engine.service_supervisor import ServiceSupervisor, wait_for_event
 from sot_tui.engine.session_watch import SessionWatcher
 from sot_tui.engine.window_state_store import WindowStateStore
-from sot_tui.fleet import notice_policy, scan, snoozes
+from sot_tui.fleet import snoozes
 from sot_tui.fleet.merges import count_pending_merges
-from sot_tui.fleet.values import EngineRole, Fleet, LockPhase, RowSnapshot
+from sot_tui.fleet.values import EngineRole, Fleet
 from sot_tui.session import ancestry
 from sot_tui.wire.links import LinkStatus
 
@@ -64,9 +61,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.control.server import ControlServer
     from sot_tui.engine.mail.links import HubLink
     from sot_tui.engine.prompts.dispatcher import PromptDispatcher
-    from sot_tui.engine.row_evidence import TerminalStateTracker
     from sot_tui.engine.rows.row_manager import RowManager
-    from sot_tui.engine.waking import WakeService
 
 T = TypeVar("T")
 
@@ -86,14 +81,8 @@ HANDLER_MODULES = (
 """Importing them registers the handler of every command."""
 TICK_SECS = 2.0
 """The polling interval when there is no file event. The banner for a held lock is due after two seconds."""
-HELD_TICK_SECS = 0.5
-"""The polling interval while the registry lock is held, so that the banner appears promptly."""
 LAST_SEEN_SECS = 60.0
 """How often the operator's `last_seen` is updated (as for rows, LIV-04)."""
-HEAD_START_SECS = 0.05
-"""The pause after the first scan, so that the UI can draw it before other services compete for the interpreter."""
-ROW_THREADS = 8
-"""Threads for the rows' disk work, so that one row waiting for the registry lock delays no other."""
 _INHERITED_FIELDS = (
     "revision",
     "operator",
@@ -109,8 +98,6 @@ _INHERITED_FIELDS = (
     "merges",
 )
 """The fleet fields that a new engine copies from the previous one."""
-WAKE_THREADS = 4
-"""Threads that count unread mail for the wake, so that a busy inbox delays no other row."""
 
 
 class Engine:
@@ -152,16 +139,7 @@ class Engine:
         if last is not None:
             initial = initial._replace(**{name: getattr(last, name) for name in _INHERITED_FIELDS})
         self.core = EngineCore(home, environ, initial)
-        self._starts, self._row_work = (
-            GrowingThreadPool("start", STARTUP_CONCURRENCY),
-            GrowingThreadPool("rows", ROW_THREADS),
-        )
         self._polls_daemon_rows = False
-        self._wake_work, self._wake_hint = GrowingThreadPool("wake", WAKE_THREADS), asyncio.Event()
-        self._wakes: WakeService | None = None
-        self.rows: RowManager | None = None
-        """The row supervisor, while its service runs."""
-        self._rows_loaded, self._rows_begun = asyncio.Event(), asyncio.Event()
         self.server: ControlServer | None = None
         """The control socket server, while its service runs."""
         self.serving = asyncio.Event()
@@ -172,43 +150,47 @@ class Engine:
         """The number of the user's windows in other processes."""
         self._group = asyncio.TaskGroup()
         self._services = ServiceSupervisor(self._group, home.clock, self.core.apply_event)
-        self._mail_hint, self._mailboxes = asyncio.Event(), MailboxChangeTracker()
-        self._home_ready, self._first_scan_done = asyncio.Event(), asyncio.Event()
+        self._home_ready = asyncio.Event()
         self._hosting = hosting or EngineWriteLock(home, environ, read_only_reason)
         self._observer = RegistryObserver(home)
         self._store = WindowStateStore(home, paths.tui_state_folder(environ))
         self._mailroom = MailService(home, environ, self._store)
+        self._keeper = CommHomeInitializer(self.core, self._store, self._home_ready, tick_s)
+        self._stamps = RegistryHeartbeats(self.core, self.config, self._mailroom, self._home_ready, stamp_s)
+        self._scanner = MessageFolderScanner(
+            self.core, self._observer, self._mailroom, self._home_ready, tick_s, self._check_settings_and_user_address
+        )
+        self._terminals = TerminalServices(
+            self.core, self._scanner, self._stamps, self._hosting, self._give_terminals_to_server
+        )
         self._requests = PendingRequests(self.core)
         dialogs = TerminalDialogs(home.clock)
         self._sessions = SessionWatcher(
             self.core, self._requests, self.config.get_str("agent_folders"), tick_s, dialogs, lambda: self.rows
         )
         self._prompts: PromptDispatcher | None = None
-        self._evidence: TerminalStateTracker | None = None
         self._reads_git, self.git = reads_git, GitStatusService(self.core)
         self.git.set_dashboard_open(watched=window)
         self._reviews = ReviewService(self.core, self.git, self._store)
         self._pull_requests = PullRequestPoller(self.core, self.git)
         running = RunningServices(
             lambda: self.rows,
-            lambda: self._wakes,
+            lambda: self._terminals.wakes,
             self._requests,
             self._get_prompt_dispatcher,
-            self._forget_interrupted_turn,
+            self._terminals.forget_interrupted_turn,
             dialogs,
             self.git,
             self._reviews,
             self._pull_requests,
         )
         self._commands = CommandContext(
-            self.core, self._observer, self._mailroom, self._store, running, self._row_work.run
+            self.core, self._observer, self._mailroom, self._store, running, self._terminals.pool.run
         )
         self._refusals = RefusalLog()
-        self._keeper = CommHomeInitializer(self.core, self._store, self._home_ready, tick_s)
-        self._stamps = RegistryHeartbeats(self.core, self.config, self._mailroom, self._home_ready, stamp_s)
         from_phone = partial(self.run_command, origin=CommandOrigin(CommandChannel.PHONE))
         self._notifying = NotificationServices(
-            self.core, self._first_scan_done, from_phone, self._stamps.set_phone_enabled, window=window
+            self.core, self._scanner.first_scan_done, from_phone, self._stamps.set_phone_enabled, window=window
         )
         self.decisions = self._notifying.following_decisions
 
@@ -226,9 +208,9 @@ class Engine:
         await self._try_to_become_host()
         if self.fleet.stance is EngineRole.VIEWER:
             self._services.start("host", self._wait_to_become_host)
-        self._services.start("look", self._poll_registry)
-        self._services.start("mail", self._count_unread_mail)
-        self._services.start("watch", self._watch_comm_home)
+        self._services.start("look", self._scanner.poll_registry)
+        self._services.start("mail", self._scanner.count_unread_mail)
+        self._services.start("watch", self._scanner.watch_for_file_changes)
         self._services.start("sessions", self._watch_agent_sessions)
         self._services.start("decisions", self._notifying.log_push_decisions)
         self._services.start("memory", free_memory.trim_heaps_periodically)
@@ -254,9 +236,7 @@ class Engine:
             self.git.pool.close()
             await self.core.close()
             await self._notifying.close()
-            self._starts.close()
-            self._row_work.close()
-            self._wake_work.close()
+            self._terminals.close()
             self._commands.close()
             if self._link is not None:
                 self._link.close()
@@ -290,7 +270,7 @@ class Engine:
         """Open a live view of an agent terminal (row). It connects to the terminal's process, bypassing the engine."""
         from sot_tui.engine.rows.open_terminal import open_terminal_viewer  # noqa: PLC0415  (not needed to draw the first list)
 
-        return await open_terminal_viewer(self._home.disk, self._environ, row, self._row_work.run)
+        return await open_terminal_viewer(self._home.disk, self._environ, row, self._terminals.pool.run)
 
     # -- hosting -----------------------------------------------------------------------------------------------------
 
@@ -307,10 +287,10 @@ class Engine:
         if hosts:
             self._services.start("home", self._keeper.keep_initialized)
             self._services.start("log", self._write_event_log_forever)
-            self._services.start("rows", self._supervise_terminals)
-            self._services.start("wake", self._wake_agents_with_mail)
-            self._services.start("dialogs", self._record_open_dialogs_in_registry)
-            self._services.start("containers", self._track_container_conversations)
+            self._services.start("rows", self._terminals.supervise)
+            self._services.start("wake", self._terminals.wake_agents_with_mail)
+            self._services.start("dialogs", self._terminals.record_open_dialogs_in_registry)
+            self._services.start("containers", self._terminals.track_container_conversations)
             self._services.start("doors", self._serve_hook_requests)
             self._services.start("prompts", self._deliver_prompts)
             self._services.start("merges", self._run_merge_queue)
@@ -333,31 +313,13 @@ class Engine:
             self._home_ready.set()
         if not hosts and not self._polls_daemon_rows:
             self._polls_daemon_rows = True
-            self._services.start("rows elsewhere", self._poll_daemon_terminals)
+            self._services.start("rows elsewhere", partial(self._terminals.poll_daemon_terminals, self._tick_s))
 
     def _set_open_dashboard_count(self, count: int) -> None:
         """Record how many dashboards other processes have open. The user is present while any dashboard is open."""
         self.windows = count
         self._stamps.set_window_open(bool(self._window or count))
         self.git.set_dashboard_open(watched=bool(self._window or count))
-
-    async def _poll_daemon_terminals(self, mark_healthy: Callable[[], None]) -> None:
-        """While this engine is read-only, poll this machine's daemon for its agent terminals (rows)."""
-        while not self._is_host():
-            rows = await self._row_work.run(
-                lambda: scan.fetch_terminals_from_daemon(self._home, self._environ, self.fleet.host)
-            )
-            if rows is not None and not self._is_host() and rows != tuple(self.fleet.rows.values()):
-                self._publish_terminal_states(rows)
-            mark_healthy()
-            await wait_for_next_poll(self._tick_s)
-        await asyncio.Event().wait()
-
-    def _publish_terminal_states(self, rows: tuple[RowSnapshot, ...]) -> None:
-        self.core.update_fleet(rows={row.id: row for row in rows})
-
-    def _is_host(self) -> bool:
-        return self.fleet.stance is EngineRole.HOST
 
     async def _wait_to_become_host(self, mark_healthy: Callable[[], None]) -> None:
         """Wait until the dashboard that holds the daemon lock exits, then run its services in this process."""
@@ -391,6 +353,20 @@ class Engine:
         """The user's current settings."""
         return self._settings.config
 
+    @property
+    def rows(self) -> RowManager | None:
+        """The manager of this machine's agent terminals, while its service runs."""
+        return self._terminals.rows
+
+    def _give_terminals_to_server(self, rows: RowManager) -> None:
+        if self.server is not None:
+            self.server.replace_row_supervisor(rows)
+
+    async def _check_settings_and_user_address(self) -> None:
+        if await self.core.run_in_thread("look", self._settings.reload_if_changed):
+            self._apply_changed_settings()
+        self._stamps.on_registry_scanned()
+
     def _apply_changed_settings(self) -> None:
         self.core.update_fleet(doubt_secs=self.config.get_seconds("doubt_secs"))
         self._report_settings_warnings()
@@ -409,181 +385,24 @@ class Engine:
 
     def _start_on_change_service_if_set(self) -> None:
         if not self._services.is_started("your commands") and any(map(self.config.get_str, config.ON_CHANGE)):
-            self._services.start("your commands", self._run_on_change_commands)
-
-    async def _poll_registry(self, mark_healthy: Callable[[], None]) -> None:
-        """Reread the agent registry and inspect its lock, at a regular interval and after every file change."""
-        await self._home_ready.wait()
-        self.core.update_fleet(live_secs=registry.liveness_timeout())
-        while True:
-            self.core.rescan_requested.clear()
-            self.core.apply_event(await self.core.run_in_thread("look", self._observer.read_registry))
-            self.core.log_unreported_lock_reclaims()
-            self.core.apply_event(await self.core.run_in_thread("look", self._observer.inspect_registry_lock))
-            if not self._first_scan_done.is_set():
-                await asyncio.sleep(HEAD_START_SECS)
-                self._first_scan_done.set()
-            if await self.core.run_in_thread("look", self._settings.reload_if_changed):
-                self._apply_changed_settings()
-            self._stamps.on_registry_scanned()
-            self._mail_hint.set()
-            mark_healthy()
-            free = self.fleet.lock.phase is LockPhase.FREE
-            await wait_for_next_poll(self._tick_s if free else HELD_TICK_SECS, self.core.rescan_requested)
-
-    async def _count_unread_mail(self, mark_healthy: Callable[[], None]) -> None:
-        """Count the unread messages in every inbox whose contents or read position have changed."""
-        while True:
-            await self._mail_hint.wait()
-            self._mail_hint.clear()
-            handles, operator = self.fleet.agents, self.fleet.operator
-            count = partial(
-                self._mailroom.count_mail_in_changed_inboxes,
-                handles,
-                self._mailboxes.take_mailboxes_to_check(handles),
-                operator,
-            )
-            counted = await self.core.run_in_thread("count", count)
-            if counted:
-                self.core.apply_event(UnreadCountsUpdated(counted))
-                self._wake_hint.set()
-            mark_healthy()
-
-    async def _watch_comm_home(self, mark_healthy: Callable[[], None]) -> None:
-        """Trigger a reread of the registry and inboxes after each file change. A replaced folder is watched again."""
-        await self._first_scan_done.wait()
-        while True:
-            if self.fleet.stance is not EngineRole.HOST:
-                await self._wait_for_comm_home(mark_healthy)
-            await watch_comm_home(
-                self._home,
-                self.core.get_executor("watch"),
-                self.core.rescan_requested.set,
-                mark_healthy,
-                self._mailboxes,
-            )
-            self.core.apply_event(
-                LogEvent(EventTopic.DUTY, "watch: a watched folder is another one than it was; it is watched anew")
-            )
-
-    async def _wait_for_comm_home(self, mark_healthy: Callable[[], None]) -> None:
-        """Wait until another process has created the registry's folder (comm home).
-
-        A read-only engine never creates it.
-        """
-        while not await self.core.run_in_thread("watch", lambda: os.path.isdir(self._home.inbox_folder)):
-            mark_healthy()
-            await wait_for_next_poll(self._tick_s)
-
-    async def _supervise_terminals(self, mark_healthy: Callable[[], None]) -> None:
-        """Supervise this machine's agent terminals (rows), and keep their agents marked as alive in the registry.
-
-        The terminals keep running when this service stops.
-        """
-        if not self.fleet.host:
-            raise UnreadableError("this machine has no host name, so it cannot run agents; set SOT_SELF_HOST")
-        await self._home_ready.wait()
-        await wait_for_event(
-            self._first_scan_done, self._tick_s
-        )  # wait for the first scan, but not forever if it fails
-        from sot_tui.engine.row_evidence import TerminalStateTracker  # noqa: PLC0415  (as below)
-        from sot_tui.engine.rows import launch  # noqa: PLC0415  (as below)
-        from sot_tui.engine.rows.row_manager import RowManager  # noqa: PLC0415  (not needed to draw the first list)
-
-        rows = RowManager(
-            self._home,
-            self._environ,
-            launch.make_engine_paths(self._home.path, self.fleet.host, self._hosting.path),
-            blocking=self._row_work.run,
-            starting=self._starts.run,
-            log=lambda message, good: self.core.apply_event(LogEvent(EventTopic.ROW, message, good)),
-        )
-        taken_over = bool(self.fleet.rows)
-
-        def publish_terminal_states(*_: object) -> None:
-            # Until every row has been checked, "stopped" may only mean unchecked, so keep the previous engine's states.
-            if rows.has_started or not taken_over:
-                self._publish_terminal_states(evidence.get_terminal_states())
-
-        rows.subscribe_to_changes(publish_terminal_states)
-        evidence = self._evidence = TerminalStateTracker(
-            self._home, self._environ, rows, self._row_work.run, publish_terminal_states
-        )
-        try:
-            await evidence.turns.load()
-            await rows.load()
-            self.rows = rows
-            self._rows_loaded.set()
-            if self.server is not None:
-                self.server.replace_row_supervisor(rows)
-            await rows.start_monitoring()
-            self._publish_terminal_states(evidence.get_terminal_states())
-            self._rows_begun.set()
-            await self._stamps.send_agent_heartbeats(rows, mark_healthy)
-        finally:
-            self.rows = None
-            await rows.close()
-            await evidence.close()
-
-    async def _wake_agents_with_mail(self, mark_healthy: Callable[[], None]) -> None:
-        """Wake the agents that have unread mail, and record why any could not be woken (WAK-01)."""
-        await self._rows_loaded.wait()
-        from sot_tui.engine.waking import WakeService  # noqa: PLC0415  (not needed to draw the first list)
-
-        if self.rows is None:
-            raise UnreadableError("the agents are not known yet")
-        self._wakes = WakeService(
-            self._home,
-            self._environ,
-            self.rows,
-            blocking=self._wake_work.run,
-            log=lambda message, good: self.core.apply_event(LogEvent(EventTopic.WAKE, message, good)),
-            on_reasons=lambda unwoken: self.core.update_fleet(unwoken=unwoken),
-            get_notifiable=lambda: notice_policy.find_notifiable_sessions(self.fleet),
-        )
-        try:
-            await self._wakes.run(self._wake_hint, mark_healthy)
-        finally:
-            self._wakes = None
-
-    async def _record_open_dialogs_in_registry(self, mark_healthy: Callable[[], None]) -> None:
-        """Record in the registry when a dialog opens or closes, for agents whose hooks do not report that."""
-        await self._rows_loaded.wait()
-        from sot_tui.engine import dialog_facts  # noqa: PLC0415  (as above)
-
-        await dialog_facts.record_dialog_changes_forever(self.core, mark_healthy)
-
-    async def _track_container_conversations(self, mark_healthy: Callable[[], None]) -> None:
-        await self._rows_loaded.wait()
-        from sot_tui.engine.maintenance import container_conversations  # noqa: PLC0415  (as above)
-
-        await container_conversations.record_conversation_switches(self.core, mark_healthy)
-
-    async def _run_on_change_commands(self, mark_healthy: Callable[[], None]) -> None:
-        """Run the user's configured commands when an agent's state changes."""
-        await self._rows_loaded.wait()
-        from sot_tui.engine.maintenance import on_change  # noqa: PLC0415  (as above)
-
-        await on_change.run_state_change_commands(
-            self.core, self._settings, [row.id for row in self.rows.list_rows()] if self.rows else (), mark_healthy
-        )
+            self._services.start("your commands", partial(self._terminals.run_on_change_commands, self._settings))
 
     async def _watch_agent_sessions(self, mark_healthy: Callable[[], None]) -> None:
         """Keep the list of agent sessions on this machine up to date, whichever terminal they run in."""
-        await wait_for_event(self._first_scan_done, self._tick_s)
+        await wait_for_event(self._scanner.first_scan_done, self._tick_s)
         await self._sessions.run(mark_healthy)
 
     async def _track_git_status(self, mark_healthy: Callable[[], None]) -> None:
-        await self._first_scan_done.wait()
+        await self._scanner.first_scan_done.wait()
         await self.git.run(mark_healthy)
 
     async def _track_pull_requests(self, mark_healthy: Callable[[], None]) -> None:
-        await self._first_scan_done.wait()
+        await self._scanner.first_scan_done.wait()
         await self._pull_requests.run(mark_healthy)
 
     async def _serve_hook_requests(self, mark_healthy: Callable[[], None]) -> None:
         """Accept requests from agents' hooks."""
-        await self._rows_loaded.wait()
+        await self._terminals.loaded.wait()
         from sot_tui.engine.answers.hook_requests import HookRequestHandler  # noqa: PLC0415  (as above)
         from sot_tui.engine.answers.hook_socket import HookSocketServer  # noqa: PLC0415  (not needed to draw the first list)
 
@@ -595,16 +414,18 @@ class Engine:
             from sot_tui.engine.prompts.dispatcher import PromptDispatcher  # noqa: PLC0415  (as above)
 
             self._prompts = PromptDispatcher(
-                self.core, self._sessions, self._store, self._row_work.run, self._forget_interrupted_turn
+                self.core,
+                self._sessions,
+                self._store,
+                self._terminals.pool.run,
+                self._terminals.forget_interrupted_turn,
             )
         return self._prompts
 
     async def _deliver_prompts(self, mark_healthy: Callable[[], None]) -> None:
         """Deliver the user's queued prompts to their agents."""
-        await self._rows_loaded.wait()
-        if self.rows is None:
-            raise UnreadableError("the agents are not known yet")
-        await self._get_prompt_dispatcher().run(self.rows, mark_healthy)
+        rows = await self._terminals.wait_for_rows()
+        await self._get_prompt_dispatcher().run(rows, mark_healthy)
 
     async def _run_merge_queue(self, mark_healthy: Callable[[], None]) -> None:
         """Run the queued git merges.
@@ -612,37 +433,30 @@ class Engine:
         Merging starts only after it is known which agents are working, so that it does not disturb them.
         """
         await self._commands.merges.load()
-        await self._rows_begun.wait()
+        await self._terminals.checked.wait()
         if count_pending_merges(self.fleet.merges):
             await self._sessions.rescan_and_wait()
         await self._commands.merges.run(mark_healthy)
 
-    def _forget_interrupted_turn(self, row: str) -> None:
-        if self._evidence is not None:
-            self._evidence.turns.forget_interrupted_turn(self.rows.find(row) if self.rows else None)
-            self._publish_terminal_states(self._evidence.get_terminal_states())
-
     async def _notify_agents_of_new_mail(self, mark_healthy: Callable[[], None]) -> None:
         """Announce new mail to the agents that cannot be woken by typing into their terminal."""
-        await self._rows_loaded.wait()
+        await self._terminals.loaded.wait()
         from sot_tui.engine.answers.mail_notices import MailNoticeService  # noqa: PLC0415  (as above)
 
-        await MailNoticeService(self.core, self._sessions, self._wake_work.run).run(mark_healthy)
+        await MailNoticeService(self.core, self._sessions, self._terminals.wake_pool.run).run(mark_healthy)
 
     async def _serve_control_socket(self, mark_healthy: Callable[[], None]) -> None:
         """Accept requests on the control socket.
 
         It first waits for the agent terminals to load, because requests about mail addresses depend on them.
         """
-        await self._rows_loaded.wait()
+        rows = await self._terminals.wait_for_rows()
         from sot_tui.engine.control.server import ControlServer, ControlServerConfig  # noqa: PLC0415  (as above; no client connects earlier)
 
-        if self.rows is None:
-            raise UnreadableError("the agents are not known yet")
         site = ControlServerConfig(self._home, self._environ, self.fleet.host, self._hosting.path, about.version())
         server = ControlServer(
             site,
-            self.rows,
+            rows,
             self,
             lambda message, good: self.core.apply_event(LogEvent(EventTopic.WIRE, message, good)),
             why_not_user=self._why_not_user,
@@ -670,8 +484,7 @@ class Engine:
 
         The connection is made only if this machine needs one.
         """
-        await self._home_ready.wait()
-        await wait_for_event(self._first_scan_done, self._tick_s)
+        await self._scanner.wait_briefly_for_first_scan()
         from sot_tui.engine.mail.links import HubLink  # noqa: PLC0415  (not needed to draw the first list)
 
         if self._link is None:

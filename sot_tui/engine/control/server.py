@@ -22,16 +22,16 @@ from weakref import WeakValueDictionary
 from sot_tui.base import paths, peers, processes
 from sot_tui.base.errors import SotError, UnreadableError
 from sot_tui.base.text import sanitize_line
-from sot_tui.comm import registry
 from sot_tui.engine.client import PauseRegistryWrites
 from sot_tui.engine.control import listener as listeners
 from sot_tui.engine.control.admission import ClientHello, ClientRole, HandshakeRejection, HandshakeValidator
 from sot_tui.engine.control.connection import ConnectionDropped, PeerConnection
+from sot_tui.engine.control.file_changes import FileChangeBroadcaster
+from sot_tui.engine.control.replay import EventReplayBuffer
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.mail.filer import InboxDeliverer
 from sot_tui.engine.mail.hub import MailHub
 from sot_tui.engine.ops import rows as row_ops, terminal_relay
-from sot_tui.engine.ops.about import hash_hosts_file
 from sot_tui.engine.ops.request import InvalidRequestPayload, OpContext, OpReply, OpRequest
 from sot_tui.engine.ops.table import build_op_table
 from sot_tui.engine.service_supervisor import wait_for_next_poll
@@ -55,8 +55,6 @@ HELLO_SECS = 10.0
 """How long a new connection has to send its hello (docs/reference/socket.md)."""
 SILENCE_SECS = 90.0
 """A frontend or link that has sent pings is dropped after this much silence (docs/reference/socket.md)."""
-POLL_SECS = 1.5
-"""How often the registry is polled for changes to broadcast to clients (docs/reference/socket.md)."""
 SOCKET_CHECK_SECS = 5.0
 """How often the server checks that its socket file still exists."""
 CONNECTIONS_LIMIT = 512
@@ -65,10 +63,6 @@ REQUESTS_PER_PROCESS = 128
 """The most concurrent requests of one process, over all its connections: half of the threads."""
 THREADS_LIMIT = 256
 """Threads for blocking work. Message delivery continues until this many wait for inbox locks."""
-REPLAY_EVENTS = 256
-"""How many recent events are kept to replay to a client that reconnects."""
-REPLAY_BYTES = 2 << 20
-"""The maximum total size of the events kept for replay."""
 DISCONNECTED_LIMIT = 32
 """How many closed connections `version.query` still lists."""
 DRAIN_SECS = 5.0
@@ -129,7 +123,6 @@ class ControlServer:
         self.config = site
         self.ready = asyncio.Event()
         """Set while the server is listening."""
-        self.revision = 0
         self._home, self._log, self._on_window_count, self._link = site.home, log, on_window_count, link
         self._rows, self._client = rows, client
         self._session = secrets.token_hex(16)
@@ -145,8 +138,7 @@ class ControlServer:
         self._admitted: dict[PeerConnection, None] = {}
         self._has_clients = asyncio.Event()
         self._disconnected: deque[tuple[str, float]] = deque(maxlen=DISCONNECTED_LIMIT)
-        self._replay_buffer: deque[tuple[int, bytes]] = deque()
-        self._replay_bytes = 0
+        self._replay = EventReplayBuffer()
         self._in_flight: set[asyncio.Task[None]] = set()
         self._process_slots: WeakValueDictionary[int, asyncio.Semaphore] = WeakValueDictionary()
         self._draining = False
@@ -188,10 +180,9 @@ class ControlServer:
             async with asyncio.TaskGroup() as self._group:
                 accepting = self._accept_connections(self._listener.socket)
                 self._accepting = self._group.create_task(accepting, name="sot-accept")
-                self._group.create_task(
-                    self._poll_registry_and_hosts(await self._pool.run(self._read_initial_registry_and_hosts)),
-                    name="sot-poll",
-                )
+                files = FileChangeBroadcaster(self._home, self.config.environ, self._pool.run, self.broadcast_event)
+                await self._pool.run(files.read_initial_contents)
+                self._group.create_task(files.poll_for_changes(self._has_clients), name="sot-poll")
                 self.ready.set()
                 mark_healthy()
                 while await self._pool.run(self._owns_socket_file):
@@ -418,8 +409,7 @@ class ControlServer:
             return []
         if hello.session_id != self._session:
             return None
-        missed = [data for revision, data in self._replay_buffer if revision > hello.last_seen_revision]
-        return missed if len(missed) == self.revision - hello.last_seen_revision else None
+        return self._replay.list_events_after(hello.last_seen_revision)
 
     async def _reject_handoff_client(self, connection: PeerConnection, first: DaemonFrame) -> None:
         """Complete the handshake of a client with the unsupported `handoff` role, then refuse its first request."""
@@ -494,6 +484,11 @@ class ControlServer:
 
     # -- broadcasts ----------------------------------------------------------------------------------------------------
 
+    @property
+    def revision(self) -> int:
+        """The number of the latest broadcast event."""
+        return self._replay.revision
+
     def list_clients(self) -> Sequence[ConnectedClient]:
         """Return every admitted connection, oldest first."""
         return tuple(self._admitted)
@@ -505,12 +500,7 @@ class ControlServer:
 
     def broadcast_event(self, op: str, payload: Mapping[str, object]) -> None:
         """Send an event to every connection, and keep it for clients that reconnect."""
-        self.revision += 1
-        data = wire.encode_frame(0, "evt", op, payload, self.revision)
-        self._replay_buffer.append((self.revision, data))
-        self._replay_bytes += len(data)
-        while self._replay_buffer and (len(self._replay_buffer) > REPLAY_EVENTS or self._replay_bytes > REPLAY_BYTES):
-            self._replay_bytes -= len(self._replay_buffer.popleft()[1])
+        data = self._replay.add_event(op, payload)
         for connection in tuple(self._admitted):
             connection.send_event(data)
 
@@ -537,57 +527,6 @@ class ControlServer:
             if connection.wants_changes:
                 connection.wants_changes = False
                 connection.send_event(wire.encode_frame(0, "evt", "tui.changed", {}))
-
-    def _read_initial_registry_and_hosts(self) -> tuple[_RegistryChangeDetector, str]:
-        """Read the registry and hosts.toml before any client connects, so that only changes are broadcast."""
-        detector = _RegistryChangeDetector(self._home)
-        detector.check_for_change()
-        return detector, hash_hosts_file(self._home, self.config.environ)
-
-    async def _poll_registry_and_hosts(self, baseline: tuple[_RegistryChangeDetector, str]) -> None:
-        """Poll the registry and hosts.toml, and broadcast an event when either changes (docs/reference/socket.md).
-
-        Polling pauses while no client is connected. The next client learns of any change within one interval.
-        """
-        detector, hosts_hash = baseline
-        while True:
-            await asyncio.sleep(POLL_SECS)
-            await self._has_clients.wait()
-            if await self._pool.run(detector.check_for_change):
-                self.broadcast_event("workspace.changed", {"action": "agent_state", "slug": "", "workspace_id": ""})
-            new_hash = await self._pool.run(lambda: hash_hosts_file(self._home, self.config.environ))
-            if new_hash != hosts_hash:
-                self.broadcast_event("topology.changed", {"hash": new_hash})
-            hosts_hash = new_hash
-
-
-class _RegistryChangeDetector:
-    """Detects changes in the registry fields that other clients display. A failed read is ignored."""
-
-    def __init__(self, home: CommHome) -> None:
-        self._home = home
-        self._data = b""
-        self._seen: dict[str, tuple[object, ...]] | None = None
-
-    def check_for_change(self) -> bool:
-        """Read the registry and return whether it has changed. The first call only records it."""
-        try:
-            data = self._home.disk.read_up_to(self._home.registry_path, registry.MAX_REGISTRY_BYTES)
-        except OSError:
-            return False
-        if data == self._data:
-            return False
-        parsed = registry.parse_registry(data)
-        if parsed is None:
-            return False
-        previous, self._data = self._seen, data
-        entries = {handle: parsed.entry(handle) or {} for handle in parsed.agents}
-        self._seen = {handle: tuple(entry.get(key) for key in _DISPLAYED_KEYS) for handle, entry in entries.items()}
-        return previous is not None and previous != self._seen
-
-
-_DISPLAYED_KEYS = ("state", "summary", "status_at", "host")
-"""The keys of a registry entry that other clients display (docs/reference/socket.md)."""
 
 
 def _find_first_exception(group: BaseExceptionGroup[SotError]) -> BaseException:

@@ -154,8 +154,9 @@ class ConnectedClient(Protocol):
 class ConnectedClientRegistry(Protocol):
     """Lists the connected clients and broadcasts events to them."""
 
-    revision: int
-    """The number of events published so far."""
+    @property
+    def revision(self) -> int:
+        """The number of the latest broadcast event."""
 
     def list_clients(self) -> Sequence[ConnectedClient]:
         """Return every admitted connection, oldest first."""

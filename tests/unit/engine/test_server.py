@@ -17,7 +17,7 @@ import pytest
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.comm.home import CommHome
-from sot_tui.engine.control import connection, listener, server
+from sot_tui.engine.control import connection, file_changes, listener, replay, server
 from sot_tui.engine.rows.row import TerminalPhase
 from tests.caller import DEADLINE_S, Caller, burst, hello, request
 from tests.daemons import Daemon, daemon
@@ -408,7 +408,7 @@ async def test_resume_when_it_cannot_be_told_again_then_a_snapshot_is_due(
 ) -> None:
     async with Caller(one.path) as first:
         known = (await first.greet())["payload"]["session_id"]
-    for _ in range(server.REPLAY_EVENTS + 1):
+    for _ in range(replay.REPLAY_EVENTS + 1):
         one.rows.say("created", one.rows.add("a"))
     async with Caller(one.path) as again:
         session = known if session is None else session
@@ -433,7 +433,7 @@ async def test_registry_when_what_others_show_changes_then_one_event_and_a_stamp
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A change to `state`, `summary`, `status_at` or `host` raises an event; one to `last_seen` does not."""
-    monkeypatch.setattr(server, "POLL_SECS", 0.01)
+    monkeypatch.setattr(file_changes, "POLL_SECS", 0.01)
     disk = Counting()
     home = mail_home(comm_home, disk=disk)
     file = Path(home.registry_path)
@@ -472,7 +472,7 @@ async def test_registry_when_nobody_is_connected_then_is_not_looked_at_and_who_c
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """An idle daemon costs nothing: its looks rest with the last connection and begin anew with the next."""
-    monkeypatch.setattr(server, "POLL_SECS", 0.01)
+    monkeypatch.setattr(file_changes, "POLL_SECS", 0.01)
     disk = Counting()
     home = mail_home(comm_home, disk=disk)
     file = Path(home.registry_path)

@@ -1,0 +1,41 @@
+"""Numbers the events that the daemon broadcasts, and keeps the latest ones for clients that reconnect."""
+
+from __future__ import annotations
+
+from collections import deque
+from typing import TYPE_CHECKING
+
+from sot_tui.wire import client as wire
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+REPLAY_EVENTS = 256
+"""How many recent events are kept to replay to a client that reconnects."""
+REPLAY_BYTES = 2 << 20
+"""The maximum total size of the events kept for replay."""
+
+
+class EventReplayBuffer:
+    """The most recent broadcast events, as encoded frames."""
+
+    def __init__(self) -> None:
+        self.revision = 0
+        """The number of the latest event."""
+        self._frames: deque[tuple[int, bytes]] = deque()
+        self._total_bytes = 0
+
+    def add_event(self, op: str, payload: Mapping[str, object]) -> bytes:
+        """Give an event the next revision, keep it, and return its encoded frame."""
+        self.revision += 1
+        data = wire.encode_frame(0, "evt", op, payload, self.revision)
+        self._frames.append((self.revision, data))
+        self._total_bytes += len(data)
+        while self._frames and (len(self._frames) > REPLAY_EVENTS or self._total_bytes > REPLAY_BYTES):
+            self._total_bytes -= len(self._frames.popleft()[1])
+        return data
+
+    def list_events_after(self, last_seen_revision: int) -> list[bytes] | None:
+        """Return the frames of all later events, or None if some are no longer kept."""
+        missed = [data for revision, data in self._frames if revision > last_seen_revision]
+        return missed if len(missed) == self.revision - last_seen_revision else None

@@ -1,0 +1,118 @@
+"""Keeps the agent registry, its lock and the unread counts up to date from the message folder (comm home).
+
+The folder is polled every 2 s, and immediately after a file event. Events can be lost, so the poll is authoritative.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from functools import partial
+from typing import TYPE_CHECKING
+
+from sot_tui.comm import registry
+from sot_tui.engine.client import EventTopic
+from sot_tui.engine.fleet_events import LogEvent, UnreadCountsUpdated
+from sot_tui.engine.home_watch import MailboxChangeTracker, watch_comm_home
+from sot_tui.engine.service_supervisor import wait_for_event, wait_for_next_poll
+from sot_tui.fleet.values import EngineRole, LockPhase
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from sot_tui.engine.core import EngineCore
+    from sot_tui.engine.mail.mail_service import MailService
+    from sot_tui.engine.registry_observer import RegistryObserver
+
+HELD_TICK_SECS = 0.5
+"""The polling interval while the registry lock is held, so that the banner appears promptly."""
+HEAD_START_SECS = 0.05
+"""The pause after the first scan, so that the UI can draw it before other services compete for the interpreter."""
+
+
+class MessageFolderScanner:
+    """Three services that read the message folder: its registry, its inboxes and its file events."""
+
+    def __init__(
+        self,
+        core: EngineCore,
+        observer: RegistryObserver,
+        mailroom: MailService,
+        home_ready: asyncio.Event,
+        tick_s: float,
+        after_scan: Callable[[], Awaitable[None]],
+    ) -> None:
+        """`after_scan` is awaited after each read of the registry."""
+        self._core, self._home, self._observer, self._mailroom = core, core.home, observer, mailroom
+        self._home_ready, self._tick_s, self._after_scan = home_ready, tick_s, after_scan
+        self._mail_hint, self._mailboxes = asyncio.Event(), MailboxChangeTracker()
+        self.first_scan_done = asyncio.Event()
+        self.mail_changed = asyncio.Event()
+        """Set whenever an inbox has been counted again."""
+
+    async def wait_briefly_for_first_scan(self) -> None:
+        """Wait until the folder is set up, and then for the first scan, but not forever if that fails."""
+        await self._home_ready.wait()
+        await wait_for_event(self.first_scan_done, self._tick_s)
+
+    async def poll_registry(self, mark_healthy: Callable[[], None]) -> None:
+        """Reread the agent registry and inspect its lock, at a regular interval and after every file change."""
+        await self._home_ready.wait()
+        self._core.update_fleet(live_secs=registry.liveness_timeout())
+        while True:
+            self._core.rescan_requested.clear()
+            self._core.apply_event(await self._core.run_in_thread("look", self._observer.read_registry))
+            self._core.log_unreported_lock_reclaims()
+            self._core.apply_event(await self._core.run_in_thread("look", self._observer.inspect_registry_lock))
+            if not self.first_scan_done.is_set():
+                await asyncio.sleep(HEAD_START_SECS)
+                self.first_scan_done.set()
+            await self._after_scan()
+            self._mail_hint.set()
+            mark_healthy()
+            free = self._core.fleet.lock.phase is LockPhase.FREE
+            await wait_for_next_poll(self._tick_s if free else HELD_TICK_SECS, self._core.rescan_requested)
+
+    async def count_unread_mail(self, mark_healthy: Callable[[], None]) -> None:
+        """Count the unread messages in every inbox whose contents or read position have changed."""
+        while True:
+            await self._mail_hint.wait()
+            self._mail_hint.clear()
+            handles, operator = self._core.fleet.agents, self._core.fleet.operator
+            count = partial(
+                self._mailroom.count_mail_in_changed_inboxes,
+                handles,
+                self._mailboxes.take_mailboxes_to_check(handles),
+                operator,
+            )
+            counted = await self._core.run_in_thread("count", count)
+            if counted:
+                self._core.apply_event(UnreadCountsUpdated(counted))
+                self.mail_changed.set()
+            mark_healthy()
+
+    async def watch_for_file_changes(self, mark_healthy: Callable[[], None]) -> None:
+        """Trigger a reread of the registry and inboxes after each file change. A replaced folder is watched again."""
+        await self.first_scan_done.wait()
+        while True:
+            if self._core.fleet.stance is not EngineRole.HOST:
+                await self._wait_for_comm_home(mark_healthy)
+            await watch_comm_home(
+                self._home,
+                self._core.get_executor("watch"),
+                self._core.rescan_requested.set,
+                mark_healthy,
+                self._mailboxes,
+            )
+            self._core.apply_event(
+                LogEvent(EventTopic.DUTY, "watch: a watched folder is another one than it was; it is watched anew")
+            )
+
+    async def _wait_for_comm_home(self, mark_healthy: Callable[[], None]) -> None:
+        """Wait until another process has created the registry's folder (comm home).
+
+        A read-only engine never creates it.
+        """
+        while not await self._core.run_in_thread("watch", lambda: os.path.isdir(self._home.inbox_folder)):
+            mark_healthy()
+            await wait_for_next_poll(self._tick_s)

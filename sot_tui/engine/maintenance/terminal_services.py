@@ -1,0 +1,181 @@
+"""The engine's services that run this machine's agent terminals (rows) and follow their state."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import TYPE_CHECKING
+
+from sot_tui.base.errors import UnreadableError
+from sot_tui.engine.client import EventTopic
+from sot_tui.engine.executors import GrowingThreadPool
+from sot_tui.engine.fleet_events import LogEvent
+from sot_tui.engine.rows.row import STARTUP_CONCURRENCY
+from sot_tui.engine.service_supervisor import wait_for_next_poll
+from sot_tui.fleet import notice_policy, scan
+from sot_tui.fleet.values import EngineRole
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sot_tui.base.config import SettingsFile
+    from sot_tui.engine.core import EngineCore
+    from sot_tui.engine.hosting import EngineWriteLock
+    from sot_tui.engine.maintenance.heartbeats import RegistryHeartbeats
+    from sot_tui.engine.maintenance.home_scan import MessageFolderScanner
+    from sot_tui.engine.row_evidence import TerminalStateTracker
+    from sot_tui.engine.rows.row_manager import RowManager
+    from sot_tui.engine.waking import WakeService
+    from sot_tui.fleet.values import RowSnapshot
+
+ROW_THREADS = 8
+"""Threads for the rows' disk work, so that one row waiting for the registry lock delays no other."""
+WAKE_THREADS = 4
+"""Threads that count unread mail for the wake, so that a busy inbox delays no other row."""
+
+
+class TerminalServices:
+    """The service that supervises the agent terminals, and the services that can start only once those are loaded."""
+
+    def __init__(
+        self,
+        core: EngineCore,
+        scanner: MessageFolderScanner,
+        stamps: RegistryHeartbeats,
+        hosting: EngineWriteLock,
+        on_loaded: Callable[[RowManager], None],
+    ) -> None:
+        """`on_loaded` is called with each new manager of the terminals, so again after the service has restarted."""
+        self._core, self._home, self._environ = core, core.home, core.environ
+        self._scanner, self._stamps, self._hosting, self._on_loaded = scanner, stamps, hosting, on_loaded
+        self.pool, self.wake_pool = GrowingThreadPool("rows", ROW_THREADS), GrowingThreadPool("wake", WAKE_THREADS)
+        self._start_pool = GrowingThreadPool("start", STARTUP_CONCURRENCY)
+        self.rows: RowManager | None = None
+        """The manager of the terminals, while its service runs."""
+        self.wakes: WakeService | None = None
+        self._evidence: TerminalStateTracker | None = None
+        self.loaded = asyncio.Event()
+        """Set once the stored terminals have been read from disk."""
+        self.checked = asyncio.Event()
+        """Set once it is known which of them still run."""
+
+    def close(self) -> None:
+        """Let the worker threads exit once their current work is done."""
+        for pool in (self._start_pool, self.pool, self.wake_pool):
+            pool.close()
+
+    async def wait_for_rows(self) -> RowManager:
+        """Wait until the terminals are loaded, and return their manager. Raises UnreadableError while it restarts."""
+        await self.loaded.wait()
+        if self.rows is None:
+            raise UnreadableError("the agents are not known yet")
+        return self.rows
+
+    async def supervise(self, mark_healthy: Callable[[], None]) -> None:
+        """Supervise this machine's agent terminals (rows), and keep their agents marked as alive in the registry.
+
+        The terminals keep running when this service stops.
+        """
+        if not self._core.fleet.host:
+            raise UnreadableError("this machine has no host name, so it cannot run agents; set SOT_SELF_HOST")
+        await self._scanner.wait_briefly_for_first_scan()
+        from sot_tui.engine.row_evidence import TerminalStateTracker  # noqa: PLC0415  (as below)
+        from sot_tui.engine.rows import launch  # noqa: PLC0415  (as below)
+        from sot_tui.engine.rows.row_manager import RowManager  # noqa: PLC0415  (not needed to draw the first list)
+
+        rows = RowManager(
+            self._home,
+            self._environ,
+            launch.make_engine_paths(self._home.path, self._core.fleet.host, self._hosting.path),
+            blocking=self.pool.run,
+            starting=self._start_pool.run,
+            log=lambda message, good: self._core.apply_event(LogEvent(EventTopic.ROW, message, good)),
+        )
+        taken_over = bool(self._core.fleet.rows)
+
+        def publish_terminal_states(*_: object) -> None:
+            # Until every row has been checked, "stopped" may only mean unchecked, so keep the previous engine's states.
+            if rows.has_started or not taken_over:
+                self._publish_terminal_states(evidence.get_terminal_states())
+
+        rows.subscribe_to_changes(publish_terminal_states)
+        evidence = self._evidence = TerminalStateTracker(
+            self._home, self._environ, rows, self.pool.run, publish_terminal_states
+        )
+        try:
+            await evidence.turns.load()
+            await rows.load()
+            self.rows = rows
+            self.loaded.set()
+            self._on_loaded(rows)
+            await rows.start_monitoring()
+            self._publish_terminal_states(evidence.get_terminal_states())
+            self.checked.set()
+            await self._stamps.send_agent_heartbeats(rows, mark_healthy)
+        finally:
+            self.rows = None
+            await rows.close()
+            await evidence.close()
+
+    async def poll_daemon_terminals(self, tick_s: float, mark_healthy: Callable[[], None]) -> None:
+        """While this engine is read-only, poll this machine's daemon for its agent terminals (rows)."""
+        while not self._is_host():
+            rows = await self.pool.run(
+                lambda: scan.fetch_terminals_from_daemon(self._home, self._environ, self._core.fleet.host)
+            )
+            if rows is not None and not self._is_host() and rows != tuple(self._core.fleet.rows.values()):
+                self._publish_terminal_states(rows)
+            mark_healthy()
+            await wait_for_next_poll(tick_s)
+        await asyncio.Event().wait()
+
+    async def wake_agents_with_mail(self, mark_healthy: Callable[[], None]) -> None:
+        """Wake the agents that have unread mail, and record why any could not be woken (WAK-01)."""
+        rows = await self.wait_for_rows()
+        from sot_tui.engine.waking import WakeService  # noqa: PLC0415  (not needed to draw the first list)
+
+        self.wakes = WakeService(
+            self._home,
+            self._environ,
+            rows,
+            blocking=self.wake_pool.run,
+            log=lambda message, good: self._core.apply_event(LogEvent(EventTopic.WAKE, message, good)),
+            on_reasons=lambda unwoken: self._core.update_fleet(unwoken=unwoken),
+            get_notifiable=lambda: notice_policy.find_notifiable_sessions(self._core.fleet),
+        )
+        try:
+            await self.wakes.run(self._scanner.mail_changed, mark_healthy)
+        finally:
+            self.wakes = None
+
+    async def record_open_dialogs_in_registry(self, mark_healthy: Callable[[], None]) -> None:
+        """Record in the registry when a dialog opens or closes, for agents whose hooks do not report that."""
+        await self.loaded.wait()
+        from sot_tui.engine import dialog_facts  # noqa: PLC0415  (as above)
+
+        await dialog_facts.record_dialog_changes_forever(self._core, mark_healthy)
+
+    async def track_container_conversations(self, mark_healthy: Callable[[], None]) -> None:
+        await self.loaded.wait()
+        from sot_tui.engine.maintenance import container_conversations  # noqa: PLC0415  (as above)
+
+        await container_conversations.record_conversation_switches(self._core, mark_healthy)
+
+    async def run_on_change_commands(self, settings: SettingsFile, mark_healthy: Callable[[], None]) -> None:
+        """Run the user's configured commands when an agent's state changes."""
+        await self.loaded.wait()
+        from sot_tui.engine.maintenance import on_change  # noqa: PLC0415  (as above)
+
+        await on_change.run_state_change_commands(
+            self._core, settings, [row.id for row in self.rows.list_rows()] if self.rows else (), mark_healthy
+        )
+
+    def forget_interrupted_turn(self, row: str) -> None:
+        if self._evidence is not None:
+            self._evidence.turns.forget_interrupted_turn(self.rows.find(row) if self.rows else None)
+            self._publish_terminal_states(self._evidence.get_terminal_states())
+
+    def _publish_terminal_states(self, rows: tuple[RowSnapshot, ...]) -> None:
+        self._core.update_fleet(rows={row.id: row for row in rows})
+
+    def _is_host(self) -> bool:
+        return self._core.fleet.stance is EngineRole.HOST
