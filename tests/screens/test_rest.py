@@ -119,3 +119,21 @@ async def test_first_frame_when_it_is_styled_once_more_then_nothing_changes(them
         before = [one.styles.get_rules() for one in pieces]
         app.nav.update_node_styles()
         assert [one.styles.get_rules() for one in pieces] == before
+
+
+async def test_list_and_terminal_when_the_focus_moves_then_styling_them_again_changes_nothing():
+    app = SotApp(FakeClient(fleet()))
+    async with app.run_test(size=(120, 40)) as pilot:
+        widgets = (app.nav.selection.lines, app.nav.pane.view)
+        for has_focus in (False, True):
+            for widget in widgets:
+                widget.has_focus = has_focus
+                await pilot.pause()
+                before = _read_style_rules(widget)
+                app.stylesheet.update_nodes([widget])
+                assert _read_style_rules(widget) == before
+
+
+def _read_style_rules(widget):
+    components = (widget.get_component_styles(name) for name in sorted(widget.COMPONENT_CLASSES))
+    return [styles.get_rules() for styles in (widget.styles, *components)]

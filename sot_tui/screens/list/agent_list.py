@@ -192,6 +192,9 @@ class AgentList(LineList):
         self.hold_order_for_marking(hold=self._is_marking)
         super().move_by_lines(lines)
 
+    def watch_has_focus(self, _has_focus: bool) -> None:
+        """Skip Textual's slow restyling. No style rule depends on this widget's focus, and it is repainted anyway."""
+
     @on(events.MouseMove)
     @on(events.MouseDown)
     def _freeze_order_on_hover(self) -> None:

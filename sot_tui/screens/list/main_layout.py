@@ -102,4 +102,4 @@ class MainLayout:
         lines.styles.width = shape.list_cells if shape.kind == "beside" else "1fr"
         lines.styles.height = shape.list_cells if shape.kind == "below" else "1fr"
         pane.show_agent(line, placeholder, watched=self._screen.is_current and pane.display)
-        self.prompt_bar.show(None if pane.has_class("entered") else line)
+        self.prompt_bar.show(None if pane.is_entered else line)

@@ -82,7 +82,7 @@ class TerminalFocus:
         self._seen.mark_seen(self._selection.entry, explicit=False)
         view.retry_connection()
         pane.close_search()
-        pane.add_class("entered")
+        pane.is_entered = True
         view.can_focus = pane.conversation.can_focus = True
         view.is_typing = types and self._selection.can_type_into_terminal()
         self._redraw()
@@ -102,7 +102,7 @@ class TerminalFocus:
             pane = self._pane
             self.agent, self.origin, self._cockpit.full_screen = "", TerminalLeaveDestination(), False
             pane.close_search()
-            pane.remove_class("entered")
+            pane.is_entered = False
             pane.view.can_focus = pane.conversation.can_focus = pane.view.is_typing = False
             pane.view.action_last()
             self._redraw()

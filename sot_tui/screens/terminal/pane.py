@@ -89,6 +89,8 @@ class AgentPane(Horizontal):
         self._scrolled_back = ""
         """The handle whose conversation is shown only because its terminal has no scrollback."""
         self._watched = False
+        self.is_entered = False
+        """Whether the user has moved the focus into the pane, to type or to read."""
         self.search_field = TextField(id="row-words", compact=True, select_on_focus=False, max_length=200)
         self.search_field.intercepted_keys, self.search_field.key_handler = (
             frozenset({"escape", "enter", "up", "down"}),
@@ -185,7 +187,7 @@ class AgentPane(Horizontal):
                 fleet, line.agent, self._window_state.now()
             )
             self.view.has_conversation = not (self.view.is_typing or has_dialog)
-            may_replace = self.view.has_conversation or (self.has_class("entered") and not self.view.is_typing)
+            may_replace = self.view.has_conversation or (self.is_entered and not self.view.is_typing)
             transcript = transcript if may_replace and (self._prefers_conversation or self._scrolled_back) else None
         else:
             self.view.has_conversation = False
@@ -285,7 +287,7 @@ class AgentPane(Horizontal):
             self._window_state.fleet,
             self._window_state.now(),
             self.view,
-            self.has_class("entered"),
+            self.is_entered,
         )
         request, dialog = self._find_questions(line)
         self._keys_by_row, self._terminal_rows = {}, None
@@ -317,7 +319,7 @@ class AgentPane(Horizontal):
         footer = rows.render_footer(asked, width)
         room = self._available_rows() - len(footer)
         is_cut = asked.dialog is not None and asked.dialog.cut
-        if not (is_cut or self.has_class("entered")) and (dialog.columns > width or len(dialog.rows) > room):
+        if not (is_cut or self.is_entered) and (dialog.columns > width or len(dialog.rows) > room):
             view.display = self._question_fits_with_spare_rows(asked, width)
             view.hide_rows_from(dialog.rows.start)
             return self._fill_question_view(asked, width)
@@ -335,7 +337,7 @@ class AgentPane(Horizontal):
         fleet, now, note = self._window_state.fleet, self._window_state.now(), self.request_view.show_note
         self.view.display = False
         self.conversation.display = (
-            self.has_class("entered") or not request or self._question_fits_with_spare_rows(request, width, 1)
+            self.is_entered or not request or self._question_fits_with_spare_rows(request, width, 1)
         )
         if request:
             return self._fill_question_view(
@@ -366,7 +368,7 @@ class AgentPane(Horizontal):
             return None, None if self.view.is_typing else self._find_terminal_dialog()
         request = questions.question_from_request(waiting[0])
         if waiting[0].door == MAIL:  # it blocks nothing in the terminal
-            return None if self.has_class("entered") else request, None
+            return None if self.is_entered else request, None
         return request, self._find_terminal_dialog()
 
     def _available_rows(self) -> int:
@@ -414,7 +416,7 @@ class AgentPane(Horizontal):
 
     def _show_divider(self, marked: range) -> None:
         beside = self.has_class("beside")
-        thin = ("│", "$primary") if self.has_class("entered") else ("│" if beside else " ", "$foreground 20%")
+        thin = ("│", "$primary") if self.is_entered else ("│" if beside else " ", "$foreground 20%")
         thick = ("┃" if beside else "▌", "$state-blocked")
         if self._divider_state != (state := (thin, thick, marked, self.region.line_range)):
             self._divider_state = state

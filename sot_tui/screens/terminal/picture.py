@@ -345,6 +345,9 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         shape = self._screen.cursor_shape if self._screen else 0
         return Style(underline=True, bold=True) if shape in {3, 4} else Style(reverse=True)
 
+    def watch_has_focus(self, _has_focus: bool) -> None:
+        """Skip Textual's slow restyling. No style rule depends on this widget's focus, and it is repainted anyway."""
+
     def notify_style_update(self) -> None:
         """Repaint everything after a theme change."""
         super().notify_style_update()
