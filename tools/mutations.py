@@ -228,7 +228,7 @@ MUTATIONS = (
             "if prompt.read_claude_input_box_state(observation.screen).verdict is not InputBoxVerdict.HOLDS:",
           "if True:"),
     Mutation("no veto at all, recorded", "sot_tui/wake/policy.py",
-             "    if work:\n        return refuse(", "    if False:\n        return refuse(",
+             "    if work:\n        return build_do_not", "    if False:\n        return build_do_not",
              f"{RECORDED} -k recording_when_replayed"),
     _door("any agent answers", "session/user_check", "if any(_is_agent_command(argv, table) for argv in chain):",
           "if False:",

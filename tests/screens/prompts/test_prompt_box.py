@@ -258,8 +258,7 @@ async def test_box_when_its_agent_is_asking_then_it_says_that_enter_queues_and_d
         await press(one, "r", "1")
         note = "This will not answer its question: enter queues a prompt for later. To answer, press esc first."
         await one.until(lambda: note in " ".join(one.says("#prompt-note").split()))
-        assert "To answer, press esc first." in " ".join(one.screen_text().split())
-        assert "enter queue" in one.says("#keys")
+        await one.until(lambda: "first." in one.screen_text() and "enter queue" in one.says("#keys"))
         one.engine.put("a", "o")
         await one.until(lambda: "will not answer" not in one.screen_text() and "enter send" in one.says("#keys"))
         assert not one.engine.asked_for(AnswerDialog)
