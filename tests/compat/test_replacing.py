@@ -127,7 +127,7 @@ def test_commands_when_they_race_then_one_replaces_the_daemon_and_all_reach_the_
     racers = [subprocess.Popen(**command) for _ in range(2)]
     machine.daemon.wait()
     racers.append(subprocess.Popen(**command))
-    errors = sorted(racer.communicate()[1][:39] for racer in racers)
+    errors = sorted(racer.communicate()[1][: len(f"sot-tui: {UPGRADED}")] for racer in racers)
     assert errors == ["", "", f"sot-tui: {UPGRADED}"]
     assert [racer.returncode for racer in racers] == [0, 0, 0]
 
