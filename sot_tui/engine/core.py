@@ -89,7 +89,7 @@ class EngineCore:
         return self._executors[name]
 
     async def run_in_thread(self, executor: str, function: Callable[[], T]) -> T:
-        """Run a blocking function in the named thread."""
+        """Run a blocking function in the worker thread named `executor`, and return its result."""
         return await self._executors[executor].run(function)
 
     async def write_registry(self, description: str, function: Callable[[], T]) -> T:

@@ -1,10 +1,9 @@
-"""Records in the registry when an agent's dialog opens or closes, if the agent's hooks do not.
+"""Records in the registry when an agent opens or closes a dialog, in the cases that its hooks miss.
 
-The protocol calls these status updates the `dialog` and `resumed` facts. The local dashboard does not need them, but
-other machines and clients learn of dialogs only this way. An opening dialog is recorded for a Claude Code terminal in
-the middle of a turn, as the protocol requires. A closing dialog is recorded for every session where it is detected,
-because no hook runs after "No" or Esc. A change is recorded only after a short delay, because a hook fires before its
-dialog is drawn.
+Other machines and clients learn of dialogs only from the registry; the local dashboard does not need it. The protocol
+calls the two status updates `dialog` and `resumed`. An opening is recorded for a Claude Code terminal in the middle of
+a turn, as the protocol requires. A closing is recorded for any session in which it is detected, because no hook runs
+after "No" or Esc. Each change is recorded only after a short delay, because a hook fires before its dialog is drawn.
 """
 
 from __future__ import annotations

@@ -122,7 +122,10 @@ def describe_command_origin(origin: CommandOrigin) -> str:
 def describe_command_result(
     command: Command[Any], result: object, topic: EventTopic | None, origin: CommandOrigin
 ) -> tuple[EventDescription, ...]:
-    """Return the log lines for a command's result. For a user-only command, they also say who sent it."""
+    """Return the event log lines for a command's result.
+
+    If the command is one that only the user may run, the log also says which process sent it.
+    """
     if topic is None:
         return ()
     prefix = f"{describe_command_origin(origin)}: " if command.is_user_only() else ""

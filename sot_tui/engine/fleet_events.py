@@ -64,10 +64,10 @@ class UnreadCountsUpdated:
 
 @frozen
 class LockInspected:
-    """The registry lock was inspected.
+    """An event with the result of inspecting the registry lock.
 
-    `apply_event_to_fleet` fills in how many inspections have found this same lock (`seen.looks`), and the time of the
-    first (`seen.first_mono`).
+    Two fields of `seen` are filled in later, by `apply_event_to_fleet`: `looks`, the number of inspections that found
+    this same lock, and `first_mono`, the time of the first one.
     """
 
     seen: LockState
@@ -89,7 +89,7 @@ class ServiceRecovered:
 
 @frozen
 class LogEvent:
-    """A line for the event log; the state of all agents (the fleet) does not change."""
+    """An event that only adds a line to the event log, and changes no agent's state."""
 
     topic: EventTopic
     text: str

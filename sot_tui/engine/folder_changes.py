@@ -40,7 +40,10 @@ _INOTIFY_MASK = 0xFC6
 
 
 class _BlockingStopEvent:
-    """A `stop_event` for `watchfiles` whose `is_set` blocks until a folder changes, `set` is called, or a timeout."""
+    """A `stop_event` for `watchfiles` that keeps the watcher thread asleep while nothing changes.
+
+    Its `is_set` method blocks until a folder changes, `set` is called, or a timeout expires.
+    """
 
     def __init__(self, folders: Collection[str], secs: float, step_ms: int = STEP_MS) -> None:
         self._quiet_wait_ms, self.last_change = max(0, QUIET_STEP_MS - step_ms), time.monotonic()

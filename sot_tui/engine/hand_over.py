@@ -45,7 +45,10 @@ def count_running_terminals(fleet: Fleet) -> int:
 
 
 def count_agents_sending_through_daemon(fleet: Fleet, now: float) -> int:
-    """Return how many live agents started outside sot-tui need a daemon to send mail. On Linux this is always 0."""
+    """Count the running local agents that were started outside sot-tui and need a daemon to send mail.
+
+    On Linux such agents need no daemon, so the count is always 0.
+    """
     joined = (
         agent
         for agent in fleet.agents.values()
@@ -115,7 +118,10 @@ class DaemonHandover:
         await self._blocking(partial(self._start_daemon, () if on_leave == "always" else ("--while-rows",)))
 
     async def set_client_exit_message(self, fleet: Fleet) -> None:
-        """Set the exit message for a dashboard that was only a client of another process's engine."""
+        """Set the message to print on exit, for a dashboard whose engine runs in another process.
+
+        The message says how many agents keep running. It is set only if some do, and the other process is a daemon.
+        """
         running = count_dependent_agents(fleet, self._home.clock.now())
         holder = await self._blocking(lambda: daemon_lock.read_last_lock_holder(self._home, self._environ))
         if running and holder.process_kind == "daemon":

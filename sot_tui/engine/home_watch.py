@@ -1,9 +1,9 @@
 """Watches the folder that holds the registry and inboxes (the comm home) for file changes.
 
-Without these events, polling finds a change within two seconds. Folders are watched rather than files, because a watch
-on a file is lost when the file is replaced. The watch is not recursive, because a comm home can contain project trees
-and stray files. Lock temp files and markers change with every write and are ignored. A folder that was removed and
-recreated sends no more events, so the watch ends when that happens.
+This only speeds things up: polling finds any change within two seconds. Folders are watched rather than files, because
+a watch on a file is lost when the file is replaced. The watch is not recursive, because the folder can contain project
+trees and stray files. The helper files used for locking change with every write, and are ignored. A folder that was
+removed and recreated sends no more events, so the watch ends when that happens.
 """
 
 from __future__ import annotations

@@ -1,9 +1,9 @@
-"""Decides whether this engine is the host (the one engine that may write) or is read-only.
+"""Decides whether this engine may write (it is then called the host) or is read-only.
 
 There is one host per state directory and machine: the engine that holds the daemon lock. Any other engine on that
-directory is read-only until the host exits: it updates no `last_seen`, marks no mail as read and writes no file. A
-dashboard never tries for the lock if it was opened read-only, inside an agent terminal or by an agent. A read-only
-engine refuses commands that would write, and gives the reason.
+directory is read-only until the host exits. It updates no `last_seen` time, marks no mail as read and writes no file,
+and it refuses commands that would write, giving the reason. A dashboard never tries to take the lock if it was opened
+read-only, inside an agent terminal or by an agent.
 """
 
 from __future__ import annotations

@@ -53,7 +53,10 @@ class HeartbeatSchedule:
         return handles != self._handles or elapsed >= PASS_SECS
 
     def record_heartbeat_round(self, handles: tuple[str, ...]) -> None:
-        """Record an attempt to update `last_seen`. A failed one counts too, and is retried when the next is due."""
+        """Record that an update of these agents' `last_seen` times was just attempted.
+
+        Call this after a failure too, so that the retry waits until the next update is due.
+        """
         self._handles, self._last_monotonic, self._last_wall_time = handles, self._clock.monotonic(), self._clock.now()
 
 

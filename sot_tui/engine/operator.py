@@ -1,9 +1,9 @@
 """The operator: the identity under which the dashboard's user sends and receives messages.
 
-It registers through the same code and follows the same rules as any agent session. Its identity file is private. That
-file is not named `<host>__<id>.txt`, because such a name marks the identity of an agent terminal (ROW-09). The
-operator's project is the message folder itself, and its registry entry has no status fields, because a user has no work
-state.
+It registers through the same code and follows the same rules as any agent session. The file that stores its address
+(the identity file) is private. That file is not named `<host>__<id>.txt`, because such names are reserved for agent
+terminals (ROW-09). The operator's registry entry names the mail folder as its project. The entry has no status fields,
+since states such as "working" apply only to agents.
 """
 
 from __future__ import annotations

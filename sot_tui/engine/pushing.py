@@ -1,10 +1,11 @@
-"""Sends phone notifications from the engine: for agents' hooks, engine events and the end of quiet hours.
+"""Sends phone notifications (pushes) for agents' hooks, for engine events and at the end of quiet hours.
 
-Once the daemon accepts a hook's event, the hook relies on it to send the push (docs/reference/notifier.md). So the
-hooks' socket is opened only if a way to send is configured and no standalone notification daemon (`notifyd`) runs.
-`notify.engine_pushes` decides which engine events to push. They go to the sender as ready-made notifications, not as
-hook frames, and each is recorded on disk before it is sent. All pushes share one sender, so a topic's rate limit
-applies to all of them. Blocking work runs in threads.
+Hooks hand their events to the engine over a socket, and then rely on it to send the push (docs/reference/notifier.md).
+So that socket is opened only if sending is configured and no standalone notification daemon (`notifyd`) runs.
+
+`notify.engine_pushes` decides which engine events to push. Each is saved to disk, then passed to the sender as a
+finished notification. All pushes share one sender, and so one rate limit per notification topic. Blocking work runs in
+threads.
 """
 
 from __future__ import annotations
@@ -72,11 +73,10 @@ _LOGGED_ERRORS = ("notify handler failed", "notify frame rejected", "notify ack 
 
 
 class PushService:
-    """Sends the engine's push notifications. It exists only if a way to send them is configured.
+    """Sends the engine's push notifications. It is created only if a way to send them is configured.
 
-    Its services are `serve_hook_push_requests` and `push_engine_events`. The result of each push goes to the log of
-    push decisions,
-    which every engine follows, or to the event log if that log cannot be written.
+    The engine runs `serve_hook_push_requests` and `push_engine_events` in the background. The result of each push is
+    written to a log file that all engines on this machine read. If that fails, it goes to this engine's event log.
     """
 
     def __init__(  # noqa: PLR0913  (dependencies, and overrides for tests)
@@ -92,9 +92,10 @@ class PushService:
         tick_s: float = TICK_SECS,
         wedged_s: float = engine_pushes.WEDGED_SECS,
     ) -> None:
-        """`what` names this process: `dashboard` or `daemon`.
+        """Set up the service without starting it.
 
-        `log_push` logs a line about one push notification, and `log_status` logs a line about the engine's state.
+        `what` is the kind of this process: "dashboard" or "daemon". `log_push` logs a line about one push notification,
+        and `log_status` logs a line about the engine's state.
         """
         self._home, self._environ, self._what = home, environ, what
         self._fleet, self._log_push, self._log_status = fleet, log_push, log_status
@@ -234,7 +235,10 @@ class PushService:
     # -- engine events, and the end of quiet hours ---------------------------------------------------------------------
 
     async def push_engine_events(self, changed: asyncio.Event, mark_healthy: Callable[[], None]) -> None:
-        """Push new engine events, and the digest after quiet hours. Runs periodically and when `changed` is set."""
+        """Until cancelled, send phone notifications for new engine events, and a summary when quiet hours end.
+
+        Checks at a regular interval, and at once when `changed` is set.
+        """
         while True:
             changed.clear()
             if (current_switch := await self._push_thread.run(self._reload_push_topic)) != self.switch:

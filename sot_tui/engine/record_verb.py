@@ -1,9 +1,10 @@
-"""`sot-tui record`: save an anonymised recording of a terminal, for tests of how idle agents are prompted.
+"""`sot-tui record`: save an anonymised recording of a terminal's output, for use as a test fixture.
 
-It records either an existing agent terminal (row) or a given program. An agent terminal's host process (capsule)
-already records its output, so that recording is copied up to the current time. A program is run in a new child
-terminal. The user name, host name and home folder are replaced by placeholders of the same length, so that columns stay
-aligned. Read the file before committing it. The command writes one new file, and types nothing into any agent terminal.
+The fixtures test the code that wakes idle agents. The command records either an existing agent terminal (row) or a
+given program. For an agent terminal, it copies the recording that the terminal's host process has made so far. A
+program is run in a new child terminal. The user name, host name and home folder are replaced by placeholders of the
+same length, so that columns stay aligned. Read the file before committing it. The command writes one new file, and
+types nothing into any agent terminal.
 """
 
 from __future__ import annotations

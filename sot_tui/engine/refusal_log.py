@@ -26,7 +26,10 @@ class RefusalLog:
     def build_refusal_log_line(
         self, action: str, origin: CommandOrigin, reason: str, now: float
     ) -> EventDescription | None:
-        """Return the line for a refusal, or None if it is only counted. `now` is monotonic."""
+        """Return the log line for a refused request, or None if the rate limit is reached.
+
+        Skipped refusals are counted, and the next line reports the count. `now` is a time on the monotonic clock.
+        """
         self._tokens, self._updated = min(BURST, self._tokens + (now - self._updated) / REFILL_SECS), now
         if self._tokens < 1:
             self._omitted += 1

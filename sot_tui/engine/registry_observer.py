@@ -101,7 +101,10 @@ class RegistryObserver:
         return LockCleared(record, by, self._home.clock.now())
 
     def recover_lock(self, record: str) -> LockRecoveryResult:
-        """Clear the registry lock if its content still equals `record` and its holder is still provably dead."""
+        """Remove a registry lock that a dead process left behind, and return the outcome.
+
+        The lock is removed only if its file still contains `record` and its holder is confirmed dead again.
+        """
         inspection = lock_inspection.inspect_lock(self._home)
         if inspection.state is LockFileState.FREE:
             return LockRecoveryResult(LockRecoveryStatus.ANOTHER, f"{ANOTHER_WRITER}: the registry lock is free")

@@ -43,7 +43,10 @@ class RemoteScreenClient:
         self._work.close()
 
     async def fetch_screen(self, fleet: Fleet, handle: str, *, viewed: bool) -> RemoteScreen:
-        """Fetch a remote agent's screen. `viewed` means the user opened it, which marks its finished turn as seen."""
+        """Fetch the screen of an agent on another machine.
+
+        Pass `viewed` if the user has opened the screen. The agent's finished turn is then marked as seen.
+        """
         agent = fleet.agents.get(handle)
         if agent is None:
             return RemoteScreen(fault=f"@{handle} is not in the registry any more")

@@ -1,8 +1,9 @@
-"""Tracks the state of each local agent terminal (row), from its screen and the status that its program reports.
+"""Tracks the state of each local agent terminal (row), such as whether the agent is working or shows a dialog.
 
-The reported status ("terminal signals") comes from the process that hosts the terminal (capsule). A screen is read at
-most every five seconds, as the protocol specifies for Claude Code. It is read sooner while a dialog is open, or if the
-screen is the only source of state. A change counts only after two identical reads. Nothing is typed.
+There are two sources: the screen, and the status that the program reports to its terminal ("terminal signals"). The
+process that hosts the terminal (capsule) passes that status on. A screen is read at most every five seconds, as the
+protocol specifies for Claude Code. It is read sooner while a dialog is open, or if the screen is the only source of
+state. A change counts only after two identical reads. This module never types into a terminal.
 """
 
 from __future__ import annotations

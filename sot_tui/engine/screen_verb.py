@@ -1,8 +1,8 @@
 """`sot-tui screen`: replay a terminal recording, and print the agent state that is detected in it.
 
-It uses the code that watches live terminals. Use it when adding a screen recording, or to find out why an agent was or
-was not woken. It reads one file and writes nothing. It is not in `verbs/` because it imports the terminal emulator,
-which the commands that agents run must not.
+Detection uses the same code as for live terminals. Use the command when adding a screen recording, or to find out why
+an agent was or was not woken. It reads one file and writes nothing. This module is not in `verbs/` with the other
+commands, because it imports the terminal emulator and the commands that agents run must not do that.
 """
 
 from __future__ import annotations

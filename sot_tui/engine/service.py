@@ -120,9 +120,11 @@ class Engine:
         """Set up the engine without starting its services.
 
         `hosting` is the daemon lock, if the caller already has one. `window` says whether this process shows a
-        dashboard; the user has a mail address only while some dashboard is open. `last` is the state of the engine that
-        this one replaces: its agents stay listed until they are read again, so that the user's selection does not move.
-        With `reads_git`, the engine tracks the agents' git status for open dashboards.
+        dashboard; the user has a mail address only while some dashboard is open. With `reads_git`, the engine tracks
+        the agents' git status for open dashboards.
+
+        `last` is the final state of the previous engine, if this one replaces it. Those agents stay listed until the
+        first scan, so that the selection in the dashboard does not move.
         """
         self._home, self._environ = home, environ
         self._tick_s = tick_s
@@ -322,7 +324,10 @@ class Engine:
         self.git.set_dashboard_open(watched=bool(self._window or count))
 
     async def _wait_to_become_host(self, mark_healthy: Callable[[], None]) -> None:
-        """Wait until the dashboard that holds the daemon lock exits, then run its services in this process."""
+        """While this engine is read-only, keep trying to take the daemon lock from the process that holds it.
+
+        Once that succeeds, the services that write are started in this process.
+        """
         while self.fleet.stance is EngineRole.VIEWER:
             await asyncio.sleep(HOST_TRY_SECS)
             await self._try_to_become_host()

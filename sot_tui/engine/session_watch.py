@@ -174,7 +174,7 @@ class SessionWatcher:
                 core.rescan_requested.set()
 
     def _rescan_if_fleet_changed(self) -> None:
-        """Rescan sessions when an address or agent terminal comes or goes, or a turn or dialog starts or ends."""
+        """Request a session scan if an agent or terminal was added or removed, or a terminal's state has changed."""
         fleet = self._core.fleet
         lines = (len(fleet.agents), [(row.report.state, row.screen.kind) for row in fleet.rows.values()])
         if lines != self._fleet_summary:
@@ -238,10 +238,10 @@ class SessionWatcher:
             return False
 
     async def _wait_for_next_scan(self, sessions: list[Session], *, has_changed: bool, is_watching_files: bool) -> None:
-        """Wait for an event, or until the next poll is due.
+        """Wait until a change is reported or the next periodic scan is due.
 
-        While all sessions are idle and unchanged, the interval between scans grows, up to a limit that rises with their
-        number.
+        The interval grows while all sessions are idle and unchanged. The more sessions there are, the longer it may
+        get.
         """
         pids = {session.pid for session in sessions} | {
             link.pid for link in self._core.fleet.links.values() if not link.gone

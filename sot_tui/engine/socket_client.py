@@ -214,7 +214,7 @@ class EngineSocketClient:
             self._pending.pop(request_id, None)
 
     async def _request_json_text(self, op: str, payload: Mapping[str, Any]) -> str:
-        """Send a request and return its JSON text, which may come in several parts. Raises _NoResponse."""
+        """Send a request and return its reply's JSON text, fetching all parts of a long one. Raises _NoResponse."""
         parts: list[str] = []
         while True:
             response = await self._send_request(op, payload)
@@ -284,7 +284,7 @@ class EngineSocketClient:
         self._publish_fleet(sanitize_line(f"{reason}; this dashboard takes over, or joins the one that does"))
 
     def _publish_fleet(self, why_read_only: str | None = None) -> None:
-        """Store the state received from the engine, and notify the listeners if it visibly differs."""
+        """Expose the latest state received from the engine as `fleet`, and notify the listeners if it has changed."""
         before, fleet = self.fleet, self._received
         if self._own_warnings:
             fleet = fleet._replace(faults=fleet.faults + self._own_warnings)

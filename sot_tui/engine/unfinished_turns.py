@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 
 class UnfinishedTurns:
-    """Stores in `tui/turns.json` which agents are in the middle of a turn, with the process and start time."""
+    """Records in `tui/turns.json` which agents are in the middle of a turn, and when each turn started."""
 
     def __init__(self, home: CommHome, environ: Mapping[str, str], blocking: ThreadRunner) -> None:
         self._home, self._blocking = home, blocking

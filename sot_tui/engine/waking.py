@@ -1,10 +1,10 @@
 """Wakes agents that have unread mail, by typing a fixed line and Enter into their terminals (rows).
 
-Terminals are checked every two seconds, and at once when mail arrives. The pure `wake.policy` and `wake.attempt` decide
-what may be typed, and when (WAK-01 to WAK-11). This module feeds them snapshots and carries out each step on the same
-screen that it was decided on. Mail is counted under the shared inbox lock, and again just before typing; a busy inbox
-waits for the next check. Wake state is kept only in memory: after a restart, each terminal is checked once and gets at
-most an Enter. This is the only code that types on its own initiative, and it never types any other key.
+Terminals are checked every two seconds, and at once when mail arrives. `wake.policy` and `wake.attempt` decide from a
+screen snapshot what may be typed, and when (WAK-01 to WAK-11). This module types it only if the screen has not changed
+since. Unread mail is counted under the shared inbox lock, and again just before typing; a locked inbox is retried at
+the next check. Earlier wake-ups are remembered only in memory, so after a restart each terminal is checked once and
+gets at most an Enter. No other code types without a request from the user, and this code types no other keys.
 """
 
 from __future__ import annotations
@@ -93,9 +93,10 @@ class WakeService:
     ) -> None:
         """Set up the service without starting it.
 
-        `blocking` runs disk work in threads, `log` logs a line, and `on_reasons` receives the reasons why agents are
-        not woken. `get_notifiable` returns the sessions that can also be told of mail without typing. Their mail is
-        marked as announced before anything is typed, so that they are not told twice.
+        `blocking` runs disk work in threads, and `log` logs a line. `on_reasons` is called with the reason why each
+        agent could not be woken. `get_notifiable` returns the sessions that have a second way to learn of new mail,
+        besides typing. Before typing to such a session, this service marks its mail as announced, so that it is not
+        notified twice.
         """
         self._get_notifiable = get_notifiable
         self._home, self._environ, self._rows = home, environ, rows
@@ -171,7 +172,10 @@ class WakeService:
                 self._empty.pop(stale_handle, None)
 
     def was_woken_for_message(self, message: InboxMessage) -> YesNoUnknown:
-        """Return whether this daemon woke an agent for this message. It has no record of what earlier daemons did."""
+        """Return whether this daemon woke the recipient to read this message: yes, no or unknown.
+
+        The answer is unknown for a message that an earlier daemon may have handled.
+        """
         spans = self._spans.get(message.inbox, [])
         if any(span.first <= message.line <= span.last for span in spans):
             return YesNoUnknown.YES
@@ -357,7 +361,7 @@ class WakeService:
     # -- facts about a row ---------------------------------------------------------------------------------------------
 
     def _read_wake_policy_inputs(self, row: Row, handle: str) -> TerminalWakeContext | str:
-        """Read what the wake policy needs from the registry and the agent's settings, or return an error message."""
+        """Read the registry data and settings that decide whether an agent may be woken, or return an error message."""
         contents = registry.read_registry(self._home)
         if not isinstance(contents, Registry):
             return "the registry could not be read"

@@ -128,7 +128,10 @@ def _check_dashboard_version(hello: ClientHello) -> HandshakeRejection | None:
 
 
 def parse_hello(frame: DaemonFrame) -> ClientHello | HandshakeRejection:
-    """Parse a client's first frame (hello). Any other frame, or one with raw bytes, is rejected as unauthenticated."""
+    """Parse a client's first message, which must be a `hello` request with no binary attachment.
+
+    Return an "unauthenticated" rejection for anything else.
+    """
     if frame.kind != "req" or frame.op != "hello":
         return _reject_unauthenticated("the first frame has to be a hello")
     if not isinstance(frame.payload, dict):

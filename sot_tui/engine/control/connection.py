@@ -131,9 +131,9 @@ class PeerConnection:
     # -- writing -------------------------------------------------------------------------------------------------------
 
     def send(self, data: bytes) -> asyncio.Future[bool]:
-        """Queue a frame, and return a future for whether any of its bytes were sent.
+        """Queue a message frame for sending to the peer, and return a future for the outcome.
 
-        The future resolves once the frame is written or the peer has disconnected.
+        The future resolves once the frame is written or the peer has disconnected. It is False if no byte was sent.
         """
         sent: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
         if self._closed:

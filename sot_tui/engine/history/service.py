@@ -58,7 +58,7 @@ class _RunningSearch:
 
 
 class HistoryService:
-    """Serves conversation logs, searches and finished work from its own threads."""
+    """Reads and searches agents' conversation logs for dashboards, in background threads."""
 
     def __init__(self) -> None:
         self._search_pool = GrowingThreadPool("history", _THREADS)

@@ -1,4 +1,7 @@
-"""Copies an agent's conversation to another account, first backing up any different copy that the account has."""
+"""Copies an agent's conversation files to another account.
+
+If that account already has a different copy of the conversation, that copy is backed up first.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Handlers of the commands that continue stopped agents or move one to another account."""
+"""Handlers of the usage limit commands: tell stopped agents to continue, or move an agent to another account."""
 
 from __future__ import annotations
 

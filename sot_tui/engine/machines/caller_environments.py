@@ -1,4 +1,7 @@
-"""Finds the environment variables that a dashboard's command uses to locate agents, settings and conversations."""
+"""Finds the environment variables that apply to a command from a local or remote dashboard.
+
+They determine where the engine looks for agent programs, settings and conversations.
+"""
 
 from __future__ import annotations
 

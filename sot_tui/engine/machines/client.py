@@ -351,7 +351,10 @@ class RemoteEngineClient:
         )
 
     async def _fetch_lost_result(self, sent: _CommandWithLostReply) -> tuple[bool | None, object]:
-        """Wait for a reconnect, then return whether a command ran remotely (None if unknown) and its result."""
+        """Wait for a reconnect, then ask the other machine about a command whose reply was lost.
+
+        Return (whether the command ran, its result). The first item is None if that is unknown.
+        """
         name, command = self.machine.name, sent.command
         reply = await self._request_command_receipt(sent)
         fate = reply.response.payload.get("fate") if self._daemon.session == sent.session else None

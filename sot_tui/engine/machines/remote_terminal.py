@@ -102,7 +102,7 @@ class RemoteTerminal(CapsuleClient):
         return self._newest
 
     async def send_keys(self, pressed: Iterable[KeyPress]) -> str:
-        """Send keys without waiting for a response. Return the error of earlier input, if one has arrived meanwhile."""
+        """Send keys without waiting for a response. Return an error that earlier input has caused, or "" if none."""
         return self._send_input("keys", keys=[capsule_protocol.encode_key(key) for key in pressed])
 
     async def send_mouse_event(self, mouse: MouseInput) -> str:

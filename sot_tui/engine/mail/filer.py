@@ -1,14 +1,14 @@
 """Implements the `comm.file` request, which appends a client's message to an inbox.
 
-Checks follow the order in docs/reference/socket.md. A file in the mail folder records how inboxes are locked, and is
-reread for each delivery. This daemon appends only if its first line names the lock manager that this daemon uses, and
-is not a bare `none` (RT1-22). Otherwise the machine that relays mail (the hub) refuses and explains how to recover,
-while any other machine forwards the message to the hub once and relays the reply (RT1-23). A message that came from the
-hub is delivered only to an address on this machine, and is never forwarded.
+Checks follow the order in docs/reference/socket.md. Each delivery rereads the file that says how inboxes are locked.
+This daemon appends only if that file's first line names the daemon's own locking method and is not just `none`
+(RT1-22). If it may not append and runs on the machine that relays mail (the hub), it refuses and says how to recover.
+On any other machine it forwards the message to the hub once and relays the reply (RT1-23). A message from the hub is
+delivered only to a local address, and is never forwarded.
 
-`ok` means that the line has been flushed to disk. Each blocking step runs in its own thread, so one held inbox lock
-delays no other request. Messages that arrive for an inbox during a write are batched into one lock, write and flush,
-and are answered afterwards (decision 0035). A message is not appended if its sender would time out before the reply.
+An `ok` reply means that the message is flushed to disk. Each blocking step has its own thread, so a locked inbox delays
+no other request. Messages that arrive while their inbox is being written are written together next, then answered
+(decision 0035). A message is not appended if its sender would time out before the reply.
 """
 
 from __future__ import annotations

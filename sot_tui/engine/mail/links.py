@@ -49,7 +49,10 @@ _HELLO_ID = 1
 
 
 class HubLink:
-    """Maintains this daemon's ssh connection to the machine that relays mail (the hub). Idle if none is needed."""
+    """Maintains this daemon's ssh connection to the machine that relays mail (the hub).
+
+    It does nothing on a machine that needs no such connection.
+    """
 
     def __init__(
         self,

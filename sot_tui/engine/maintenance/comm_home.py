@@ -1,4 +1,7 @@
-"""Creates missing files in the shared mail folder (comm home), and recovers state left behind when it moved."""
+"""Creates missing files in the shared mail folder (comm home).
+
+If the folder has moved, also recovers data such as drafts that was saved under its old path.
+"""
 
 from __future__ import annotations
 
@@ -53,10 +56,10 @@ class CommHomeInitializer:
         return events
 
     async def keep_initialized(self, mark_healthy: Callable[[], None]) -> None:
-        """Set up the mail folder and record how its inboxes are locked. Repeat this whenever the folder is replaced.
+        """Set up the mail folder, and do so again whenever the folder is replaced.
 
-        This service does not recreate a deleted folder. If an agent session recreates it, the folder lacks the lock
-        record that mail delivery requires, so it is set up again.
+        Setup includes writing the file that says how inboxes are locked, without which mail cannot be delivered. This
+        service never recreates a deleted folder. An agent session may do that, but does not write this file.
         """
         while True:
             try:
@@ -73,9 +76,10 @@ class CommHomeInitializer:
                 current = await self._core.run_in_thread("look", self._folder_fingerprint)
 
     def _folder_fingerprint(self) -> tuple[int, int, bool] | None:
-        """Return the mail folder's device and inode and whether it has its inbox lock record, or None if it is missing.
+        """Return a value that changes when the mail folder is replaced, or None if the folder is missing.
 
-        A new folder may reuse the old inode number, so the inode alone cannot detect a replacement.
+        The value is (device, inode, whether the file that says how inboxes are locked exists). The inode alone is not
+        enough, because a new folder may reuse the old inode number.
         """
         disk = self._home.disk
         try:

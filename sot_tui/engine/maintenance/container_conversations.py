@@ -19,9 +19,9 @@ if TYPE_CHECKING:
 
 
 async def record_conversation_switches(core: EngineCore, mark_healthy: Callable[[], None]) -> None:
-    """Record each switch to another conversation (as by `/clear`) until cancelled.
+    """Until cancelled, save the new conversation id whenever an agent in a container switches conversations.
 
-    The first conversation seen for an agent may be a guess, so it is not recorded.
+    `/clear` causes such a switch. The first id seen for an agent may be a guess, so it is not saved.
     """
     changed = asyncio.Event()
     stop_listening = core.subscribe_to_changes(changed.set)

@@ -1,4 +1,4 @@
-"""Returns freed memory to the operating system. By itself, glibc does that only for the top of a heap."""
+"""Periodically returns freed memory to the operating system, since glibc keeps most of it otherwise."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
 """Refreshes the registry timestamps of the user and the running agents, so that they count as online (LIV-04).
 
-Every registry write, including a heartbeat, clears a lock whose holder has died. To leave that decision to the user,
-heartbeats pause while a lock recovery dialog is open. They are also skipped for a while if a dashboard window is open
-and the lock's holder is dead (decision 0047).
+Each refresh (heartbeat) writes the registry, and any write removes a registry lock left by a dead process. The user
+should be the one to decide on that removal. So heartbeats pause while the dialog for removing the lock is open. They
+also pause for up to five minutes if such a lock exists while a dashboard is open (decision 0047).
 """
 
 from __future__ import annotations

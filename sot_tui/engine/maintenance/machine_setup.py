@@ -85,7 +85,10 @@ def _preview_hook_setup(home: CommHome, environ: Mapping[str, str]) -> HookSetup
 
 
 def _summarize_setup_plan(plan: SetupPlan, environ: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
-    """Summarize a setup plan for the confirmation dialog. A plan for four agents fits in 50 columns by 20 lines."""
+    """Return a summary of the planned setup changes as (label, text) lines, for the confirmation dialog.
+
+    The summary is kept short: for four agents it fits in 50 columns by 20 lines.
+    """
     parts = {part for change in plan.changes for part in change.parts}
     user_home = paths.home_folder(environ)
     folders = ", ".join(paths.abbreviate_home(change.target.folder, user_home) for change in plan.changes)

@@ -52,7 +52,7 @@ class NotificationServices:
             await self._pusher.close(SHUTDOWN_SECS)
 
     async def _wait_for_push_service(self) -> PushService:
-        """Wait for the first scan of agents and for a configured push address, then return the push service."""
+        """Return the push service, once agents have been scanned and a destination for notifications is configured."""
         await self._first_scan_done.wait()
         from sot_tui.notify import running_senders  # noqa: PLC0415  (keeps it out of startup time)
 
@@ -77,10 +77,10 @@ class NotificationServices:
         return self._pusher
 
     async def log_push_decisions(self, mark_healthy: Callable[[], None]) -> None:
-        """Copy each decision to send or skip a push notification to the event log.
+        """Copy each decision to send or skip a push notification into the event log.
 
-        Engines, `notifyd` and hooks all write these decisions to one log file on this machine. Every engine follows it,
-        even a read-only one, because the user reads whichever window is open.
+        The decisions are read from one file, which this machine's engines, hooks and notification daemon all write to.
+        Read-only engines copy them too, so that they appear in whichever dashboard the user has open.
         """
         await self._first_scan_done.wait()
         from sot_tui.notify import decision_feed, settings  # noqa: PLC0415  (keeps it out of startup time)

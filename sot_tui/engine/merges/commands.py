@@ -48,7 +48,10 @@ async def _plan_merges(context: CommandContext, command: PlanMerges) -> MergePre
 
 
 def _get_agent_key_name_and_folder(fleet: Fleet, key: str) -> tuple[str, str, str]:
-    """Return an agent's stable key, its name and its folder. The folder is "" if it has none on this machine."""
+    """Look up an agent, and return (its permanent id, its display name, its working folder).
+
+    The folder is "" if the agent has none on this machine. An unknown agent gives `(key, key, "")`.
+    """
     agent = rules.find_agent(fleet, key)
     if agent is None:
         return key, key, ""

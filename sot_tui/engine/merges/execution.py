@@ -1,8 +1,8 @@
-"""Runs one confirmed merge or undo in the worker process.
+"""Runs one merge or undo that the user has confirmed, in the worker process.
 
-When a queued merge starts, it is planned again, and runs only if the new plan matches what the user confirmed. Running
-it a second time is safe: if the first attempt committed the agent's uncommitted files (the leftovers), it continues
-from that commit, and it never merges twice.
+When a queued merge starts, it is planned again, and runs only if the new plan matches what the user confirmed. A merge
+is safe to retry, and is never made twice. If the first attempt already committed the agent's uncommitted files (called
+leftovers in the code), the retry continues from that commit.
 """
 
 from __future__ import annotations
@@ -54,9 +54,9 @@ class ConfirmedMerge:
         return steps.execute_plan(self._context, *self._replan_and_verify_unchanged())
 
     def _plan_with_confirmed_cleanup(self) -> MergePlan:
-        """Plan the merge against the target branch as it is now.
+        """Plan the merge again, against the current state of the target branch.
 
-        The plan stops an agent or removes the worktree only if the confirmed plan said so too.
+        The new plan stops an agent or removes the worktree only if the plan that the user confirmed did too.
         """
         context, shown = self._context, self._shown
         removes = self._choices.clean and self._choices.removal_shown

@@ -66,7 +66,10 @@ def preview_merges(
 
 
 def _order_stacked_branches(planned: dict[AgentFolder, MergePlan]) -> dict[AgentFolder, MergePlan]:
-    """Order the plans so that a branch stacked on another one in the list comes after it and has the same target."""
+    """Order merge plans so that a branch that is based on another listed branch comes after that base.
+
+    The dependent branch is also retargeted, to merge into the same branch as its base.
+    """
     owners = {(plan.common, plan.source.branch): agent for agent, plan in planned.items()}
     ordered: dict[AgentFolder, MergePlan] = {}
 

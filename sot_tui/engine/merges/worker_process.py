@@ -1,8 +1,8 @@
-"""Starts a merge worker (`worker.py`) and answers its calls.
+"""Starts a merge worker process (`worker.py`) and answers the requests that it sends back to the engine.
 
-Git and the project's commands run in a process of their own, so that they get the environment of the dashboard that
-asked, and so that stopping or killing the engine never interrupts them halfway. The two sides exchange JSON lines over
-a socket pair. Closing it is the only signal that a worker ever gets from the engine.
+Git and the project's commands run in a separate process for two reasons. They get the environment of the dashboard that
+requested the merge, and stopping or killing the engine never interrupts them halfway. The engine and the worker
+exchange JSON lines over a socket pair. The engine never signals a worker; it only closes that socket.
 """
 
 from __future__ import annotations

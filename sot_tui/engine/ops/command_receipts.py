@@ -1,7 +1,8 @@
-"""Remembers which commands from other machines have run, so that a caller whose connection broke can find out.
+"""Remembers which commands from other machines have run, for callers whose connection broke before the reply.
 
-The caller gives each command a random id. Asking about an id that has not arrived also cancels it, because the command
-may still be on its way in the old connection. So the answer "it did not run" stays true.
+The caller gives each command a random id, and asks about that id after reconnecting. If the command has not arrived,
+the answer is "it did not run" and the id is cancelled. The command then cannot run even if it arrives late over the old
+connection.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Control socket requests (ops) that carry text: `comm.file` delivers mail, and `agent.send` broadcasts a notice.
+"""Handlers of the control socket requests `comm.file` (deliver mail) and `agent.send` (broadcast a notice).
 
-Each message takes a single `comm.file` request and a single reply (RT2-01). `agent.send` goes to all connections; if it
-names a recipient, it is refused and reaches nobody (RES-10).
+Delivering a message takes exactly one `comm.file` request and one reply (RT2-01). An `agent.send` notice goes to all
+connected clients. One that names a recipient is refused and reaches nobody (RES-10).
 """
 
 from __future__ import annotations

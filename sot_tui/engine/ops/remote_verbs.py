@@ -22,7 +22,10 @@ if TYPE_CHECKING:
 
 
 async def describe_agent(context: OpContext, request: OpRequest) -> OpReply:
-    """Find an agent by its `name`, or by the `key` from an earlier reply, and say whether its turn is over."""
+    """Reply with an agent's status, including whether its current turn has finished.
+
+    The request identifies the agent by `name`, or by the `key` that an earlier reply returned.
+    """
     if key := request.get_string("key", ""):
         fleet = context.client.fleet
         agent = next((one for one in rules.list_agents(fleet) if labels.stable_agent_key(fleet, one) == key), None)

@@ -31,7 +31,10 @@ class InvalidRequestPayload(Exception):
 
 
 class OpReply(NamedTuple):
-    """The response to a control socket request: its payload and, optionally, an event's sequence number (`rev`)."""
+    """The response to a control socket request.
+
+    `rev`, if set, is the sequence number of the latest event that the daemon has broadcast.
+    """
 
     payload: Mapping[str, object]
     rev: int | None = None
@@ -99,7 +102,10 @@ class RowOperations(Protocol):
         """Return a snapshot of an agent's terminal screen."""
 
     def subscribe_to_changes(self, changed: Callable[[str, Row], None]) -> Callable[[], None]:
-        """Call `changed` with the action and the agent terminal after each change. Return an unsubscribe function."""
+        """Call `changed(action, terminal)` after each change to an agent terminal. Return an unsubscribe function.
+
+        `action` names the change, such as "created" or "destroyed".
+        """
 
 
 class OpenTerminalChannel(Protocol):
@@ -139,9 +145,9 @@ class ConnectedClient(Protocol):
     """The terminals that are relayed to the client, by channel."""
 
     def send(self, data: bytes) -> Awaitable[bool]:
-        """Queue a frame, and return a future for whether any of its bytes were sent.
+        """Queue a message frame for sending to this client, and return a future for the outcome.
 
-        The future resolves once the frame is written or the client has disconnected.
+        The future resolves once the frame is written or the client has disconnected. It is False if no byte was sent.
         """
 
     def start_task(self, name: str, work: Callable[[], Coroutine[None, None, None]]) -> bool:

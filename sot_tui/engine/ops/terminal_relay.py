@@ -1,9 +1,9 @@
-"""Relays agents' terminals to a dashboard on another machine, as numbered channels of its one connection.
+"""Relays agents' terminals to a dashboard on another machine.
 
-A channel carries the terminal process's own protocol (`capsule_protocol`) unchanged, with one addition: when the screen
-changes, the relay requests the new screen itself and passes it on. So a typed key appears after one round trip instead
-of two. The dashboard acknowledges the screens that it has shown, which limits how many can be in transit over a slow
-connection.
+Each terminal is a numbered channel within that dashboard's single connection. A channel carries the terminal host
+process's protocol (`capsule_protocol`) unchanged, with one addition: when the screen changes, the relay fetches the new
+screen and sends it unasked. So a typed key appears after one round trip instead of two. The dashboard acknowledges the
+screens that it has shown, which limits how many can be in transit over a slow connection.
 """
 
 from __future__ import annotations

@@ -1,10 +1,9 @@
-"""The `tui.` requests of the control socket: reading all agents' state (the fleet), and running commands.
+"""Handlers of the control socket's `tui.` requests, which read the agents' state and run commands.
 
-Any process may read the fleet. Commands run only for the user's own processes: one that descends from an agent or an
-agent terminal, or whose ancestors cannot all be read, is refused (SUB-03, SUB-07). sot-tui dashboards get values as
-ASCII JSON text, in parts if it is long, so that a value of any content and length arrives unchanged.
-
-See docs/reference/socket.md.
+Any process may read the state. Only the user's own processes may run commands. A process is refused if it descends from
+an agent or an agent terminal, or if its ancestors cannot all be read (SUB-03, SUB-07). Values for dashboards are
+encoded as ASCII JSON text and split into parts if long, so that any value arrives unchanged. See
+docs/reference/socket.md.
 """
 
 from __future__ import annotations
@@ -64,9 +63,9 @@ async def get_rows(context: OpContext, _request: OpRequest) -> OpReply:
 
 
 async def get_pending_requests(context: OpContext, request: OpRequest) -> OpReply:
-    """Return the agents' requests that await the user, as many as fit in one reply.
+    """Return the agents' requests that wait for the user's answer, as many as fit in one reply.
 
-    Those whose ids the caller lists in `have` are left out.
+    The caller lists the ids that it already has in the `have` field, and those requests are left out.
     """
     terminal_dialogs = dict((await context.client.run_command(ReadKeyOnlyDialogs())).requests)
     have, batch, chars_left = list_or_empty(request.as_dict().get("have")), list[object](), PART_CHARS
@@ -80,7 +79,7 @@ async def get_pending_requests(context: OpContext, request: OpRequest) -> OpRepl
 
 
 async def get_user_reachability(context: OpContext, _request: OpRequest) -> OpReply:
-    """Report whether a question would reach the user, through an open window or on the phone."""
+    """Report whether an agent's question would reach the user, through an open dashboard or on the phone."""
     home, environ, fleet = context.home, context.environ, context.client.fleet
     phone = await context.in_thread(
         lambda: switch.read_phone_answer_settings(home, environ, settings.read_push_target(home, environ))
@@ -103,7 +102,7 @@ def build_command_origin(peer: ConnectedClient) -> CommandOrigin:
 
 
 async def refuse_unless_user(context: OpContext, peer: ConnectedClient) -> OpReply | None:
-    """Return a refusal if the peer is not allowed to answer agents on the user's behalf."""
+    """Return an error reply if the client process is not run by the user (an agent, for example); otherwise None."""
     reason = await context.in_thread(
         partial(user_check.explain_why_caller_is_not_user, context.home, context.environ, peer.pid)
     )
@@ -115,9 +114,9 @@ async def refuse_unless_user(context: OpContext, peer: ConnectedClient) -> OpRep
 
 
 def _subscribe_to_fleet(context: OpContext, peer: ConnectedClient, newest: Fleet) -> None:
-    """Subscribe a client to the next change in the agents' state.
+    """Arrange for a client to be notified of the next change in the agents' state.
 
-    If the state has already changed since the snapshot `newest`, the client is notified right after the reply.
+    `newest` is the state being sent to the client. If it is already out of date, the notification follows at once.
     """
     peer.wants_changes = True
     if context.client.fleet.revision != newest.revision:
@@ -125,7 +124,7 @@ def _subscribe_to_fleet(context: OpContext, peer: ConnectedClient, newest: Fleet
 
 
 async def register_window(context: OpContext, request: OpRequest) -> OpReply:
-    """Register the connection as a window. The user counts as present while it is open."""
+    """Mark this connection as an open dashboard window. The user counts as present until it closes."""
     reason = await _explain_why_peer_is_not_user(context, request.peer)
     if reason:
         context.client.log_refusal("opening a window", build_command_origin(request.peer), reason)
@@ -150,7 +149,7 @@ async def get_fleet_delta(context: OpContext, request: OpRequest) -> OpReply:
 async def run_command(context: OpContext, request: OpRequest) -> OpReply:
     """Check the caller's permission, run its command and return the result.
 
-    With a dashboard, both the command and the result travel as JSON text.
+    A dashboard sends the command's fields as a JSON string, and gets the result as one too.
     """
     name = request.get_string("command")
     command_type = COMMANDS.get(name)

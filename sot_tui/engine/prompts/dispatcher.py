@@ -50,7 +50,7 @@ SCAN_SECS = 0.05
 
 @dataclass(slots=True)
 class _QueueRunner:
-    """A prompt queue's worker, its task, and the events used to wake it and to wait for its next delivery check."""
+    """The background task that delivers one queue's prompts, with its worker and its synchronization events."""
 
     worker: PromptQueueWorker
     task: asyncio.Task[None] | None = None

@@ -148,7 +148,10 @@ def _is_user_typing(snapshot: TerminalSnapshot) -> bool:
 async def _poll_screens(
     rows: RowManager, row_id: str, stalled_secs: float, secs: float = MAX_WAIT_SECS
 ) -> AsyncIterator[TerminalSnapshot]:
-    """Yield complete screens until the terminal closes, is unchanged for `stalled_secs`, or `secs` have passed."""
+    """Poll an agent's terminal, and yield each screen snapshot that has no pending input or output.
+
+    Stop when the terminal closes, when its screen has not changed for `stalled_secs`, or after `secs` in total.
+    """
     now = asyncio.get_running_loop().time
     began = changed = now()
     last = None
@@ -232,7 +235,11 @@ class _TypingAttempt:
             raise _TypingAborted(DeliveryStatus.FAILED, "its terminal did not answer: check its input box") from error
 
     async def _submit_slash_command(self, names: set[str]) -> None:
-        """Press Enter on a slash command, unless that would pick another entry of the agent's menu."""
+        """Submit the typed slash command by pressing Enter.
+
+        Raises _TypingAborted if the agent's completion menu highlights a command that is not in `names`, because Enter
+        would run that one instead.
+        """
         await self._write_when_screen_matches(b"", self._input_box_has_prompt)
         choice = await self._wait_for_menu_choice(names)
         if not choice:

@@ -1,7 +1,8 @@
 """Delivers prompts to Claude Code through sot-tui's plugin (`agents/files/bridge.ts`).
 
-Prompts travel only from the engine to the plugin. A connection receives prompts only for the parent of the process that
-opened it. So a command that an agent runs can neither send a prompt nor receive another agent's.
+The plugin connects to the engine, and prompts travel only from the engine to the plugin. The engine sends a connection
+only the prompts addressed to the parent of the connecting process. So a command that an agent runs cannot use such a
+connection to send a prompt, or to receive another agent's prompts.
 """
 
 from __future__ import annotations

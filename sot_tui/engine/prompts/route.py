@@ -48,11 +48,13 @@ class PromptRoute(Protocol):
 
 
 def check_idle_agent_readiness(turns: Iterable[tuple[str, str, str]]) -> PromptReadiness:
-    """Decide whether an idle agent should get its next prompt, or its queue should pause.
+    """Decide whether an idle agent should get its next queued prompt, or its queue should pause.
 
-    `turns` holds the agent's last turn and the last one that the user started, each as (id, stop reason, answer). The
-    queue pauses if either was cut short, or ended with a question, which the next prompt would seem to answer. Both are
-    checked so that a later turn, started by mail or a background task, does not end the pause.
+    The queue pauses if a turn in `turns` was cut short. It also pauses if one ended with a question, because the agent
+    would take the next prompt as the answer.
+
+    `turns` holds two turns, each as (id, stop reason, answer): the agent's last turn, and the last one that the user
+    started. The second keeps the queue paused even if mail or a background task has started another turn since.
     """
     for turn, stop, answer in turns:
         if stop or answer.rstrip("*_`\"')” \n").endswith(("?", "？", "؟")):

@@ -90,9 +90,9 @@ class UnavailableRoute:
 
 @dataclass(frozen=True, slots=True)
 class MissingPluginRoute:
-    """Stands in for a Claude Code that was started outside sot-tui and runs without the plugin.
+    """The prompt delivery method for a Claude Code session that runs outside sot-tui and has no plugin.
 
-    Every delivery fails, with a message that says whether the plugin is not installed or only not loaded.
+    Every delivery fails, with a message that says whether the plugin is not installed or just not loaded.
     """
 
     config_folder: str
@@ -151,9 +151,10 @@ class PromptRouter:
     def _choose_codex_route(
         self, session: Session, row: RowSnapshot | None, prompt: StoredPrompt
     ) -> PromptRoute | None:
-        """Return a way to send the prompt directly to Codex, or None if typing it into the terminal is better.
+        """Return a way to send the prompt directly to Codex, or None if it should be typed into the terminal.
 
-        Typing supports every slash command, and always reaches the thread that is on screen.
+        Typing is sometimes better, because it supports every slash command and always reaches the conversation on
+        screen.
         """
         if row and (session.door != BY_SERVER or session.maybe_left or codex_turns.parse_slash_command(prompt.text)):
             return None

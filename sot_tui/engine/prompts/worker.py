@@ -115,9 +115,9 @@ class PromptQueueWorker:
         return replace(readiness, stop=stop, turn=(readiness.turn or f"{stop} at {verdict.since}") if stop else "")
 
     def _apply_pause_rules(self, queue: StoredQueue, route_id: str) -> StoredQueue:
-        """Pause the queue if the agent's last turn was cut short.
+        """Return the prompt queue, paused if the agent's last turn was cut short.
 
-        It is not paused if the turn had already ended when the user queued the prompt or resumed the queue.
+        A turn that had already ended when the user queued the prompt or resumed the queue does not cause a pause.
         """
         readiness = self.readiness
         if readiness.busy and not queue.hold and any(prompt.id == self._left_in_box for prompt in queue.prompts):

@@ -1,8 +1,9 @@
-"""Follows the pull requests of this machine's agents, and publishes them as `Fleet.pull_requests` (decision 0074).
+"""Follows the pull requests of this machine's agents, and publishes them as `Fleet.pull_requests`.
 
-GitHub is queried once a minute for each repository in which an agent has an open pull request. Otherwise it is queried
-only when a branch is pushed at a commit that has not been looked up, or an agent's answer mentions a pull request.
-Polling runs no git. Other processes write the same cache file, so that is checked for changes too.
+GitHub is queried once a minute for each repository in which an agent has an open pull request (decision 0074). Other
+repositories are queried only when a branch has a newly pushed commit, or an agent's answer mentions a pull request.
+Polling runs no git commands. Results are cached in a file. Other processes write that file too, so it is reread when it
+changes.
 """
 
 from __future__ import annotations

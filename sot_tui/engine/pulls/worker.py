@@ -1,7 +1,8 @@
-"""A process that plans or takes one pull request step, or fetches feedback, for the engine, and exits.
+"""The pull request worker: a process that runs one task for the engine, and exits.
 
-It talks to the engine as the merge worker does. If the engine goes away, a running check is stopped, and a push or
-merge that has begun is completed.
+A task plans a step (such as a push or a merge), performs one, or fetches a pull request's feedback. The worker talks to
+the engine over a socket, like `merges/worker.py`. If the engine goes away, the project's check command is stopped, but
+a push or merge that has begun is completed.
 """
 
 from __future__ import annotations

@@ -172,9 +172,9 @@ class AgentProcess:
         return self.exit_status
 
     def send_due_stop_signals(self, elapsed: float) -> float | None:
-        """Send the stop signals that are due `elapsed` seconds after the stop request.
+        """Send the agent the stop signals that are due, given that the stop was requested `elapsed` seconds ago.
 
-        Returns the delay of the next signal, counted from the request, or None if no signal follows.
+        Return when the next signal is due, in seconds after the stop request, or None if no signal follows.
         """
         while self._signals and self.exit_status is None and elapsed >= self._signals[0][0]:
             signum = self._signals.pop(0)[1]

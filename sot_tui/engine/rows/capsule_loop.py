@@ -1,8 +1,8 @@
 """The main loop of the process that hosts an agent's terminal (the capsule).
 
-It serves one run of the agent, from its start until it has exited *and* `run.json` records that. On a full disk the
-capsule keeps serving and retries the write. Reading the agent's output has priority. Each iteration reads output,
-serves clients and feeds a limited amount of output to the terminal emulator; none of these blocks the others. Stopping
+The loop runs from the agent's start until the agent has exited and the exit is recorded in `run.json`. If the disk is
+full, it keeps serving clients and retries that write. Each iteration reads the agent's output (which has priority),
+serves clients, and feeds a limited amount of output to the terminal emulator. None of these blocks the others. Stopping
 an agent takes at most ten seconds.
 """
 

@@ -1,10 +1,10 @@
 """Starts, monitors, restarts and stops the process (capsule) that owns each agent terminal (row).
 
 Capsules outlive the engine, which reconnects to them at startup. Each is polled over its socket every two seconds, and
-immediately when the socket closes. An agent run has ended when its record on disk says so. A capsule that disappears
-without that record has crashed, and is restarted with backoff up to a limit. A live capsule that does not respond is
-marked unreachable and never replaced. A run started by another implementation is marked foreign and left alone. See
-docs/reference/socket.md.
+immediately when the socket closes. An agent counts as ended only when its `run.json` says so. A capsule that disappears
+without recording that has crashed, and is restarted with backoff up to a limit. A live capsule that does not respond is
+marked unreachable and never replaced. An agent that a program other than sot-tui started is marked `FOREIGN` and left
+alone. See docs/reference/socket.md.
 """
 
 from __future__ import annotations
@@ -250,9 +250,9 @@ class CapsuleManager:
                 await self._start_capsule(managed, resumes=True)
 
     async def _ensure_connected(self, managed: ManagedTerminal) -> bool:
-        """Connect to the terminal host process if needed, and return whether connected.
+        """Connect to the terminal host process unless already connected. Return whether there is a connection.
 
-        If it uses another protocol version, its terminal is marked as foreign and left alone.
+        If the process uses another protocol version, the terminal's phase is set to `FOREIGN` and it is left alone.
         """
         if managed.client is not None and not managed.client.closed.is_set():
             return True
@@ -292,7 +292,8 @@ class CapsuleManager:
     async def _update_phase_from_run_record(self, managed: ManagedTerminal) -> bool:
         """Update an agent terminal's state from its `run.json`. Return True if the agent must not be restarted.
 
-        That is the case if the agent has ended, another implementation started it, or the file is unreadable.
+        It must not be restarted if it has ended, if a program other than sot-tui started it, or if the file is
+        unreadable.
         """
         row = managed.row
         folder = paths.row_folder(self._environ, row.id)

@@ -1,13 +1,13 @@
-"""The message format between the engine and a terminal host process, version 1 (the `lane` field on the wire).
+"""The message format between the engine and a terminal host process (capsule).
 
-The protocol is private, and versioned because a capsule outlives the engine that started it. Each message is one line
-of compact, strictly parsed JSON of at most 1 MiB. A response repeats its request's id; events have no id.
+The protocol is private. It is versioned because a capsule outlives the engine that started it; this is version 1, sent
+in the `lane` field. Each message is one line of compact, strictly parsed JSON of at most 1 MiB. A response repeats its
+request's id; events have no id.
 
-Screen rows are run-length encoded without loss. A run is `[style, text]` if every cell is one character, `[style,
-[cells]]` otherwise, and `[style, n]` for n spaces. `style` indexes the message's `looks` table. Hyperlinks are in a
-separate table with the same indexes, which older readers ignore.
-
-The functions are pure. The capsule imports this module, so it must stay fast to import.
+Screen rows are encoded losslessly as runs of cells with the same style. A run is `[style, text]` if every cell is one
+character, `[style, [cells]]` otherwise, and `[style, n]` for n spaces. `style` is an index into the message's style
+table, `looks`. Hyperlinks are in a separate table with the same indexes, which older readers ignore. The functions are
+pure. The capsule imports this module, so it must stay fast to import.
 """
 
 from __future__ import annotations

@@ -1,9 +1,11 @@
 """Starts the process that hosts an agent's terminal (the capsule), and checks whether one is running.
 
 A capsule is always a newly executed program, never a plain fork, because the dashboard and the daemon have threads. It
-validates its arguments, detaches and reports success or failure in one line. Its argv[0] is `sot-capsule` in the
-interpreter's folder, and the terminal's folder is a separate argument. A session can therefore find its terminal from
-the capsule's command line (ROW-04). Some Pythons overwrite argv[0], so we also recognize a capsule by its module name.
+validates its arguments, detaches and reports success or failure in one line.
+
+An agent finds out which terminal it runs in by reading the capsule's command line (ROW-04). For that, argv[0] is
+`sot-capsule` in the interpreter's folder, and the terminal's folder is a separate argument. Some Python builds
+overwrite argv[0], so a capsule is also recognized by its module name.
 """
 
 from __future__ import annotations

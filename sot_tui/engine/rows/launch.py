@@ -204,7 +204,11 @@ def plan_launch(
 def _build_conversation_arguments(
     table: AgentDefinition, extra: Argv, *, is_old: bool, resumes: bool, forks: bool
 ) -> Argv:
-    """Return the command-line arguments that select a conversation; empty if the user's arguments select one."""
+    """Return the command-line arguments that make an agent start, resume or fork a conversation.
+
+    For a new conversation, the result is empty if the user's own arguments (`extra`) already choose a conversation or
+    batch mode.
+    """
     needs_no_id = resumes and table.resume and not any("{id}" in word for word in (*table.start, *table.resume))
     if is_old or needs_no_id:
         return table.fork if forks else table.resume

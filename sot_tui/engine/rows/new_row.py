@@ -1,8 +1,9 @@
 """Plans a new agent terminal (row): names it after its project and picks a free mail address (handle).
 
-The rules are those of `session.spawning` (NAM-02, NAM-17): a label that looks like a task is refused, and so is a
-handle that is already in the registry. A shell or a plain command is not a session until something in it joins, so it
-gets no handle and is not announced. These functions read the disk and the registry, so call them in a thread.
+The naming rules are in `session.spawning` (NAM-02, NAM-17). A label that reads like a task is refused, and so is an
+address that is already in the registry. A shell or a plain command gets no address and is not announced, because it
+counts as an agent session only once a program in it registers. These functions read the disk and the registry, so call
+them in a thread.
 """
 
 from __future__ import annotations
@@ -184,7 +185,10 @@ def add_project_to_suggestions(
 
 
 def _matching_subfolders(parent: str, prefix: str) -> Iterable[str]:
-    """Yield the subfolders that start with `prefix`. Hidden ones are included only if it starts with a dot."""
+    """Yield the names of the subfolders of `parent` that start with `prefix`, ignoring case.
+
+    Hidden folders are included only if `prefix` starts with a dot.
+    """
     deadline = time.monotonic() + LIST_SECS
     with os.scandir(parent) as entries:
         for entry in entries:

@@ -1,9 +1,9 @@
 """Finds and stops an agent that has outlived its terminal host process, before another agent takes its place.
 
-When a capsule is killed, its terminal closes and the kernel sends the agent SIGHUP. An agent that ignores it keeps
-running in the project and conversation that the terminal is about to resume. The agent is identified by the pid, start
-time and boot id in its run record, and a process that cannot be identified for certain is left alone. Ending a terminal
-is stricter: the agent must be known to be gone, and that must be recorded on disk. Callers hold the terminal's lock.
+When the host process is killed, the kernel sends the agent SIGHUP. An agent that ignores this keeps running, in the
+same project and conversation that its replacement is about to resume. The agent is identified by the pid, start time
+and boot id in `run.json`. A process that cannot be identified for certain is left alone. A terminal counts as ended
+only once its agent is known to be gone and that is recorded on disk. Callers hold the terminal's lock.
 """
 
 from __future__ import annotations

@@ -96,7 +96,10 @@ def _build_side_shell_record(
 
 
 def _choose_slug(spec: NewTerminalSpec, existing: Sequence[Row]) -> str:
-    """Return a terminal's short name. If another repository has that name, append the parent folder or a hash."""
+    """Derive a new terminal's short name (slug) from its label.
+
+    If a terminal in another repository already has that name, append the parent folder's name or a hash.
+    """
     real, plain = os.path.realpath(spec.root), names.slugify(spec.label)[:_SLUG_CHARS]
     if spawning.explain_invalid_terminal_label(spec.label, os.path.basename(real)):
         return plain

@@ -188,10 +188,11 @@ def extract_other_toml_tables(text: str) -> str:
 
 
 def resolve_duplicate_addresses(rows: list[Row], registered: Mapping[str, str]) -> list[Row]:
-    """If several agent terminals claim one mail address (handle), let only the registered one keep it.
+    """Return the agent terminals, with each mail address (handle) left on at most one of them.
 
-    `registered` maps each address on this host to its terminal id in the registry. If the registry names none of the
-    rival terminals, they all lose the address, because its owner is unknown.
+    `registered` maps each address to the terminal id that the registry records for it. If several terminals claim an
+    address, only that terminal keeps it. If the registry names none of them, they all lose it, since its owner is
+    unknown.
     """
     declared: dict[str, list[Row]] = {}
     for row in rows:

@@ -93,7 +93,7 @@ class EngineConnection:
     # -- the UI thread -----------------------------------------------------------------------------------------------
 
     async def load_registry_preview(self) -> bool:
-        """Load the agents from the registry, to show before `start` has imported the engine, which is slow.
+        """Read the agents from the registry, so that the dashboard can list them while the engine is still starting.
 
         Return whether they were loaded.
         """
