@@ -1,7 +1,8 @@
-"""`doctor --try`: tests answers and messages with a real agent session, started in an empty folder.
+"""`doctor --try`: starts a real agent in an empty folder, and tests that it can be answered and messaged.
 
-The agent is asked to run a command, its permission request is refused through its hook or server, and then it is sent
-one message. The only dialog accepted on the user's behalf asks whether to trust that empty folder.
+The agent is asked to run a command. The test denies the resulting permission request through the agent's hook or
+server, and then sends the agent one message. The test accepts only one dialog on the user's behalf: the one that asks
+whether to trust the empty folder.
 """
 
 from __future__ import annotations
@@ -77,9 +78,10 @@ class LiveAgentTest:
         return findings
 
     def _start_session(self) -> None:
-        """Start the agent inside a shell terminal.
+        """Start the agent under test in a terminal that the daemon treats as a plain shell.
 
-        The daemon never types into shell terminals, so messages must arrive through the agent's hook or server.
+        The daemon never types into such a terminal. So a message that reaches the agent must have come through the
+        agent's hook or server, which is what the test checks.
         """
         table = self._table
         paths.make_folder(self._home.disk, self._folder)

@@ -31,7 +31,7 @@ def find_other_sotd(environ: Mapping[str, str]) -> OtherSotd | None:
 
 
 def exec_other_sotd_if_present(environ: Mapping[str, str], args: Sequence[str]) -> None:
-    """Replace this process with the other `sotd`, given these arguments. Return only if there is none."""
+    """If PATH has a `sotd` that is not sot-tui's, replace this process with it and pass it `args`."""
     command = " ".join(args[:2])
     if environ.get(_PASSED_ON_VARIABLE) != command and (other := find_other_sotd(environ)):
         os.execve(other.path, [other.path, *args], {**environ, _PASSED_ON_VARIABLE: command})  # noqa: S606

@@ -54,7 +54,7 @@ class AccountChange(NamedTuple):
 
 
 class SetupPlan(NamedTuple):
-    """The changes that setup or removal would make, and the problems found while planning."""
+    """The changes that `sot-tui setup` would make to install or uninstall, and the problems found while planning."""
 
     removes: bool
     changes: tuple[AccountChange, ...]

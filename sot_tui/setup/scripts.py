@@ -1,9 +1,11 @@
 """Installs the `comm-*.sh` scripts into the message folder's `bin/`, and maps each to its subcommand.
 
-The installer owns `bin/` and `VERSION` (LAY-02). It lists its scripts in `bin/.sot-comm-installed`, and deletes exactly
-those listed scripts that a later release drops (UPG-02). Each script is a stub that runs the local `sot-tui`, because
-one message folder (comm home) can serve many machines. Files from other clients are overwritten only with `force`, and
-never removed. The `steward` script is installed only on request, and never replaces another program.
+Each script is a stub that runs the local `sot-tui`, because many machines can share one message folder (comm home).
+
+The installer manages `bin/` and `VERSION` (LAY-02). It lists its scripts in `bin/.sot-comm-installed`, and on an
+upgrade deletes only the listed scripts that the new release no longer has (UPG-02). Files that other programs installed
+are overwritten only with `force`, and never removed. The `steward` script is installed only on request, and never
+replaces another program.
 """
 
 from __future__ import annotations
@@ -127,7 +129,7 @@ def render_script(name: str) -> bytes:
 
 
 def write_private_scripts(home: CommHome, folder: str) -> None:
-    """Write all scripts to a private folder that goes on the PATH of agent terminals. Raises OSError."""
+    """Write all `comm-*.sh` scripts to a private folder that goes on the PATH of agent terminals. Raises OSError."""
     make_folder(home.disk, folder)
     for name in SCRIPTS:
         _write_if_changed(home, f"{folder}/{name}", render_script(name), FOLDER_MODE)

@@ -1,9 +1,10 @@
 """Writes, removes and inspects the systemd or launchd service file that runs the user's daemon.
 
-Agent terminals (rows) outlive the daemon, so the service manager must stop only the daemon itself, and must not treat a
-terminal's death as the daemon's. Hence `KillMode=process` and `OOMPolicy=continue`, and launchd's
-`AbandonProcessGroup`. A file that someone else wrote or edited is never removed, and is overwritten only with `force`.
-The service manager is never called: the user is shown the command to run.
+Agents' terminals must keep running when the daemon stops, and the daemon must keep running when a terminal is killed.
+For that, the file sets `KillMode=process` and `OOMPolicy=continue` for systemd, and `AbandonProcessGroup` for launchd.
+
+A file that someone else wrote or edited is never removed, and is overwritten only with `force`. The service manager is
+never called: the user is shown the command to run.
 """
 
 from __future__ import annotations

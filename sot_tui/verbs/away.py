@@ -1,7 +1,7 @@
 """`sot-tui away`: turn away mode on or off.
 
-Some agents cannot show their own permission dialog while a hook runs, so their hooks normally do not wait. In away mode
-those hooks do wait, so that the request can be answered from the dashboard.
+In away mode, every agent's permission hook waits for an answer from the dashboard. Normally some agents' hooks do not
+wait, because those agents cannot show their own permission dialog while a hook is running.
 """
 
 from __future__ import annotations

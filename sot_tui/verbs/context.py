@@ -22,7 +22,7 @@ Usage: sot-tui context [--rebind] [--json]
 
 
 def main(argv: list[str]) -> int:
-    """Print the session's name, project and paths. Exit with 1 if this process may not act as a session."""
+    """Print this agent session's name, project and paths. Exit with 1 if the caller fails the identity check."""
     args = options.parse_args(argv, USAGE)
     if args.error_for_options_only_command:
         return report_usage_error(USAGE, f"comm-context.sh: {args.error_for_options_only_command}")

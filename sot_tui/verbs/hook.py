@@ -1,9 +1,12 @@
 """`sot-tui hook EVENT`: the command that agents run on their events, with one JSON object on stdin.
 
-A hook does nothing unless its session has joined the registry (WRK-16), and leaves the message folder untouched if its
-process may not act as a session (SUB-12). Errors never stop the agent's turn: the exit code is 0, stdout has only the
-output that the agent expects, and the error is one line on stderr. Only the `ask` and `watch` events work without
-joining. Only `bell` exits with 2, when there is new mail.
+A hook does nothing unless its session has joined the registry (WRK-16). Two events are exempt: `ask`, which waits for
+an answer from the dashboard, and `watch`, which names the file that signals new mail. A process that fails the session
+identity check leaves the message folder untouched (SUB-12).
+
+Errors never stop the agent's turn: the error is one line on stderr, stdout has only what the agent expects, and the
+exit code is 0. The `bell` event, sent when the mail signal file changes, exits with 2 to wake the agent if it has new
+mail.
 """
 
 from __future__ import annotations
@@ -209,7 +212,7 @@ def _join_or_leave_external_session(home: CommHome, event: str, agent: str, payl
 
 
 def _handle_hook_input(home: CommHome, event: str, agent: str, data: bytes | InvalidHookInput) -> bool:
-    """Handle the hook's input. Return whether the agent must continue its turn or start a new one."""
+    """Handle the JSON that an agent sent to its hook. Return True if the agent must keep working or be woken."""
     payload = data if isinstance(data, InvalidHookInput) else hook_input.parse_input(data)
     if isinstance(payload, InvalidHookInput):
         print_stderr(f"sot-tui hook {event}: its input is not the agent's: {payload.reason}; nothing was done")
@@ -327,7 +330,7 @@ def _notify_agent_of_new_mail(home: CommHome, call: _HookInvocation) -> bool:
 
 
 def _update_status_for_event(home: CommHome, call: _HookInvocation) -> bool:
-    """Update the session's status as the protocol requires. Return whether its turn must continue."""
+    """Update the agent's status for a hook event. Return True if the agent must keep working instead of stopping."""
     event, payload = call.event, call.input
     if not os.path.isdir(home.path) and not (event == "session-start" and os.environ.get("SOT_WORKSPACE_ID")):
         return False  # nobody has joined on this machine, and a hook must not create the comm home
@@ -340,7 +343,10 @@ def _update_status_for_event(home: CommHome, call: _HookInvocation) -> bool:
 
 
 def _handle_session_event(home: CommHome, call: _HookInvocation) -> bool:
-    """Handle the event, unless this process may not act as a session. Return whether the turn must continue."""
+    """Handle a hook event for an agent session. Return True if the agent must keep working instead of stopping.
+
+    Does nothing if this process fails the session identity check.
+    """
     from sot_tui.session import identity  # noqa: PLC0415  (as above)
 
     caller = identity.resolve_identity(home, os.environ, _session_start_folder(os.environ))
@@ -396,7 +402,10 @@ def _record_event_in_registry(home: CommHome, caller: SessionIdentity, call: _Ho
 
 
 def _record_session_id_and_question(home: CommHome, caller: SessionIdentity, call: _HookInvocation) -> None:
-    """Record the conversation id for the session's address and terminal, and the text of any open question."""
+    """Record which conversation the agent is in, under both its address and its terminal.
+
+    If the agent is waiting for the user's answer, the text of its question is recorded too.
+    """
     from sot_tui.agents.sessions import handle_links, linked_worktrees  # noqa: PLC0415  (as above)
 
     session, asked = call.input.get_str("session_id"), None
@@ -425,7 +434,7 @@ def _record_session_id_and_question(home: CommHome, caller: SessionIdentity, cal
 
 
 def _session_start_folder(environ: Mapping[str, str]) -> str:
-    """Return the session's starting folder, which determines its identity even after a `cd`."""
+    """Return the folder in which the agent session started. It identifies the session even after a `cd`."""
     from sot_tui.session import identity  # noqa: PLC0415  (as above)
 
     folder = environ.get("CLAUDE_PROJECT_DIR", "")

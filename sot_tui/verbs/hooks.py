@@ -64,7 +64,7 @@ _STATUS_LINE_NOTE = "  its status line reports usage, and still runs your own if
 
 
 def main(argv: list[str]) -> int:
-    """Run the subcommand for each agent. Exit with 1 if anything failed or is missing, and 2 on a usage error."""
+    """Run `sot-tui hooks` for each agent. Exit with 1 on a failure or a missing hook, and 2 on a usage error."""
     args = options.parse_args(argv, USAGE)
     values, positional, error = args.values, args.positionals, args.error
     as_json, notify = args.has_option("--json"), args.has_option("--notify")

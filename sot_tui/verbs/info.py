@@ -41,7 +41,7 @@ It changes nothing. To check for problems, run `sot-tui doctor`.
 
 
 def main(argv: list[str]) -> int:
-    """Print the information as text or JSON. Exit with 2 on a usage error."""
+    """Print sot-tui's paths, settings and connections as text or JSON. Exit with 2 on a usage error."""
     args = options.parse_args(argv, USAGE)
     if args.error_for_options_only_command:
         return report_usage_error(USAGE, f"sot-tui info: {args.error_for_options_only_command}")

@@ -153,9 +153,9 @@ def _format_liveness(entry: dict[str, Any], now: float) -> str:
 
 
 def _format_status_line(fleet: Fleet, agent: Agent, now: float) -> str:
-    """Format an agent's status line.
+    """Format the status line that `sot-tui list` prints for an agent.
 
-    A stale agent gets its last known status here, and is marked "stale" on a separate line.
+    An agent that has stopped reporting shows its last known status. Another line of the listing marks it "stale".
     """
     if agent.handle == fleet.operator:
         return f"    [{State.YOU.value}]"

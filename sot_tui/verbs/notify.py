@@ -154,9 +154,9 @@ def _can_daemon_push_for_terminal() -> bool:
 def _detect_and_log_background_work(
     home: CommHome, options: NotifyOptions, payload: hook.NotifyHookPayload, event: events.NotifyEvent
 ) -> bool:
-    """Return whether the agent still has background work after its turn, and log it if so.
+    """Return whether the agent's turn ended with background work still running. If so, write a log entry.
 
-    In that case the caller sends no notification, because the daemon's message format cannot say that work continues.
+    The caller then sends no "finished" notification, because the event format has no way to say that work continues.
     """
     base = options.state_base or settings.notify_state_dir(os.environ)
     seen_path = f"{base}/background/{payload.session_id}"
@@ -240,7 +240,7 @@ def _read_stdin() -> bytes:
 
 
 def _set_exit_timer() -> None:
-    """Exit with 0 after `TOTAL_SECS`, because a hanging hook blocks its agent."""
+    """Start a timer that exits this process with 0 after `TOTAL_SECS`, because a hanging hook blocks its agent."""
     import signal  # noqa: PLC0415  (only a hook that delivers needs it)
 
     signal.signal(signal.SIGALRM, lambda *_: os._exit(ExitCode.OK))

@@ -1,4 +1,7 @@
-"""`sot-tui probe`: start a plain shell for experiments in the scratch folder `probe/<handle>/` (LAY-17)."""
+"""`sot-tui probe`: start a plain shell for experiments (LAY-17).
+
+The shell runs in the scratch folder `probe/<handle>/`, where `<handle>` is the shell's messaging address.
+"""
 
 from __future__ import annotations
 

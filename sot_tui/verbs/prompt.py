@@ -40,7 +40,10 @@ _MAX_FILE_BYTES = 1 << 20
 
 
 def text_after(_argv: list[str]) -> int:
-    """Return how many arguments precede the prompt: one, the agent's name. `cli` finds this function by name."""
+    """Return 1, the number of arguments before the prompt text. That one argument is the agent's name.
+
+    `cli` calls this function, so that a `--help` inside the prompt text is not taken for an option.
+    """
     return 1
 
 

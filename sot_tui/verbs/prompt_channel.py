@@ -1,8 +1,8 @@
 """`sot-tui prompt-channel`: relay lines between Claude Code's plugin and the engine while the session runs.
 
-Any process that listens on the engine's socket could prompt the agent as the user, so the listener must be verified.
-The plugin cannot ask the kernel who is listening. This process does so for it, with the same check as a hook that waits
-for an answer.
+Whatever listens on the engine's socket can send the agent prompts as the user, so the listener must be verified. The
+plugin cannot ask the kernel who is listening, so this process asks on its behalf. It is the same check that a hook
+makes before it waits for an answer.
 """
 
 from __future__ import annotations

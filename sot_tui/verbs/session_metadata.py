@@ -29,7 +29,7 @@ _VERSION = 1
 
 
 def main(argv: list[str]) -> int:
-    """Print the metadata as JSON. Exit codes: 0, 1 (could not print), 2 (invalid request)."""
+    """Print the title of a session's push notifications as JSON. Exit codes: 0, 1 (output failed), 2 (usage)."""
     request = _parse_command_line_options(argv)
     if request is None:
         _print_json_line({"version": _VERSION, "status": "invalid_request"})

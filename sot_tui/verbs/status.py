@@ -1,8 +1,9 @@
 """`sot-tui status`: record this session's status, or an event from its hooks (WRK-05).
 
-Until a session joins the registry, its events are ignored and its status updates fail (WRK-16, WRK-17). A daemon can
-report on an agent's behalf by putting the agent's address in `$SOT_COMM_ROW_HANDLE`. The caller must then be a child of
-`sotd`, and the event must be `dialog` or `resumed` (WRK-12).
+Until a session joins the registry, its events are ignored and its status updates fail (WRK-16, WRK-17).
+
+A daemon can run this command on an agent's behalf, with the agent's address in `$SOT_COMM_ROW_HANDLE`. That is accepted
+only from a child process of `sotd`, and only for the events `dialog` and `resumed` (WRK-12).
 """
 
 from __future__ import annotations

@@ -1,9 +1,10 @@
 """The state machine for one attempt to wake an idle agent by typing a new-mail notice (the wake line).
 
-It waits for 1.5 s without a change on the screen (WAK-03), types the line, and sends Enter separately once the input
-box contains only that line. The screen can change between steps, so each step is decided from a fresh snapshot and
-carries that snapshot's revision. It never sends any other key, never types the line twice, and stops when in doubt. No
-I/O: the engine's wake service supplies the snapshots and performs the steps.
+It waits until the screen has not changed for 1.5 s (WAK-03), and types the notice. Once the input box contains only the
+notice, it sends Enter. It never sends any other key, never types the notice twice, and stops when in doubt.
+
+The screen can change between steps, so each step is decided from a fresh screen snapshot and records that snapshot's
+revision number. No I/O: the engine's wake service supplies the snapshots and performs the steps.
 """
 
 from __future__ import annotations
@@ -42,7 +43,7 @@ class TypeWakeLineStep(NamedTuple):
 
 
 class PressEnterStep(NamedTuple):
-    """A step in waking an agent: press Enter, unless the screen has changed since `revision`."""
+    """A step in waking an agent: press Enter, but only if the screen is still at version number `revision`."""
 
     revision: int
 

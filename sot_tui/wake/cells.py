@@ -1,8 +1,8 @@
 """The cells of an emulated screen: their characters, attributes and widths.
 
-The prompt and dialog checks read these cells, so each holds the attributes that they need, above all dim. Cells are
-immutable and interned: a palette creates each distinct cell once, and clears its cache to bound memory. Nothing here
-may raise on any text that a program prints.
+Each cell keeps the attributes that input box and dialog detection need, above all whether its text is dim. Cells are
+immutable and shared: a `CellPalette` creates each distinct cell once, and clears its cache to limit memory use. Nothing
+here may raise on any text that a program prints.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Parses the options of an agent's dialog, and how to select each: by number, by arrows and Enter, or by a named key.
 
-Only used for agents that are known to be waiting for an answer, so a numbered menu counts even without a recognised
-frame. The whole dialog is returned, with a flag if the agent truncated it. If the dialog shows a shell command, no line
-of that command is mistaken for the dialog's frame. No I/O.
+It is only called for agents that are known to be waiting for an answer. So any numbered menu counts as a dialog, even
+without the usual border. The dialog's whole text is returned, with a flag if the agent cut it short. Lines of a shell
+command shown in the dialog are never mistaken for its border. No I/O.
 """
 
 from __future__ import annotations

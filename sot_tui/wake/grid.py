@@ -1,10 +1,11 @@
 """The terminal emulator's screen buffer: writing, scrolling and erasing, on top of pyte's screen.
 
-This corrects pyte's handling of alternate screens, margins, insert and delete, wide, zero-width and joined characters,
-the pending wrap at the right edge, the background of erased cells, and shrinking. Where terminals differ, we follow
-tmux. pyte stores a row as a sparse dict; here it is a list of shared cells with a frozen copy, so that writing a run of
-text is one slice assignment and readers can detect unchanged rows by identity. Positions outside the screen are
-clamped, so no method raises.
+It corrects how pyte handles alternate screens, margins, inserting and deleting, wrapping at the right edge, the
+background of erased cells, shrinking, and wide, zero-width and joined characters. Where terminals differ, we follow
+tmux. Positions outside the screen are clamped, so no method raises.
+
+pyte stores a row as a sparse dict. Here a row is a list of cells, so writing a run of text is one slice assignment.
+Each row also caches an immutable copy of itself, so readers can detect an unchanged row with `is`.
 """
 
 from __future__ import annotations

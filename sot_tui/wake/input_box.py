@@ -87,7 +87,8 @@ def is_agent_working(screen: ScreenSnapshot, style: InputBoxStyle, box: InputBox
 def input_box_contains_only(screen: ScreenSnapshot, style: InputBoxStyle, text: str) -> bool:
     """Return whether the visible part of the input box contains only `text`, with the cursor at its end.
 
-    Long text may be scrolled so that only its end is visible, or replaced by placeholders.
+    Long text also matches if it has scrolled so that only its end is visible, or if the agent shows a placeholder
+    instead of the pasted text.
     """
     box = find_input_box(screen, style)
     if box is None or _detect_non_prompt_mode(screen, style, box, with_hint=False):
@@ -255,9 +256,9 @@ def _read_input_box_lines(
 
 
 def _find_cursor_column(screen: ScreenSnapshot) -> int:
-    """Return the cursor's column, preferring the cursor that the agent draws itself.
+    """Return the cursor's column. If the agent hides the terminal's cursor and draws its own, use the drawn one.
 
-    After an emoji, the agent leaves the terminal's hidden cursor in the wrong column.
+    The hidden cursor is unreliable: after an emoji, the agent leaves it in the wrong column.
     """
     drawn = [column for column, cell in enumerate(screen.rows[screen.cursor_y]) if cell.reverse]
     return drawn[-1] if drawn and not screen.cursor_visible else screen.cursor_x

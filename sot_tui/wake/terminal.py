@@ -1,9 +1,11 @@
 """The terminal emulator that an agent runs in: bytes in, immutable screen snapshots out.
 
-The prompt check, the dialog check and the dashboard's pane read these snapshots, so they show what the user would see:
-dim cells, the alternate screen, joined characters, and never half of a synchronized frame (mode 2026). The emulator
-never raises and never loses the text after an unknown sequence. Its title, status and history are bounded. The process
-that owns the agent's pseudo-terminal feeds it and passes in the time; it does no I/O itself.
+The dashboard draws these snapshots, and the input box and dialog detectors read them. So a snapshot matches what the
+user would see, including dim text, the alternate screen and joined characters. It never shows a half-drawn synchronized
+update (mode 2026).
+
+The emulator never raises and never loses the text after an unknown sequence. Its title, status and history have size
+limits. It does no I/O: the process that owns the agent's pseudo-terminal passes in the output and the time.
 """
 
 from __future__ import annotations

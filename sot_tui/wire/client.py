@@ -370,7 +370,10 @@ def connect_unix_socket(clock: Clock, path: str, deadline: float) -> socket | st
 
 
 class _SshTransport:
-    """A connection to `sotd stdio-bridge` on another machine over ssh. Its stdin stays open until the response."""
+    """A connection to another machine's daemon, through `sotd stdio-bridge` over ssh.
+
+    The ssh process's stdin is kept open until the response arrives.
+    """
 
     def __init__(self, clock: Clock, address: SshEndpoint) -> None:
         import subprocess  # noqa: PLC0415  (only needed for ssh)
@@ -433,8 +436,8 @@ class _SshTransport:
 def build_ssh_bridge_command(address: SshEndpoint, *, shared: tuple[str, ...]) -> list[str]:
     """Return the ssh command that runs `sotd stdio-bridge` on another machine, to reach its daemon.
 
-    `shared` holds ssh's connection sharing options. The target follows `--` so that a host name is never parsed as an
-    option. The remote login shell may be fish or tcsh, so it is only used to start `sh`.
+    `shared` holds ssh's connection sharing options. The destination comes after `--`, so it is never parsed as an
+    option. The remote command is wrapped in `sh -c`, because the login shell may be fish or tcsh.
     """
     bridge = "sotd stdio-bridge" + (f" --host {address.host}" if address.host else "")
     return [*_SSH, *shared, "--", address.target, f"sh -c '{_REMOTE_PATH_SETUP}; exec \"$@\"' sh {bridge}"]

@@ -1,11 +1,11 @@
 """The lock that allows only one engine per state directory (docs/reference/socket.md).
 
-It is a kernel lock rather than a pid file, so it is released however the process ends. The file also records the holder
-and its version, which stay readable even if that engine is broken. Kernel locks are unreliable on network mounts, so
-the engine refuses to start on one and tells the user what to change.
+It is a kernel file lock rather than a pid file, so it is released however the process ends. The lock file records the
+engine's process and version, so they can be read even if that engine does not respond.
 
-macOS cannot report which process holds this kind of lock, so the engine also holds a POSIX lock on a second file as
-proof of its pid.
+File locks are unreliable on network mounts, so the engine refuses to start on one and tells the user what to change.
+macOS cannot report which process holds this kind of lock. To prove its pid, the engine therefore also holds a POSIX
+lock on a second file.
 """
 
 from __future__ import annotations

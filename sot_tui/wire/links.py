@@ -1,8 +1,9 @@
 """Rules for links: connections between the main machine (hub) and machines that keep their own inboxes.
 
-When a recipient is not in its registry, the hub offers the message to all linked machines in parallel (RT2-03). The
-best answer wins, and the earliest breaks a tie. From best to worst: success, any refusal but `not_here`, a timeout, an
-unknown recipient. A message counts as delivered (`filed`) only if a machine confirmed it. No I/O.
+When the hub does not know a message's recipient, it offers the message to all linked machines in parallel (RT2-03).
+Their responses are combined by taking the best one, or the earliest of equally good ones. From best to worst: success,
+any refusal other than `not_here`, a timeout, an unknown recipient. A message counts as delivered (`filed`) only if a
+machine confirmed it. No I/O.
 """
 
 from __future__ import annotations
@@ -157,7 +158,7 @@ def find_expected_hub_links(hosts: Topology | NoRoute | None, host: str) -> Expe
 
 
 class LinkStatus(NamedTuple):
-    """A daemon's report on its own link to the hub and on other machines' links to it."""
+    """A daemon's report on its connection to the main machine (hub), and on the machines connected to it."""
 
     hub: str = ""
     """The machine that it links to; empty for none."""

@@ -198,7 +198,7 @@ def _compare_with_base_branch(reader: GitReader, snapshot: GitSnapshot) -> GitSn
 def _write_working_files_as_git_tree(
     reader: GitReader, snapshot: GitSnapshot, index: str
 ) -> tuple[str, tuple[ChangedFile, ...]]:
-    """Write the working files as a git tree. Return its id, and the changed files that were not stored in it."""
+    """Write the working files as a git tree. Return its id and the changed files left out, such as oversized ones."""
     head = snapshot.work_tree.head or snapshot.fork
     if snapshot.clean:
         return head, ()
@@ -246,7 +246,10 @@ def _parse_git_status(status: bytes) -> Iterator[tuple[str, str, str]]:
 def _classify_status_entries(
     top: str, entries: list[tuple[str, str, str]]
 ) -> tuple[set[str], list[str], list[ChangedFile]]:
-    """Split `git status` entries into paths to remove from the index, paths to add, and files to list but not store."""
+    """Sort `git status` entries into three groups: deleted paths, paths to add to the index, and omitted files.
+
+    Omitted files, such as oversized ones and submodules, are listed as changed, but their contents are not stored.
+    """
     removed: set[str] = set()
     to_add: list[str] = []
     omitted, bytes_left = [], MAX_TOTAL_BYTES

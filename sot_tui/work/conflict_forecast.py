@@ -1,7 +1,7 @@
 """Predicts which checkouts would conflict with their base branch or with each other (decision 0073).
 
-Uncommitted work counts, because a merge can commit it. A trial merge runs only if both sides changed the same file, and
-its result is cached until either side changes.
+Uncommitted changes are included, because they can be committed as part of a merge. Two versions are test-merged only if
+both changed the same file. The result is cached until either version changes.
 """
 
 from __future__ import annotations
@@ -188,9 +188,9 @@ class _TrialMerger:
         return self.used_results[key]
 
     def _write_checkout_as_git_tree(self, snapshot: GitSnapshot) -> str:
-        """Return the git tree id of a checkout's working files.
+        """Write a checkout's working files as a git tree, and return the tree's id.
 
-        Uncommitted files are read again, because the snapshot did not store their git objects.
+        Uncommitted files are read from disk again, because `snapshot` did not store their contents.
         """
         top = snapshot.work_tree.top
         if top not in self._trees:

@@ -203,7 +203,10 @@ def find_process_in_folder(path: str, ignored_rows: Collection[str] = ()) -> str
 
 
 def _counts_as_process_using_worktree(pid: int, ignored_rows: Collection[str]) -> bool:
-    """Return whether a process counts as using a worktree. A dashboard's read-only git and gh commands do not."""
+    """Return whether a process found in a worktree should block the worktree's removal.
+
+    The dashboard's own read-only git and gh commands do not, nor do processes in the terminals `ignored_rows`.
+    """
     variables = processes.read_selected_env_vars(
         pid, (processes.ROW_VARIABLE, "GIT_OPTIONAL_LOCKS", "GH_PROMPT_DISABLED")
     )

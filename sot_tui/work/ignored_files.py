@@ -1,7 +1,8 @@
-"""Copies git-ignored files into a new worktree, and finds those that block a worktree's removal.
+"""Copies git-ignored files into a new worktree, and finds the ignored files that block a worktree's removal.
 
-`.worktreeinclude` lists what is copied. An unchanged copy may be deleted with the worktree, and so may a folder listed
-in the `sot-tui.made` setting. Any other ignored file, and anything unreadable, blocks the removal.
+`.worktreeinclude` lists the files to copy. Two kinds of ignored file may be deleted with a worktree: copies that are
+still unchanged, and the folders listed in the git setting `sot-tui.made`. Any other ignored file, and anything
+unreadable, blocks the removal.
 """
 
 from __future__ import annotations

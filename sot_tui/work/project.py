@@ -124,7 +124,10 @@ def confirm_setup_command(command: str, flag_file: str) -> bool:
 
 
 def _get_setup_text_and_approval_path(command: str, flag_file: str) -> tuple[str, str]:
-    """Return a set-up command escaped for display, and the file outside the repository that records its approval."""
+    """Return a project's set-up command escaped for display, and the path of its approval file.
+
+    That file records that the user has approved the command. It is stored outside the repository.
+    """
     import hashlib  # noqa: PLC0415  (slow to import)
 
     repository = os.path.dirname(os.path.dirname(flag_file))
@@ -138,7 +141,7 @@ def environ_without_git_repo_variables() -> dict[str, str]:
 
 
 def run_shell_command(folder: str, command: str, on_output: Callable[[bytes], None]) -> int:
-    """Run a shell command in `folder`, as `run_program` does, and return its exit code."""
+    """Run a command with `/bin/sh` in `folder`, pass its output to `on_output`, and return its exit code."""
     return run_program(("/bin/sh", "-c", command), folder, environ_without_git_repo_variables(), on_output)
 
 

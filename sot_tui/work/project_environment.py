@@ -64,16 +64,18 @@ def strip_other_project_variables(environ: Mapping[str, str], root: str) -> dict
 def _is_project_python_env(python: str, root: str, cwd: str) -> bool:
     """Return whether the Python environment at the path `python` belongs to the project at `root`.
 
-    An environment in a central folder, such as conda's `envs`, belongs to it if `cwd` is inside the project.
+    Normally it must be inside `root`. An environment in a shared folder, such as conda's `envs`, counts as the
+    project's if `cwd` is inside `root`.
     """
     is_central = os.path.dirname(python).endswith("envs") and "/.pixi/" not in python
     return _is_inside_folder(cwd if is_central and not _is_inside_folder(python, root) else python, root)
 
 
 def _remove_variables(environ: Mapping[str, str], folder: str, prefixes: tuple[str, ...]) -> dict[str, str]:
-    """Return `environ` without the variables that start with one of `prefixes`, and without paths inside `folder`.
+    """Return a copy of `environ` without the variables whose names start with one of `prefixes`.
 
-    The paths are kept if `folder` contains the home directory.
+    Paths inside `folder` are also removed from the remaining values, such as PATH, unless `folder` contains the home
+    directory.
     """
     cleaned, too_wide = {}, _is_inside_folder(environ.get("HOME", ""), folder)
     for name, value in environ.items():

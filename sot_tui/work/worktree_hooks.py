@@ -37,7 +37,7 @@ def install_hooks(source: str, top: str) -> tuple[str, ...]:
 
 
 def is_worktree_missing_hooks(source: str, top: str) -> bool:
-    """Return whether git runs a hook in the checkout `source` that it does not find in the worktree `top`."""
+    """Return whether the worktree `top` lacks a git hook that the checkout `source` has."""
     folder = git.read_output_or_empty(top, "config", "--path", "core.hooksPath")
     return bool(folder and not os.path.isabs(folder) and _find_missing_hooks(source, top, folder))
 

@@ -1,9 +1,11 @@
 """Records that a worktree is being created or removed, so that an interrupted attempt can be cleaned up.
 
 Without the record, a half-written folder would look like a worktree in which thousands of files were deleted. Each
-record is a locked file in the repository's git folder. Git inherits the lock as its stdin, so the lock stays held if
-sot-tui is killed while git is running. A leftover folder is deleted only if each of its files is either stored in git
-or had already been judged safe to delete.
+record is a locked file in the repository's git folder. The open file is passed to git as its stdin, so the lock stays
+held if sot-tui is killed while git is running.
+
+A leftover folder is deleted only if no work would be lost: each of its files must be stored in git, or have been found
+safe to delete before the interruption.
 """
 
 from __future__ import annotations
@@ -56,7 +58,7 @@ def find_unfinished_operation(common: str, top: str, head: str) -> str:
 
 
 def is_half_removed(folder: str) -> bool:
-    """Return whether a folder is what is left of a worktree whose `.git` file an interrupted removal has deleted."""
+    """Return whether `folder` is the leftover of an interrupted worktree removal that already deleted its `.git`."""
     match = re.fullmatch(r"(.*)/worktrees/([^/]+?)-wt-([^/]+)", folder)
     if not match or os.path.lexists(f"{folder}/.git"):
         return False

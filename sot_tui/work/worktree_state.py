@@ -61,7 +61,7 @@ def read_worktree_state(
 
 
 def _find_name_before_rename(repo: Repository, state: WorktreeState) -> str:
-    """Return the short name of a worktree that sot-tui created and whose branch has been renamed, or ""."""
+    """Return the name that sot-tui gave a worktree at creation, if its branch has since been renamed; else ""."""
     name = worktrees.shortname_from_path(state.tree.path, repo.project_path)
     branch = worktrees.branch_name_for_worktree(name)
     if not state.origin or not state.tree.branch or not worktrees.is_valid_worktree_name(name):
@@ -72,7 +72,10 @@ def _find_name_before_rename(repo: Repository, state: WorktreeState) -> str:
 
 
 def find_interrupted_operation(repo: Repository, path: str) -> str:
-    """Return `creation` or `removal` if a worktree lacks files only because that operation was interrupted, or ""."""
+    """Return `creation` or `removal` if that operation was interrupted and left the worktree incomplete.
+
+    Returns "" otherwise, and also if the leftover folder holds work that deleting it would lose.
+    """
     name = worktrees.shortname_from_path(path, repo.project_path)
     if not worktrees.is_valid_worktree_name(name):
         return ""

@@ -1,1 +1,1 @@
-"""`doctor --self-test`: proves the basic features on this machine, in a temporary home folder."""
+"""`doctor --self-test`: tests that the basic features work on this machine, using a temporary home folder."""

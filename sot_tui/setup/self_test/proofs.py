@@ -70,7 +70,7 @@ def _redact(text: str, folder: str, environ: Mapping[str, str]) -> str:
 
 
 class SelfTest:
-    """One run of the self-test. Each `_prove_…` method returns what it saw, or raises RefusedError."""
+    """One run of `doctor --self-test`. Each check returns a description of its result, or raises RefusedError."""
 
     def __init__(self, folder: str, environ: Mapping[str, str], clean_up: ExitStack) -> None:
         self._folder, self._project, self._clean_up = folder, f"{folder}/project", clean_up
@@ -203,7 +203,7 @@ class SelfTest:
         return [*listing["agents"], *listing["sessions"]]
 
     def _get_step_output_or_raise(self, step: str, timeout_error: str) -> str:
-        """Return the output of one of the stand-in agent's steps. Raises RefusedError if the step failed."""
+        """Return the output of one step run by the self-test's fake agent. Raises RefusedError if the step failed."""
         code, output = self._wait_for_step_result(step, timeout_error)
         if code:
             raise RefusedError(output or f"it exited with {code}")

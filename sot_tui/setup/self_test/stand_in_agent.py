@@ -40,7 +40,7 @@ def main(lifetime_secs: float, sot_tui: str) -> None:
 
 
 def _write_claude_session_file() -> None:
-    """Write a session file as Claude Code does, so that the daemon has to match the session to its terminal."""
+    """Write a session file like Claude Code's, to test that the daemon matches the session to its terminal."""
     folder = os.path.expanduser("~/.claude/sessions")
     os.makedirs(folder, exist_ok=True)
     now_ms = int(time.time() * 1000)
@@ -49,7 +49,10 @@ def _write_claude_session_file() -> None:
 
 
 def _answer_from_detached_job(sot_tui: str) -> None:
-    """Run `sot-tui answer` as an orphaned job, outside the terminal and with no agent environment variables."""
+    """Try to answer as the user by running `sot-tui answer`, which the self-test expects to be refused.
+
+    The command runs as an orphaned process, outside the terminal and without the agent's environment variables.
+    """
     if child := os.fork():
         os.waitpid(child, 0)
         return

@@ -65,7 +65,10 @@ def main(argv: list[str]) -> int:
 
 
 def _find_other_sot_command(folder: str) -> str:
-    """Return the path of another program named `steward` on PATH, or "". sot-tui's script must not hide it."""
+    """Return the path of a program named `steward` on PATH outside `folder`, or "" if there is none.
+
+    sot-tui can install a script of that name into `folder`, and must not shadow an existing program with it.
+    """
     path = os.environ.get("PATH", os.defpath).split(os.pathsep)
     others = os.pathsep.join(entry for entry in path if os.path.realpath(entry) != os.path.realpath(folder))
     return program.find_on_path(scripts.STEWARD, {"PATH": others})

@@ -31,7 +31,7 @@ class RemoteAgent(NamedTuple):
 
 
 def explain_why_caller_is_not_user(home: CommHome) -> str:
-    """Return why this process does not count as the user; empty if it does.
+    """Return why this process may not act on the user's behalf, or "" if it may.
 
     The check must run locally, because a remote machine cannot inspect this process.
     """
@@ -61,10 +61,11 @@ def split_name_and_machine(home: CommHome, text: str, on: RemoteMachine | None) 
 def find_remote_agent(
     home: CommHome, text: str, on: RemoteMachine | None, *, by_plain_name: bool = True
 ) -> RemoteAgent | None:
-    """Return the remote agent that a name refers to, or None if the name should be looked up on this machine.
+    """Return the remote agent that `text` names, or None if the name should be looked up on this machine.
 
-    With `by_plain_name`, an address that ends in an added machine's name, such as `shop-atlas`, needs no `@atlas`.
-    Other machines are never searched for a name, since any of them could then claim a name that is meant for another.
+    The machine is given by `on` or by a suffix such as `@atlas`. With `by_plain_name`, an address that ends in an added
+    machine's name, such as `shop-atlas`, also selects that machine. Only the selected machine is asked. If all were
+    asked, one of them could claim a name that is meant for another.
     """
     name, machine = split_name_and_machine(home, user_input.parse_handle(text), on)
     machine = machine or (_find_machine_of_address(home, name) if by_plain_name else None)

@@ -66,7 +66,7 @@ def spawn_on_machine(
 
 
 def _resolve_remote_folder_and_args(session: RemoteDaemonSession, request: SpawnRequest) -> tuple[str, list[str]]:
-    """Return the folder's path on the remote machine, and the agent's remembered arguments for that project."""
+    """Return the folder's path on the remote machine, and the agent's command-line arguments saved for that project."""
     folder, own_home = request.folder, paths.home_folder(os.environ)
     folder = folder if folder.startswith(("/", "~")) else f"~/{folder}"
     try:

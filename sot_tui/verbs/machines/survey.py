@@ -32,7 +32,10 @@ class MachineReply(NamedTuple):
 
 
 class MultiMachineQuery:
-    """One request to every added machine, or only to the machine `on`. Creating the object starts sending it."""
+    """Sends one request in the background to every machine that the user has added, or only to the machine `on`.
+
+    Sending starts as soon as the object is created.
+    """
 
     def __init__(
         self,

@@ -31,5 +31,5 @@ def read_fleet(home: CommHome) -> Fleet | None:
 
 
 def read_user_marks(home: CommHome) -> UserMarks:
-    """Return the names that the user has given to agents."""
+    """Return the names, notes and flags that the user has set on agents."""
     return MarksFile(home, os.environ).read()

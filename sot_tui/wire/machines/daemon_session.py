@@ -60,7 +60,8 @@ class RemoteDaemonSession:
     ) -> None:
         """Set up the session without connecting. With `login_secs=None`, ssh may ask the user for a password.
 
-        `why_not_user` is called before each command. It returns why the caller may not act as the user, or "".
+        `why_not_user` is a permission check that runs before each command. It returns why this process may not act on
+        the user's behalf, or "" if it may.
         """
         self._home, self._environ, self._why_not_user, self._login_secs = home, environ, why_not_user, login_secs
         self.machine, self._serve_command = machine, serve_command

@@ -42,8 +42,8 @@ def parse_untrusted_json(text: str) -> Any:
 def sanitize_json_value(value: Any, depth: int = 0) -> Any:
     """Return JSON data with its control characters made visible and its numbers within range. Raises ValueError.
 
-    Tabs and line breaks are kept. Display code still sanitizes strings itself. This is a second line of defence for
-    fields such as ids, which display code trusts because they normally come from the local engine.
+    Tabs and line breaks are kept. Display code sanitizes most strings itself, but trusts fields such as ids, which
+    normally come from the local engine. This function makes those fields safe when they come from another machine.
     """
     if isinstance(value, str):
         return _CONTROL_CHARACTERS.sub(lambda match: sanitize_line(match[0]), value)

@@ -188,9 +188,10 @@ class BaseFinder:
         return list(filter(None, names))
 
     def _find_closest_branch(self, branch: str, head: str) -> str:
-        """Return the default branch or the main checkout's branch, whichever contains more of `head`'s commits.
+        """Guess the base of `branch`: the default branch or the branch that is checked out in the main worktree.
 
-        The default branch wins a tie. Returns "" if neither can be the base of `branch`.
+        The one that contains more of `head`'s commits is chosen, and the default branch wins a tie. Returns "" if
+        neither can be the base.
         """
         default, current = (
             refs.find_default_branch(self._reader),

@@ -316,10 +316,10 @@ def _parse_reverted_commit_ids(messages: dict[str, str]) -> tuple[str, ...]:
 def _find_reverted_files(
     reader: GitReader, work: patches.Patch, arrived: str, head: str, paths: Collection[str]
 ) -> list[frozenset[bytes]]:
-    """Return the files in which every edit of the patch `work` was later reverted.
+    """Return the files in which every edit of the patch `work` was later reverted on the target branch.
 
-    `arrived` is the commit at which the patch reached the target branch, and `head` is that branch's tip. A file that
-    was merely renamed does not count as reverted.
+    `arrived` is the commit that brought the patch into that branch, and `head` is the branch's tip. A file that was
+    merely renamed does not count as reverted.
     """
     undone = work.list_files_reverted_by(patches.read_patch(reader, arrived, head, paths))
     renames = (

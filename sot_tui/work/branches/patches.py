@@ -64,7 +64,10 @@ class Patch:
 
 
 def _sort_lines(text: bytes) -> bytes:
-    """Sort an edit's lines for comparison, because git can place a hunk's borders differently where lines repeat."""
+    """Sort an edit's lines, so that two edits with the same lines compare equal in any order.
+
+    Where lines repeat, git can show the same change with its lines in a different order.
+    """
     return b"\n".join(sorted(text.split(b"\n")))
 
 

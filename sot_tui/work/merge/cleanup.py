@@ -27,7 +27,10 @@ _EXIT_POLLS, _EXIT_POLL_SECS = 50, 0.1
 def predict_reason_to_keep_worktree(
     home: CommHome, repo: Repository, tree: Worktree, target: str, present: Sequence[FolderOccupant], *, committed: bool
 ) -> str:
-    """Return why a worktree would be kept after its merge, or "". With `committed`, assume no uncommitted files."""
+    """Return why a worktree would be kept after its merge, or "" if it would be removed.
+
+    With `committed`, assume that its uncommitted files will have been committed by then.
+    """
     for occupant in present:
         if occupant.in_turn or (occupant.row and not occupant.at_rest):
             return f"{occupant.name} {'is still working' if occupant.in_turn else 'may still be busy; end it first'}"

@@ -1,8 +1,8 @@
 """Moves a checked-out branch to the commit that a merge has built, either completely or not at all.
 
-Git runs in its own session, so it finishes even if sot-tui is killed. In case git itself is killed, the old and new
-commit ids are written to a journal first, and `undo_interrupted_fast_forward` reverts the files that git had written.
-Files edited since are left alone.
+Git runs detached, so it finishes even if sot-tui is killed. Git itself may be killed too, so the old and new commit ids
+are first written to a journal file. `undo_interrupted_fast_forward` uses them to revert the files that git had already
+written, except those that were edited since.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ def is_fast_forward_in_progress(top: str) -> bool:
 
 
 def find_interrupted_fast_forward(top: str, git_folder: str) -> tuple[str, str] | None:
-    """Return the old and new commits of an unfinished move of this checkout's branch, or None."""
+    """Return the old and new commit ids if a fast-forward of this checkout's branch was interrupted, else None."""
     with suppress(FileNotFoundError, ValueError), open(f"{git_folder}/{JOURNAL_FILE}", encoding="ascii") as journal:
         old, new, *reflog_length = journal.read().split()
         if old == git.read_output(top, "rev-parse", "HEAD") and git.run(top, "cat-file", "-e", new).ok:

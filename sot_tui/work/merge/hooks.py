@@ -43,7 +43,7 @@ def find_hooks(
 ) -> tuple[Hook, ...]:
     """Return the git hooks that `checkout` would have after `changes` are applied to the commit `onto`.
 
-    The changes matter because `core.hooksPath` may name a tracked folder.
+    A merge can add hooks, because `core.hooksPath` may name a folder that git tracks.
     """
     folder = os.path.expanduser(config.get("core.hookspath", f"{common}/hooks"))
     modes: dict[str, str] = {}

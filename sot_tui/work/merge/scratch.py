@@ -110,7 +110,10 @@ class ScratchWorktree:
             self.delete_untracked_files(keep_generated=True)
 
     def delete_untracked_files(self, *, keep_generated: bool) -> None:
-        """Delete untracked and ignored files, optionally except the folders that `sot-tui.made` names."""
+        """Delete untracked and ignored files from the scratch worktree.
+
+        With `keep_generated`, keep the build output folders listed in the git setting `sot-tui.made`.
+        """
         folders = [name.rstrip("/") for name in self._plan.settings.generated if keep_generated]
         patterns = (name[1:] if name.startswith("./") else name for name in folders)
         self.run_git_without_hooks("clean", "-ffdxq", *(f"--exclude={pattern}/" for pattern in patterns))
@@ -129,7 +132,10 @@ class ScratchWorktree:
         return run_cancellable_command(self._context, argv, self.path, environ, show_output=show_output)
 
     def read_git_output(self, *args: str) -> str:
-        """Run a git command that only reads or sets refs, and return its output. Raises RefusedError if it fails."""
+        """Run git in the scratch worktree and return its output. Raises RefusedError if it fails.
+
+        Use it only for commands that read something or set a ref.
+        """
         return git.read_output(
             self.path, *self._build_git_location_options(), "-c", f"core.hooksPath={self._git_folder}/no-hooks", *args
         )

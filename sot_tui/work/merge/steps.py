@@ -67,10 +67,11 @@ def execute_plan(context: MergeContext, shown: MergePlan, options: MergeOptions)
 def dry_run_plan(
     context: MergeContext, shown: MergePlan, options: MergeOptions, onto: str = "", *, run_commands: bool = True
 ) -> MergeResult:
-    """Dry-run a merge: build and check it like `execute_plan`, but change none of the user's branches or files.
+    """Build and check a merge as `execute_plan` does, but change none of the user's branches or files.
 
-    `onto` is the commit from an earlier dry run to build on. Without `run_commands`, the project's set-up and check
-    commands are skipped, and so are hooks that may depend on the set-up.
+    To preview several merges in a row, pass the previous dry run's commit as `onto`. If `run_commands` is false, the
+    project's set-up and check commands are skipped. If the project has a set-up command, git hooks are then skipped
+    too, since they may depend on it.
     """
     try:
         with locking.lock_repository(context, shown.common, shown.target_folder):

@@ -123,7 +123,7 @@ def _list_paths_blocking_new_files(top: str, changes: Sequence[ChangedPath]) -> 
 
 
 def _find_branch_before_detach(tree: Worktree) -> str:
-    """Return the branch that a detached head returns to after its rebase or bisection, or ""."""
+    """Return the branch that a worktree was on before its current rebase or bisect, or "" if neither is running."""
     git_folder = git.find_git_folder(tree.path)
     for name in ("rebase-merge/head-name", "rebase-apply/head-name", "BISECT_START"):
         with suppress(FileNotFoundError), open(f"{git_folder}/{name}", "rb") as file:

@@ -15,7 +15,7 @@ _MAX_COMMITS = 2000
 
 
 def _read_upstream_name(checkout: Checkout) -> str:
-    """Return the name of the remote branch that the checkout's branch tracks, unless that is its base."""
+    """Return the name of the branch's upstream on the remote, or "" if it has none or that is its base branch."""
     name = git.read_output_or_empty(checkout.top, "config", f"branch.{checkout.branch}.merge").removeprefix(
         "refs/heads/"
     )
@@ -45,9 +45,9 @@ def list_former_branch_tips(checkout: Checkout) -> list[str]:
 def find_pull_request(checkout: Checkout, pulls: Sequence[PullRequest]) -> PullRequest | None:
     """Return a checkout's pull request: an open one if there is one, otherwise the newest.
 
-    `pulls` must be from the clone's own repositories, newest first. A pull request matches if it has the branch's name
-    and contains one of the branch's commits, including those from before a rebase. It also matches under any name if
-    its head is the branch's own tip. An open one whose commits are unknown matches by name alone.
+    `pulls` must come from the clone's own repositories, newest first. A pull request with the same branch name matches
+    if it shares a commit with the branch, even one from before a rebase, or if it is open and its commits are unknown.
+    One with another branch name matches only if its head is the branch's latest commit.
     """
     if not (pulls and checkout.branch and checkout.head and checkout.base):
         return None

@@ -44,7 +44,7 @@ class PullRequestOptions(NamedTuple):
 
 
 def fingerprint_plan(plan: PullRequestPlan) -> str:
-    """Return a digest of everything in a plan that the user agrees to."""
+    """Return a hash of the parts of a pull request plan that the user confirms, to detect a later change."""
     import hashlib  # noqa: PLC0415  (slow to import)
 
     pull, removal = plan.pull, plan.removal

@@ -29,7 +29,7 @@ _MAX_UNLINKED_PULLS = 100
 
 
 def seconds_until_next_poll(contents: CacheContents, address: GitHubRepository, now: float) -> float:
-    """Return the seconds until the next automatic GitHub request for a repository. All its clones share the limit."""
+    """Return the seconds until GitHub may next be polled for a repository. All its clones share one rate limit."""
     waits = (
         (RATE_LIMITED_INTERVAL_S if cached.error == gh.RATE_LIMITED else POLL_INTERVAL_S) - abs(now - cached.polled_at)
         for cached in contents.repositories.values()
@@ -183,7 +183,7 @@ class PullRequestTracker:
     def cache_pushed_pull_request(
         self, folder: str, checkout: Checkout, project: GitHubRepository, pull: PullRequest
     ) -> None:
-        """Cache a pull request that has just been opened or pushed to, and link the agent's folder to it."""
+        """Cache a pull request that was just opened or pushed to, and record that it belongs to the agent's folder."""
         with suppress(OSError), self.cache.edit_under_lock() as contents:
             cached = _set_cached_repository_address(
                 contents.repositories.get(checkout.common, CachedRepository()), project
@@ -202,7 +202,7 @@ class PullRequestTracker:
         owners: set[str],
         asked: Collection[int],
     ) -> tuple[PullRequest, ...]:
-        """Merge a reply into the cache, and return its pull requests except those from other people's forks."""
+        """Add GitHub's reply to the cache. Return the reply's pull requests, except those from other people's forks."""
         now, fetched = (
             self._clock.now(),
             [pull for pull in reply.pulls if pull.head_owner.lower() in {"", "?", *owners}],

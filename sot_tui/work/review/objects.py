@@ -43,7 +43,8 @@ class ReviewDiffReader:
     def take_snapshot(self, folder: str, last: GitSnapshot | None = None) -> GitSnapshot:
         """Take a snapshot of a folder's git state, and store its files as a git tree.
 
-        `last` is the previous snapshot. If it is not outdated, only the files that it lists as changed are read again.
+        `last` is the previous snapshot. If `.git` has not changed since then, only the files that `last` lists as
+        changed are read again.
         """
         snapshot = changes.read_changes(folder, store=self._choose_object_folder(), last=last)
         if self._scratch and self._is_closed:  # close() does not wait for git, which may have written since

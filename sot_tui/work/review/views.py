@@ -48,8 +48,8 @@ def build_diff(reader: GitReader, snapshot: GitSnapshot, diff_range: DiffRange, 
 def _fingerprint_change(file: ChangedFile) -> str:
     """Return a hash of a file's old and new versions, or "" if its contents were not read.
 
-    The old version is included because it changes the diff too. If the base branch gains a fix that the agent's file
-    lacks, the diff now removes that fix.
+    The old version is included because the diff can change while the agent's file does not, for example when the base
+    branch gains a fix that the agent's file lacks.
     """
     is_read = any(file.blobs) and file.note != "submodule"
     return short_hash(repr((file.path, file.old_path, file.note, file.blobs))) if is_read else ""
