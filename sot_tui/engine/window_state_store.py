@@ -1,9 +1,11 @@
-"""Stores the user's window state: which messages were opened, drafts, and temporary editor files.
+"""Stores the dashboard's per-user state: which messages were opened, drafts, and temporary editor files.
 
-Everything is private to sot-tui and is stored under the state root, in `tui/`, with one folder per message folder.
-Nothing is written to a message folder. Folders are 0700, files 0600. Each draft is one file, replaced atomically, so
-that two dashboards do not overwrite each other's drafts. An opened mark identifies a message by line number and hash,
-so a new or truncated inbox never shows a different message as opened. A lost mark only makes a message look new again.
+Everything is under `tui/` in sot-tui's state folder, with a subfolder for each mail folder. Nothing is written to a
+mail folder itself. Folders have mode 0700, files 0600. Each draft is one file, replaced atomically, so that two
+dashboards do not overwrite each other's drafts.
+
+An opened message is recorded by line number and hash, so a new or truncated inbox never shows a different message as
+opened. If that record is lost, the message only looks new again.
 """
 
 from __future__ import annotations
@@ -137,9 +139,9 @@ class WindowStateStore:
             return self._update_unopened_messages(handle, added, ())
 
     def remove_unopened_messages(self, handle: str, removed: Iterable[UnopenedMessage]) -> str:
-        """Stop tracking these messages as unopened. Return the error, if any.
+        """Remove messages from the record of those that were listed but not opened. Return the error, if any.
 
-        Use it for messages that have left the inbox, or that the inbox still counts as unread.
+        Use it for messages that are no longer in the inbox, or that are already counted as unread.
         """
         with self._lock:
             return self._update_unopened_messages(handle, (), removed)

@@ -1,10 +1,11 @@
-"""Derives an agent's state from the current evidence. `derive_agent_state` is the only function that decides it.
+"""Works out an agent's state, such as working or done. `derive_agent_state` is the only place that decides it.
 
-The first match wins: the process has ended; a dialog is open; the turn failed; the agent is working; the turn was
-interrupted; the turn has ended (refined by the agent's registry entry); the registry entry alone; a shell; no status.
-Status reports that the agent sends to its terminal take precedence over its session files, which take precedence over
-hints on its screen. A failure or dialog caused by a usage limit becomes `limited`. No I/O: the current time is an
-argument.
+These cases are tried in order: the process has ended; a dialog is open; the turn failed; the agent is working; the turn
+was interrupted; the turn has ended (the registry entry may add detail); only the registry entry has a state; the
+program is a shell; nothing is known. A failure or dialog caused by a usage limit gives the state `limited`.
+
+When sources disagree, status reports that the agent sends to its terminal win, then its session files, then the text on
+its screen. No I/O: the current time is an argument.
 """
 
 from __future__ import annotations
@@ -173,8 +174,8 @@ def active_background_tasks(report: StatusReport, now: float) -> list[Background
 def _copy_listening_ports(report: StatusReport, session_report: StatusReport) -> StatusReport:
     """Return `report` with the listening ports of its background commands filled in from `session_report`.
 
-    `report` came through the terminal and has no pids, so commands cannot be matched exactly. The ports go to its
-    oldest commands.
+    `report` has no process ids, so it is not known which command owns which port. The ports are assigned to the
+    longest-running commands.
     """
     ports = [part.port for part in session_report.parts if part.port]
     if not ports:
@@ -212,8 +213,8 @@ def _derive_working_state(evidence: StateInputs, report: StatusReport, busy: lis
 def _derive_state_after_turn(evidence: StateInputs, report: StatusReport) -> DerivedState:
     """Derive an agent's state after its turn has ended.
 
-    If its hooks have recorded the turn, its registry entry decides. Otherwise the state is DONE if the agent reports
-    that it is done, or if the user has not seen its answer.
+    A state in its registry entry, such as an open question, takes precedence. Otherwise the state is IDLE, with one
+    exception: a turn that no hook recorded is DONE if the agent reports so, or if the user has not seen its answer.
     """
     session = evidence.session
     state = State.DONE if (report.state == DONE or session.unseen) and not _is_turn_recorded(evidence) else State.IDLE
@@ -238,10 +239,9 @@ def _is_turn_recorded(evidence: StateInputs) -> bool:
 
 
 def _derive_state_from_registry(evidence: StateInputs, source: str) -> DerivedState | None:
-    """Derive an agent's state from the registry fields that outlast a turn, such as an open question.
+    """Return the state given by the `question`, `waiting` or `done` field of an agent's registry entry, or None.
 
-    Returns None if none is set. A question that was asked in a dialog is ignored once the dialog has closed, answered
-    or not.
+    A question that was asked in a dialog is ignored once the dialog has closed, whether or not it was answered.
     """
     entry, since = evidence.entry, parse_timestamp(evidence.entry.status_at)
     if entry.question is not None and (
@@ -260,8 +260,8 @@ def _derive_state_from_registry(evidence: StateInputs, source: str) -> DerivedSt
 def _derive_state_after_exit(evidence: StateInputs) -> DerivedState:
     """Derive the state of a registered agent whose process has exited.
 
-    A state in its registry entry wins. Otherwise the agent is ENDED, unless it ran in a sot-tui terminal that is still
-    open, in which case the terminal's state is used.
+    A state in its registry entry, such as an open question, takes precedence. Otherwise, if the agent ran in a sot-tui
+    terminal that is still open, that terminal's state is used. Otherwise the state is ENDED.
     """
     ended = DerivedState(State.ENDED, SESSION_ENDED, PROCESS, parse_timestamp(evidence.entry.last_seen))
     return _derive_state_from_registry(evidence, REGISTRY) or (

@@ -1,8 +1,10 @@
 """Finds data stored under this machine's old host name, or an old path of the mail folder (decision 0042).
 
-Agent terminals (rows) are stored by host name; drafts and marks by the path of the mail folder (comm home). A path that
-no longer exists may be a different mail folder on an unmounted disk, so nothing is guessed. Its data is migrated only
-once a symlink points from the old path to the current one. Until then the user is shown how to create that link.
+Agent terminals are stored by host name. Drafts and opened-message marks are stored by the mail folder's path.
+
+A path that no longer exists need not have moved: it may be another mail folder on an unmounted disk. So its data is
+migrated only after the user creates a symlink from the old path to the current one. Until then, the user is shown how
+to create that link.
 """
 
 from __future__ import annotations
@@ -74,9 +76,9 @@ def find_window_state_folders(home: CommHome, state: str) -> dict[str, str]:
 
 
 def is_path_to_current_comm_home(home: CommHome, state: str, old: str) -> bool:
-    """Return whether an old path leads to the current mail folder (comm home).
+    """Return whether the path `old` resolves to the current mail folder (comm home).
 
-    It may do so directly, or through the symlink at `moved_home_symlink_path`.
+    If a symlink at `moved_home_symlink_path` records that the folder has moved, that link is followed too.
     """
     with suppress(OSError, ValueError):
         return old.startswith("/") and home.disk.real_path(
@@ -110,9 +112,10 @@ def migrate_snoozes_and_unopened_mail(home: CommHome, environ: Mapping[str, str]
 
 
 def _find_previous_host_names(home: CommHome, environ: Mapping[str, str], host: str) -> Iterator[str]:
-    """Yield the other host names that this machine had while it ran agent terminals.
+    """Yield the host names that this machine had earlier, as found in the saved configs of agent terminals.
 
-    Machines may share a config folder, so a name counts only if one of its terminals is in this machine's state root.
+    Other machines may share the config folder. So a name counts only if a terminal saved under it also has files in
+    this machine's state folder.
     """
     prefix = paths.row_config_folder(environ, "")
     for folder in _list_folder(home, paths.config_folder(environ)):
@@ -130,7 +133,8 @@ def _find_previous_host_names(home: CommHome, environ: Mapping[str, str], host: 
 def _find_previous_home_folders(home: CommHome, environ: Mapping[str, str], host: str) -> Iterator[str]:
     """Yield the paths that the user's home folder had before it moved.
 
-    Such a path is now missing or a symlink, and a project recorded under it exists in the current home folder.
+    They are inferred from recorded project paths. `/old/me` counts if it is now missing or a symlink, and a project
+    recorded as `/old/me/src/shop` now exists as `~/src/shop`.
     """
     current_home, snapshot = home.disk.real_path(paths.home_folder(environ)), registry.read_registry(home)
     files = [path for path in _list_folder(home, paths.row_config_folder(environ, host)) if path.endswith(".toml")]

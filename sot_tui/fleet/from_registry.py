@@ -34,7 +34,7 @@ _NO_AGENTS = ParsedAgents()
 
 
 def parse_registry_agents(snapshot: Registry, previous: ParsedAgents = _NO_AGENTS) -> ParsedAgents:
-    """Parse the registry's entries into agents, reusing those whose text is unchanged since `previous`."""
+    """Parse the registry's entries into agents. An entry that is unchanged since `previous` is not parsed again."""
     texts, previous_texts = snapshot.unparsed_entries(), previous.texts
     agents = {
         handle: previous.agents[handle]

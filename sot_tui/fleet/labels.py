@@ -1,8 +1,9 @@
-"""The name, title, kind and location of each agent, shared by the list, commands, notifications and `on_…` commands.
+"""Builds each agent's displayed name, title, kind and location.
 
-An agent is named after its project, so the name is stable when the session joins, gets a title or is cleared. Names are
-unique within a fleet: only agents that would clash get their parent folder, their machine (`shop@atlas`) or a suffix
-(`shop~codex`). A suffix is never a sequence number, which would pass to another agent when one ends.
+The agent list, the subcommands, notifications and the user's `on_…` commands all use these. An agent is named after its
+project, so the name stays the same when its session registers, gets a title or is cleared. If names would clash, the
+parent folder, the machine (`shop@atlas`) or a suffix (`shop~codex`) is added. The suffix is never a sequence number,
+because a number would pass to another agent when one ends.
 """
 
 from __future__ import annotations
@@ -93,11 +94,11 @@ def stable_agent_key(fleet: Fleet, agent: Agent) -> str:
 
 
 def find_user_marks_key(fleet: Fleet, agent: Agent, marks: UserMarks, machine: str = "") -> str:
-    """Return the key under which the user's name, note and pin for an agent (its marks) are stored.
+    """Return the key under which the name, note and pin that the user gave an agent are stored.
 
-    Outside sot-tui's terminals, marks follow the conversation, because a resumed conversation may get another address.
-    A new conversation inherits the marks stored under its address, unless the conversation that they were set for is
-    still open.
+    For an agent outside sot-tui's terminals they are looked up by conversation, because a resumed conversation may get
+    a different mail address. If the conversation has none, those stored under its address are used, unless they were
+    set for another conversation that is still open.
     """
     own_key = prefix_key_with_machine(machine, stable_agent_key(fleet, agent))
     conversation = (

@@ -89,7 +89,10 @@ def list_items_needing_user(fleet: Fleet, by_keys: Mapping[str, Request], now: f
 
 
 def _replace_request_with_dialog(requests: list[Request], dialog: Request | None) -> list[Request]:
-    """Replace the request that matches the on-screen dialog with that dialog, so that it is not listed twice."""
+    """Return `requests` with the one that `dialog` shows replaced by `dialog`, so that it is not listed twice.
+
+    `dialog` is the request as read from the agent's screen. If no request matches its text, the first one is replaced.
+    """
     if dialog is None or not requests:
         return requests
     matches = [

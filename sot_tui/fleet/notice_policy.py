@@ -1,8 +1,8 @@
-"""Chooses how an idle agent session is notified of mail. Shared by the engine and `explain`. No I/O.
+"""Chooses how an idle agent is told about new mail. Shared by the engine and `explain`. No I/O.
 
-In a terminal that sot-tui hosts, the protocol's fixed wake-up line is typed at the prompt if the agent supports that.
-Other sessions are notified through their agent's own channel (mail signal file, server or queue). That channel is also
-the fallback when a hosted terminal's prompt has been busy for a minute.
+If the agent runs in one of sot-tui's terminals and supports it, a fixed wake-up line is typed at its prompt. Otherwise
+the agent program's own mechanism is used: a file that it watches, its server or its queue. That mechanism is also the
+fallback when the line could not be typed for a minute because the prompt was busy.
 """
 
 from __future__ import annotations
@@ -29,17 +29,17 @@ def is_notified_by_typed_prompt(fleet: Fleet, agent: Agent) -> bool:
 
 
 def find_notifiable_sessions(fleet: Fleet) -> dict[str, Session]:
-    """Return the sessions that can be notified of mail without typing, by address (handle)."""
+    """Return the sessions that can be told of new mail without typing into their terminal, keyed by mail address."""
     pairs = ((agent, rules.find_session(fleet, agent)) for agent in (fleet.agents.values() if fleet.sessions else ()))
     return {agent.handle: session for agent, session in pairs if session and session.door}
 
 
 def can_notification_start_turn(session: Session, *, in_turn: bool) -> bool:
-    """Return whether a mail notification may start a new turn in an agent session.
+    """Return whether a session is idle, so that a mail notification may start a new turn in it.
 
-    The main turn must have ended without interruption, the user must not have left the session, and no dialog may be
-    open. `in_turn` says whether the flag file that marks a running turn exists, next to the mail signal file. The flag
-    overrides Claude Code's session file, which also reports `busy` while only sub-agents run.
+    False if a turn is running or was interrupted, if a dialog is open, or if the session's terminal may have closed or
+    switched to another conversation. `in_turn` says whether the flag file that marks a running turn exists. For Claude
+    Code that flag is used instead of its session file, which also reports `busy` while only sub-agents run.
     """
     report = session.report
     is_over = report.state in {IDLE, ERROR} or catalog.get_agent_definition(session.agent).woken

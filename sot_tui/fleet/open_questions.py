@@ -1,7 +1,7 @@
-"""Adds the questions that agents have mailed to the user to the user's mail count.
+"""Adds the unanswered questions that agents have mailed to the user to the summary of the user's inbox (`Mail`).
 
-The agent list shows the sender of a question as waiting for the user, so the question is not also counted as a new
-message.
+A question does not also count as a new message, because the agent list already shows its sender as waiting for the
+user.
 """
 
 from __future__ import annotations

@@ -129,9 +129,10 @@ identity = labels.stable_agent_key
 
 
 def build_overview(fleet: Fleet, marks: UserMarks, now: float, machine: str = "") -> Overview:
-    """Build the sorted agent list of one machine, keyed without a machine prefix.
+    """Build the sorted agent list of one machine.
 
-    If `machine` names another machine, it is appended to each agent's name, as in `shop@atlas`.
+    For a remote machine, pass its name as `machine`. It is appended to each agent's name, as in `shop@atlas`. The keys
+    of the returned entries never have a machine prefix.
     """
     names = labels.display_names(fleet)
     return sort_into_overview(
@@ -172,9 +173,9 @@ def sort_into_overview(entries: Iterable[AgentListEntry]) -> Overview:
 def combine_overviews(local: Overview, remote: Iterable[tuple[Fleet, Overview, float]]) -> Overview:
     """Merge the agent lists of several machines into one sorted list.
 
-    Each item of `remote` has a machine's snapshot, its list, and the seconds by which its clock is behind this one's.
-    Each machine contributes only the agents that run on it, so machines that share a registry cause no duplicates. The
-    entry for the user's own inbox on another machine is listed only while it has new messages.
+    Each item of `remote` is (the machine's snapshot, its agent list, seconds that its clock is behind the local one).
+    From each list only the agents that run on that machine are taken, so a shared registry causes no duplicates. The
+    user's own inbox on another machine is listed only while it has new messages.
     """
     entries = {entry.key: entry for entry in local.entries.values()}
     for fleet, listed, clock_offset in remote:
@@ -207,10 +208,9 @@ def format_need_you_count(count: int) -> str:
 def format_window_title(
     fleet: Fleet, overview: Overview, unseen_machines: Sequence[str] = (), messages: int = 0
 ) -> str:
-    """Return the terminal window's title.
+    """Return the terminal window's title, such as `sot atlas: 2 need you, 1 message, 3 working`.
 
-    It shows the host and the numbers of agents waiting for the user, of messages, and of working agents.
-    `unseen_machines` describes the machines for which it is unknown whether any agent is waiting.
+    `unseen_machines` are phrases to add to the title, about machines whose agents' states are unknown.
     """
     reading, counts = fleet.registry.reading, [*unseen_machines]
     if reading is RegistryReadStatus.UNREADABLE:

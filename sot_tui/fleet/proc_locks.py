@@ -1,9 +1,8 @@
 """Finds the processes that hold or wait for inbox locks, using /proc/locks (Linux).
 
-Locks are never probed by acquiring them, because that could block a writer. /proc/locks lists the process, device,
-inode and waiters but no time, so a lock's age is measured from our own scans. The result says which locks cannot be
-detected: those on other operating systems, on other machines, and in other pid namespaces. This module takes no lock,
-opens no lock file and writes nothing.
+This module never takes a lock, because that could block a writer. It opens no lock file and writes nothing. /proc/locks
+has no timestamps, so a lock's age counts from the first scan that saw it. Locks cannot be detected on other operating
+systems, on other machines or in other pid namespaces; the result says which of these limits apply.
 """
 
 from __future__ import annotations

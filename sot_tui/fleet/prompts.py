@@ -40,7 +40,10 @@ def agent_kind_in_terminal(row: RowSnapshot | None) -> str:
 
 
 def session_queue_key(session: Session) -> str:
-    """Return the prompt queue key of a session outside sot-tui's terminals, or "" if prompts cannot reach it."""
+    """Return the key of the prompt queue for a session that runs outside sot-tui's terminals.
+
+    Returns "" if there is no way to send prompts to the session.
+    """
     route = "" if session.elsewhere else catalog.get_agent_definition(session.agent).prompts_by
     if route == PLUGIN:
         return f"{_PROCESS_KEY}{session.agent}:{session.pid}"

@@ -83,10 +83,10 @@ def inspection_to_lock_state(home: CommHome, inspection: lock_inspection.LockSna
 
 
 def count_unread_mail(home: CommHome, handle: str, *, locked: bool = True) -> Mail:
-    """Count the unread mail of an address (handle). A failure is reported in `Mail.trust`, never as a count of 0.
+    """Count the unread mail of an address (handle). If counting fails, the result's `trust` field says so.
 
-    With `locked`, the inbox is locked, which creates its lock file if needed. Otherwise the count may include a message
-    that its writer later rolls back.
+    With `locked`, the inbox is locked while counting, which creates its lock file if needed. Without it, the count may
+    include a message whose sender then fails and removes it again.
     """
     result = inbox.count_unread(home, handle, None if locked else "", COUNT_WAIT_SECS)
     if isinstance(result, inbox.UnreadCount):

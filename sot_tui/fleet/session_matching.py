@@ -1,10 +1,11 @@
-"""Matches each discovered agent session to an entry of the agent list. No I/O.
+"""Decides which entry of the agent list each discovered agent session belongs to. No I/O.
 
-A session gets the entry of its terminal (row), the entry of its mail address (handle), or a new one. Each address
-normally has a stored link to its session's id. The link may be out of date if the agent has no hooks and changed its
-session id after registering. A session that is alone in its project is then matched to that project's only live
-address, which its commands would use anyway. A session in a container cannot be traced to its terminal by pid, so it is
-matched by conversation id, or else by folder and time.
+A session belongs to the entry of its terminal, or else to the entry of its mail address, or else gets a new entry. An
+address is normally matched through the session id that was stored for it.
+
+That id can be out of date if an agent without hooks has switched sessions. So if a project has just one session and one
+live address, they are matched; the session's commands would use that address anyway. A session in a container cannot be
+traced to its terminal by pid, so it is matched by conversation id, or else by folder and time.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ _SKEW_SECS = 10.0
 def match_sessions_to_agents(
     fleet: Fleet, sessions: Iterable[Session], links: Mapping[str, HandleSessionLink], now: float
 ) -> dict[str, Session]:
-    """Return the sessions keyed by the list entry that each belongs to."""
+    """Match each session to an entry of the agent list. Returns a mapping from the entry's key to the session."""
     newest = sorted(sessions, key=lambda item: (item.elsewhere, -item.report.since))
     if not newest:
         return {}

@@ -1,8 +1,8 @@
-"""Stores which agents the user has snoozed, in a file under the state root, outside the mail folder (comm home).
+"""Stores which agents the user has snoozed, in a JSON file in sot-tui's state folder, outside the mail folder.
 
-The file is one JSON object: comm home path, then handle, then the agent's state when it was snoozed
-(`fleet.values.Snooze`). It is replaced atomically. If it is unreadable, nothing counts as snoozed, so no waiting agent
-stays hidden. It is then never overwritten, because it may hold the user's data.
+The file has the form `{mail folder path: {agent address: snooze}}`. Each snooze (`fleet.values.Snooze`) is the agent's
+state when it was snoozed. The file is replaced atomically. If it is unreadable, nothing counts as snoozed, so no
+waiting agent stays hidden. An unreadable file is never overwritten, because it may hold the user's data.
 """
 
 from __future__ import annotations

@@ -80,8 +80,8 @@ def find_terminal(fleet: Fleet, agent: Agent) -> RowSnapshot | None:
 def find_agent(fleet: Fleet, key: str) -> Agent | None:
     """Return the agent with this key in the agent list, or None if it is gone.
 
-    A terminal's key keeps working after a session in it has registered: it then returns the session's registry entry.
-    Likewise, a session's key finds the entry that now has its conversation.
+    Outdated keys still work. The key of an unregistered terminal finds the agent that has since registered in it. The
+    key of an unregistered session finds the agent that now has that conversation.
     """
     agent = fleet.agents.get(key)
     if agent is None and key.startswith(_SESSION_KEY):
@@ -197,7 +197,7 @@ def all_pending_requests(fleet: Fleet, agent: Agent) -> list[Request]:
 def list_questions_mailed_to_user(fleet: Fleet, agent: Agent) -> list[Request]:
     """Return the questions that an agent has mailed to the user.
 
-    For the user's own entry in the agent list, return the questions whose senders are not listed.
+    If `agent` is the user's own entry, return the questions from senders that are not in the agent list.
     """
     questions = fleet.get_mail(fleet.operator).questions
     return [
@@ -246,7 +246,10 @@ def _registered_terminal_ids(fleet: Fleet) -> set[str]:
 
 
 def _has_registry_entry(fleet: Fleet, row: RowSnapshot, registered_rows: set[str]) -> bool:
-    """Return whether a registry entry refers to a terminal: by terminal id or, if the entry has none, by address."""
+    """Return whether a terminal has an entry in the agent registry.
+
+    An entry matches by terminal id or, if it has no terminal id, by mail address.
+    """
     own = fleet.agents.get(row.handle) if row.handle else None
     return row.id in registered_rows or (own is not None and is_local(fleet, own) and not own.workspace_id)
 
@@ -326,7 +329,7 @@ def is_terminal_on_other_machine(fleet: Fleet, agent: Agent) -> bool:
 
 
 def is_done_on_other_machine(fleet: Fleet, handle: str) -> bool:
-    """Return whether an agent is marked `done` and runs on another machine. Only that machine can clear the mark."""
+    """Return whether an agent runs on another machine and has the `done` flag, which only that machine can clear."""
     agent = fleet.agents.get(handle)
     return agent is not None and agent.done and not is_local(fleet, agent)
 

@@ -48,9 +48,9 @@ class UsageLimitNotice(NamedTuple):
 def find_unreported_usage_limits(
     fleet: Fleet, now: float, reported_keys: Collection[str]
 ) -> Iterator[UsageLimitNotice]:
-    """Yield the usage limits that agents have hit and that have not been reported yet.
+    """Yield a notice for each subscription plan that has hit its usage limit and has not been reported yet.
 
-    Once a plan's limit has been reported, further agents that it stops are not reported until it resets.
+    A plan is reported once until its limit resets, even if more of its agents stop in the meantime.
     """
     for plan, stopped in group_usage_limited_agents_by_plan(fleet, now).items():
         agent, verdict = stopped[0]

@@ -1,8 +1,8 @@
 """Tracks messages to the user that `sot-tui poll` has listed but the user has not opened yet.
 
-The protocol's read position (cursor) advances past a whole batch once it is listed, so it cannot track single messages.
-They are tracked in a JSON file instead, which maps the message folder's real path, then the address (handle), to inbox
-lines. The file is under the state root, outside the message folder. If it is unreadable, mail is still accessible.
+The inbox's read position (cursor) cannot track this, because it moves past all messages as soon as they are listed. So
+a JSON file lists their inbox lines, grouped by the mail folder's real path and then by recipient address. The file is
+in sot-tui's state folder, outside the mail folder. If it is unreadable, mail is still accessible.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Lists the turns that agents finished today and this week, from their transcripts and git. Nothing is stored.
 
-A prompt that was interrupted, or typed while the agent was working, belongs to the next answer. Time spent waiting for
-a prompt is not counted.
+A prompt that was interrupted, or typed while the agent was working, is counted in the turn that the next answer ends. A
+turn's duration excludes the time that the agent spent waiting for a prompt.
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
-"""A full-text index that lets a search skip reading transcripts (decision 0052).
+"""A full-text index of transcripts, so that a search need not read every file (decision 0052).
 
-It is used only for files that have not changed since they were indexed; all others are read. So a missing, stale, busy
-or corrupt index only makes a search slower. It stores the words of each conversation, and the messages of short ones.
+It stores the words that occur in each conversation and, for short conversations, the messages themselves. A file that
+has changed since it was indexed is read directly. A missing, stale, busy or corrupt index therefore only makes a search
+slower.
 """
 
 from __future__ import annotations

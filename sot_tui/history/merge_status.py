@@ -144,7 +144,7 @@ def _find_merge_ranges(top: str, name: str, base: str, since: str) -> list[tuple
 def _list_commits(top: str, *args: str) -> list[_LoggedCommit]:
     """Return the commits that `git log` selects with `args`, newest first.
 
-    In git's output, a leading slash tells each commit's line from the relative file paths that follow it.
+    The log format starts each commit's line with a slash, to distinguish it from the file paths that follow.
     """
     output = _run_git(
         top, "log", "-z", "--name-only", "--no-renames", "--no-merges", "--format=/%H %ct %at%f", *args, "--"

@@ -31,7 +31,10 @@ def path_for_conversation(environ: Mapping[str, str], conversation: PastConversa
 
 
 def create_folder(environ: Mapping[str, str], folder: str) -> None:
-    """Create a folder that `path_for_conversation` returned. Raises RefusedError for any other path, or on failure."""
+    """Create the substitute working folder for resuming a conversation. Raises RefusedError on failure.
+
+    `folder` must be a path that `path_for_conversation` returned; any other is refused.
+    """
     parent, _, name = folder.rpartition("/")
     if parent != _substitute_folders_root(environ) or not name.strip(".") or not name.isprintable():
         raise RefusedError(f"{folder} is not a folder for a conversation")

@@ -1,7 +1,7 @@
-"""Limits a session's heartbeat hook to one registry check every ten seconds.
+"""Rate-limits the heartbeat hook, so that it reads the agent registry at most every ten seconds per session.
 
-The hook runs after every tool call of every session, so this is tested before anything else is imported or read. The
-file `state/hb-<key>.tick` is empty; only its modification time matters.
+The hook runs after every tool call, so it checks this limit before it imports or reads anything else. The time of the
+last read is the modification time of the empty file `state/hb-<key>.tick`.
 """
 
 from __future__ import annotations

@@ -1,12 +1,12 @@
 """Pure functions that add sot-tui's hook entries to an agent's settings, and remove them.
 
-Each agent's definition lists its hook for each event (WRK-10, WRK-14). An entry is sot-tui's if its command is
-`sot-tui` with exactly the arguments of a hook. Everything else in the settings keeps its value, position and order.
-Malformed settings are refused, never repaired. Installing also removes the entries that the definition no longer lists.
+The agent's definition lists which hook to install for each event (WRK-10, WRK-14). Installing also removes sot-tui's
+entries that are no longer listed. An entry counts as sot-tui's if it runs `sot-tui` with exactly a hook's arguments.
+All other settings keep their value and order. Malformed settings are refused, never repaired.
 
-Entries for push notifications are added only if the user wants them. They are left out where another program already
-pushes the same event to the same daemon, so that the user is notified only once. At the end of a turn, one entry both
-checks for mail and pushes, because a turn that new mail keeps going must not be reported as ended.
+Hooks for push notifications are added only if the user wants them. To avoid duplicates, one is left out if another
+program already pushes that event to the same daemon. At the end of a turn, a single hook checks for mail and sends the
+push. New mail makes the agent continue, and the push must then not say that it has finished.
 """
 
 from __future__ import annotations

@@ -1,9 +1,10 @@
-"""Handlers for the hooks that update a session's status during a turn: prompts, questions, dialogs and tool calls.
+"""Handlers for the hooks that update a session's status in the agent registry during a turn.
 
-UserPromptSubmit records `prompt`, and PreToolUse records an AskUserQuestion's question (WRK-14). PostToolUse is the
-heartbeat: it silently refreshes `status_at`, trying the lock once (WRI-06). PermissionRequest records `dialog`, which
-the heartbeat ends with `resumed` (WRK-10). Nothing here prints. A failed update is returned as a line for stderr, and
-the agent's turn continues.
+UserPromptSubmit records the start of a turn (`prompt`). PreToolUse records a question asked with AskUserQuestion
+(WRK-14). PermissionRequest records an open dialog (`dialog`), and PostToolUse records that it closed (`resumed`,
+WRK-10). PostToolUse is also the heartbeat: it refreshes `status_at`, unless the registry lock is busy (WRI-06).
+
+Nothing here prints. A failed update is returned as a line for stderr, and the agent's turn continues.
 """
 
 from __future__ import annotations
@@ -45,7 +46,7 @@ STATUS_REFRESH_SECS = 60.0
 
 
 def classify_prompt_sender(prompt: str) -> str:
-    """Return who sent a prompt: `machine` for the automatic wake-up line and agent-generated prompts, else `user`."""
+    """Return `machine` if sot-tui or an agent generated a prompt (such as a new-mail notice), otherwise `user`."""
     machine = (
         prompt.startswith(_MACHINE_PROMPT_PREFIXES)
         or _TASK_NOTIFICATION_TAG in prompt
@@ -55,9 +56,10 @@ def classify_prompt_sender(prompt: str) -> str:
 
 
 def record_turn_start(home: CommHome, context: SessionIdentity, prompt: str, session: str) -> str:
-    """Record the start of a turn, unless the prompt is only feedback from sot-tui's Stop hook.
+    """Record that a turn has started. Returns an error message, or "" on success.
 
-    The turn is also recorded for a session that is not in the registry, because it may join before the turn ends.
+    Does nothing if the prompt is a notice from sot-tui's Stop hook, which only continues the current turn. A turn is
+    recorded even if the session is not in the agent registry, because the session may register before the turn ends.
     """
     entry = entry_updates.get_own_registry_entry(context)
     if (

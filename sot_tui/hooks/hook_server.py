@@ -1,7 +1,8 @@
-"""Runs the hooks around a session's tool calls in one long-lived process, for Claude Code's plugin (decision 0077).
+"""A long-lived process that runs the hooks before and after tool calls, for Claude Code's plugin (decision 0077).
 
-A request is two lines on stdin: `{"event": NAME, "env": {...}}`, then the hook's input. The answer is whatever the hook
-prints, then an empty line. The process is a child of the agent, as a hook is, so the same identity checks apply.
+A request is two lines on stdin: `{"event": NAME, "env": {...}}`, then the hook's input. The response is the hook's
+output, followed by an empty line. Like an ordinary hook, this process is a child of the agent, so it identifies its
+session in the same way.
 """
 
 from __future__ import annotations

@@ -71,9 +71,9 @@ class InstallTarget(NamedTuple):
 
 
 def list_targets_for_agent(table: AgentDefinition, environ: Mapping[str, str]) -> list[InstallTarget]:
-    """Return where to install an agent's hooks: its default folder and one per account.
+    """Return where to install an agent's hooks: its default config folder, and each extra account's folder.
 
-    If the environment selects an account, only that one is returned.
+    If an environment variable selects an account, only that account's folder is returned.
     """
     default, accounts = InstallTarget(table, environ), catalog.list_account_folders(table, environ)
     if os.path.normpath(default.folder) in accounts.values():

@@ -22,10 +22,10 @@ if TYPE_CHECKING:
 
 
 def set_up_new_mail_signal_file(home: CommHome, state: Mapping[str, str], event: HookInput) -> dict[str, object]:
-    """Create the file that signals new mail to a session, and return the hook output that makes the agent watch it.
+    """Create the file that signals new mail to a session, and return hook output that tells the agent to watch it.
 
-    After `/clear`, the new session inherits two things from the old one: the record of which mail was announced, and
-    the flag for a turn that was interrupted with Esc.
+    After `/clear`, the new session keeps the old session's record of which mail it was already told about. It also
+    keeps the flag that marks a turn as unfinished, which is still set if the user interrupted the turn with Esc.
     """
     signal_file = mail_signals.get_mail_signal_file(home, state, event.session)
     previous_session = signal_file.create(handle_links.find_ancestor_agent(home.procs.pid())[0])

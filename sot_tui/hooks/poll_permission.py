@@ -1,7 +1,7 @@
-"""Lets an agent read its own mail without a permission prompt.
+"""Lets an agent run `sot-tui poll`, which reads its own mail, without a permission prompt.
 
-The command is rewritten to this program's full path, so a file with the same name on the agent's PATH is never run.
-Claude Code still applies the user's deny and ask rules.
+The hook rewrites the command to use sot-tui's full path, so that another program of that name on the agent's PATH is
+never run. Claude Code still applies the user's deny and ask rules.
 """
 
 from __future__ import annotations

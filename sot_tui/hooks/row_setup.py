@@ -1,11 +1,12 @@
-"""Supplies hooks, skills and the plugin to an agent that sot-tui starts, without changing the user's settings.
+"""Builds the options and variables that give a newly started agent sot-tui's hooks, skills and plugin.
 
-In the public functions `environ` is the agent's environment. `table.start` should include the user's extra arguments,
-because some of them (`--settings`, `--deny-tool`) change what we may pass.
+The user's settings are not changed. In the public functions, `environ` is the agent's environment and `table` is its
+definition. `table.start` should include the user's extra arguments, because some of them (`--settings`, `--deny-tool`)
+limit which options can be added.
 
-Hooks go into `--settings` if the agent has that option: they then run even if plugins fail, and Claude Code runs a
-command only once when an installed hook has the same one. Otherwise they go into a plugin. That plugin, the skills and
-the main `sot-tui` plugin are passed separately, so that each can be left out when it is installed already.
+Hooks are passed in `--settings` if the agent has that option, and otherwise as a plugin. With `--settings` they run
+even if plugins fail, and Claude Code does not run a hook twice if the same command is also installed. The hooks plugin,
+the skills and the main `sot-tui` plugin are separate, so that any that is already installed can be left out.
 """
 
 from __future__ import annotations
@@ -37,10 +38,10 @@ _SKILL = "sot-comm"
 def build_launch_arguments(
     home: CommHome, table: AgentDefinition, environ: Mapping[str, str], folder: str, session: str = ""
 ) -> tuple[str, ...]:
-    """Return the command-line options for an agent that starts in `folder`. Writes no files.
+    """Return the options that give an agent sot-tui's hooks, skills and plugins when it starts in `folder`.
 
-    The result includes `status_line.build_status_line_arguments`, because Claude Code accepts only one `--settings`.
-    `session` is the conversation id, if known.
+    The status line setting is merged into the same `--settings` option, because Claude Code accepts only one. `session`
+    is the conversation id, if known. Writes no files.
     """
     options, argv = start_options.get_start_options(table), []
     if options.plugin and not plugin.why_plugin_option_is_rejected(home, table, environ):

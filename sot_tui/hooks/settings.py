@@ -43,14 +43,14 @@ class SettingsFileContents(NamedTuple):
 
 
 class SettingsChanged(NamedTuple):
-    """The settings file was rewritten."""
+    """The result of an edit that rewrote the settings file."""
 
     backup: str
     """The path of the backup; empty if the file did not exist before."""
 
 
 class SettingsUnchanged(NamedTuple):
-    """The settings file needed no change."""
+    """The result of an edit that did not need to change the settings file."""
 
 
 def user_settings_path(environ: Mapping[str, str], agent: str) -> str:

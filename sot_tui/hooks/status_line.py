@@ -1,8 +1,8 @@
-"""A Claude Code status line command that saves usage figures and then runs the user's own (decision 0053).
+"""Installs a Claude Code status line command that saves usage figures, then runs the user's command (decision 0053).
 
-It runs several times a second, so it is a few lines of sh. It depends on none of our files, and the user's command is
-its last argument. Their status line therefore keeps working if this program is removed, and an uninstall can restore
-it.
+The command runs several times a second, so it is just a few lines of sh. It needs none of sot-tui's files, so the
+user's status line keeps working if sot-tui is removed. The user's original command is its last argument, from which an
+uninstall restores it.
 """
 
 from __future__ import annotations
@@ -72,9 +72,9 @@ def with_status_line(current: dict[str, Any], environ: Mapping[str, str], sessio
 
 
 def without_status_line(current: dict[str, Any]) -> dict[str, Any]:
-    """Return settings with the user's original status line restored.
+    """Return the agent's settings with sot-tui's status line removed and the user's original one restored.
 
-    If the user has added to sot-tui's command by hand, the settings are returned unchanged.
+    If the user has edited sot-tui's command to add something, the settings are returned unchanged.
     """
     if not is_installed(current):
         return current

@@ -1,8 +1,8 @@
-"""Records the notices with which the Stop hook kept a turn going (`state/stop-feedback-<key>.jsonl`).
+"""Records the notices that the Stop hook sent to make an agent continue (`state/stop-feedback-<key>.jsonl`).
 
-A turn that is kept going is still the same turn (WAK-15). But the agent stores each notice in its transcript as if it
-were a prompt, so this record is needed to tell notices from real prompts. The record also shows how often the turn was
-extended. It is cleared when the next turn starts.
+Such a notice does not start a new turn (WAK-15), but it looks like a prompt in the agent's transcript. This record is
+used to tell notices from real prompts, and to count how often the turn was extended. It is cleared when the next turn
+starts.
 """
 
 from __future__ import annotations

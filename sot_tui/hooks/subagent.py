@@ -1,8 +1,8 @@
 """Stops a subagent from using its parent session's mail.
 
-A subagent that shares its parent's process has no access to mail (SUB-01). The hook therefore blocks its Bash commands
-that mention a comm-*.sh script (SUB-02) or one of our subcommands, which are those scripts under another name. A
-session's own input has no `agent_id`, so a session is never refused.
+A subagent that runs in its parent's process must not use mail (SUB-01). The hook therefore blocks its Bash commands
+that mention a `comm-*.sh` mail script (SUB-02) or an equivalent `sot-tui` subcommand. A subagent is recognised by the
+`agent_id` in the hook's input. The parent's input has none, so the parent is never blocked.
 """
 
 from __future__ import annotations

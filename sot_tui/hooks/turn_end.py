@@ -1,13 +1,13 @@
-"""The Stop hook: keeps the agent's turn going if there is new mail, and otherwise records that the turn has ended.
+"""The Stop hook: makes the agent continue its turn if there is new mail, and otherwise records that the turn ended.
 
-The hook first sets `stop_at` (WAK-12), then checks the inbox. A busy inbox is reported but does not extend the turn
-(RDR-05). Any other lock error, or a failed count, is added to every notice and extends the turn once by itself (RDR-07,
-RDR-09). A batch of mail extends it once per session. So does an unanswered question; after that its asker is told that
-there is no answer (decision 0050). Once the turn may end, the agent's last `SITREP` line decides its status (WAK-15)
-and `stop_at` is cleared.
+The hook sets `stop_at` in the agent's registry entry (WAK-12), then checks the inbox. Each batch of new mail extends
+the turn once per session. An unanswered question also extends it once; after that, the sender is told that no answer
+came (decision 0050). A busy inbox is reported but does not extend the turn (RDR-05). Any other error in locking or
+counting the inbox extends the turn once, and is mentioned in every notice to the agent (RDR-07, RDR-09). When the turn
+ends, the agent's last `SITREP` line sets its status (WAK-15) and `stop_at` is cleared.
 
-Nothing here prints. An extension is saved only after its notice was printed (`commit_turn_extension`), so it is
-repeated if the hook dies in between.
+The caller prints the notice and then calls `commit_turn_extension`. If the hook dies between the two, the notice is
+repeated rather than lost.
 """
 
 from __future__ import annotations
@@ -155,7 +155,7 @@ def _unanswered_questions(home: CommHome, handle: str) -> list[questions.MailQue
 def _build_question_reminder(
     home: CommHome, handle: str, open_questions: list[questions.MailQuestion]
 ) -> _TurnExtensionNotice:
-    """Build a one-time reminder for each unanswered question.
+    """Build a notice that reminds the agent of mailed questions it has not answered. Each is mentioned only once.
 
     The question's text is left out: it is untrusted, and agents trust a hook's output more than mail.
     """

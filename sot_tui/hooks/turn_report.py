@@ -1,9 +1,9 @@
-"""Finds a turn's report marker: the `SITREP` line with which a session says how the turn ended.
+"""Finds the `SITREP` line (report marker) with which an agent says how its turn ended.
 
-The last marker in the whole turn decides the terminal's status, even if it came before we held the turn (WAK-15).
 `SITREP:` means done, `SITREP-QUESTION:` that the user has to answer, and `SITREP-WAITING:` that the agent is waiting
-for something else. The transcript is read backwards in bounded steps. Earlier turns never count, and unparsable lines
-are skipped.
+for something else. The last such line in the turn sets the agent's status, even if the Stop hook made the agent
+continue after writing it (WAK-15). The transcript is read backwards, a block at a time. Earlier turns never count, and
+unparsable lines are skipped.
 """
 
 from __future__ import annotations
@@ -52,9 +52,10 @@ class _TranscriptMessage(NamedTuple):
 
 
 def find_last_report_marker(text: str) -> TurnReportMarker | None:
-    """Return the last `SITREP` marker in a message.
+    """Return the last `SITREP` line (the agent's report of how its turn ended) in a message.
 
-    A marker may be formatted as a heading or in bold. If it has no text, the next non-empty line is used.
+    The line may be formatted as a heading or in bold. If nothing follows the keyword, the next non-empty line is its
+    text.
     """
     last = None
     for last in _MARKER.finditer(text):  # noqa: B007  (only the last match is needed)
@@ -73,10 +74,11 @@ def find_last_report_marker(text: str) -> TurnReportMarker | None:
 def find_turn_report_marker(
     home: CommHome, transcript: str, last_message: str, since: str, notices: Sequence[str]
 ) -> TurnReportMarker | None:
-    """Return the last `SITREP` marker of the turn that is about to end.
+    """Return the last `SITREP` line (the agent's own status report) of the turn that is about to end, or None.
 
     `last_message` is the agent's final message, which may not be in the transcript yet. `since` is the timestamp of the
-    turn's start, if known. `notices` are the messages with which the Stop hook has kept this turn going.
+    turn's start, if known. `notices` are the messages that the Stop hook sent during this turn; they must not be
+    mistaken for the prompt that started it.
     """
     marker = find_last_report_marker(last_message)
     if marker is not None or not transcript:

@@ -1,7 +1,8 @@
-"""The keys in effect: the defaults, with the user's changes.
+"""The current key bindings: the defaults, overridden by the user's settings.
 
-Screens and widgets know only the default keys. `Keymap.translate_to_default_key` turns each pressed key into the
-default key of the action that it is bound to, so rebinding also reaches the keys that text fields handle themselves.
+Screens and widgets are written for the default keys only. When the user presses a rebound key,
+`Keymap.translate_to_default_key` replaces it with that action's default key. This way rebinding also works for keys
+that text fields handle themselves.
 """
 
 from __future__ import annotations

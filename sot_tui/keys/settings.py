@@ -1,8 +1,8 @@
 """Builds the keymap from the `[keys]` table of the settings, and describes the entries that cannot be used.
 
-An entry directly in `[keys]` applies to every action of that name. An entry in a table such as `[keys.in_changes]`
-applies only to that key context, and takes precedence. An entry with a problem is ignored entirely, so its action keeps
-its keys.
+An entry directly in `[keys]` applies to the action of that name on every screen. An entry in a sub-table such as
+`[keys.in_changes]` applies to one screen or input mode, and takes precedence. An invalid entry is ignored entirely, so
+the action's keys stay unchanged.
 """
 
 from __future__ import annotations
@@ -39,7 +39,10 @@ class _KeyEntry(NamedTuple):
 
 
 def get_section_name_for_key_context(context: KeyContext) -> str:
-    """Return the table name for a key context, such as `in_changes`. The prefix avoids clashes with action names."""
+    """Return the name of the `[keys]` sub-table for a screen or input mode, such as `in_changes`.
+
+    The `in_` prefix keeps these names from clashing with action names.
+    """
     return "everywhere" if context is KeyContext.EVERYWHERE else f"in_{context.name.lower()}"
 
 
@@ -139,8 +142,8 @@ def _parse_keys(name: str, value: object) -> tuple[str, ...]:
 def _assign_keys_to_actions(actions: list[UserAction], keys: tuple[str, ...]) -> dict[UserAction, tuple[str, ...]]:
     """Return the keys that each action gets from one `[keys]` entry.
 
-    An action in a text field cannot take keys that are needed for typing. If only such keys are given, the action is
-    left out and keeps its current keys. Raises _UnusableEntryError if every action is left out.
+    An action that is used in a text field does not get keys that are needed for typing. If that leaves it none of
+    `keys`, it is omitted from the result. Raises _UnusableEntryError if all actions are omitted.
     """
     assigned = {}
     for action in actions:

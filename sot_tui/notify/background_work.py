@@ -1,8 +1,8 @@
 """Detects a Claude Code turn that ended with background tasks still running, which means another turn will follow.
 
-The hook's task list has no start times, so the time each task was first seen is stored in a file per session. If that
-file cannot be written, background commands do not delay a push: a server that never exits must not silence every later
-turn.
+The push for such a turn is held back, but a background command only counts for a limited time. The hook's input has no
+start times, so a file per session records when each task was first seen. If that file cannot be written, background
+commands are ignored. Otherwise a server that never exits would suppress the push for every later turn.
 """
 
 from __future__ import annotations

@@ -1,8 +1,9 @@
 """Deduplicates turn-finished (completion) events, so that each finished turn is pushed once.
 
-The first event for a turn records a claim, identified by agent program, session, event kind and completion id (NCL-02).
-A claim lasts 24 hours (NCL-05), and a duplicate does not renew it (NCL-06). Up to 10,000 are kept (NCL-07). A delivery
-that fails for good releases only its own claim (NCL-09). Claims are kept in memory, so a restart forgets them (NCL-11).
+The first event for a turn leaves a record (a claim), keyed by agent program, session, event kind and completion id
+(NCL-02). Later events with that key are duplicates. A claim lasts 24 hours (NCL-05), and a duplicate does not renew it
+(NCL-06). Up to 10,000 are kept (NCL-07). If a push fails permanently, its claim is removed, but never a newer one
+(NCL-09). Claims are kept in memory, so a restart forgets them (NCL-11).
 """
 
 from __future__ import annotations

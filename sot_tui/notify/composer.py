@@ -117,8 +117,8 @@ def encode_summary_request(
 def parse_summary_response(data: bytes, status: int, label: str = "", *, refresh: bool = False) -> SummaryResult:
     """Parse the summary program's output and exit status. Anything unexpected becomes an error result.
 
-    `refresh` means that a new session label was requested. Only then may the output contain one, and it must do so if
-    the session's current `label` is empty.
+    `refresh` means that a new session label was requested. Without it, a label in the output is an error. With it, a
+    label is optional, unless the session has none yet (`label` is empty).
     """
     fields = frames.parse_json_line(data, len(data))
     if fields is None or type(fields.get("version")) is not int or fields["version"] != 1:

@@ -1,10 +1,9 @@
-"""Push notifications that the daemon's engine sends itself, rather than for an agent's hook.
+"""Builds the push notifications that come from the engine itself, and not from an agent's hook.
 
-They report mail to the user, a stuck registry lock, and waiting agents that no hook reports (`unhooked_needs`). They
-never pass through the notify socket, which is only for hooks. This module decides which inbox lines are new and builds
-their pushes. Each push has a key that is recorded in a stored ledger (`PushQueueState`), so nothing is pushed twice
-after a restart or when another engine takes over. Mail from before the first start is not pushed. All functions are
-pure.
+They report new mail for the user, a stuck registry lock, and waiting agents that no hook reports (`unhooked_needs`).
+They bypass the notify socket, which is only for hooks. Each push's key is saved in `PushQueueState`, so nothing is
+pushed twice after a restart or when another engine takes over. This module also decides which inbox lines are new; mail
+that arrived before the engine first ran is not pushed. All functions are pure.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
-"""Converts the JSON on a hook's stdin, in Claude Code's format or the notify protocol's own, to an event.
+"""Converts the JSON on a hook's stdin to a notification event.
 
-A payload becomes an event only once (NFR-14). Only the first JSON value is read, and unknown keys are ignored. Errors
-name the broken rule in a fixed message and never include the payload. How the event is built depends on the agent
-program (harness) that sent the payload, not on the payload's format.
+The JSON is in Claude Code's hook format or the notify protocol's own. Each payload is converted only once (NFR-14).
+Only the first JSON value is read, and unknown keys are ignored. Errors name the broken rule in a fixed message and
+never include the payload. The conversion is chosen by the agent program (harness) that sent it, not by its format.
 """
 
 from __future__ import annotations
@@ -160,7 +160,10 @@ def _parse_first_json_object(data: bytes) -> dict[str, Any]:
 
 
 def _decode_valid_utf8_prefix(data: bytes) -> str:
-    """Decode up to the first invalid UTF-8 byte, since anything after the first JSON value is ignored."""
+    """Decode `data` as UTF-8, stopping at the first invalid byte.
+
+    Only the first JSON value of a hook's input is used, so invalid bytes after it must not cause an error.
+    """
     try:
         return data.decode("utf-8")
     except UnicodeDecodeError as error:

@@ -1,9 +1,10 @@
-"""Stores session labels: short generated descriptions that are used as push titles.
+"""Stores session labels: short generated descriptions of a session, used as the titles of its pushes.
 
-Labels come only from the summary program (composer), which the daemon runs once for each accepted finished turn with a
-reliable id (NFA-07). Each session has one small file in a private folder. A file that is not exactly in the expected
-format is left untouched and treated as unavailable rather than missing. Files are written only when a turn finishes;
-lookups create nothing. A label never affects whether or how urgently a push is sent.
+Only the external summary program generates labels. The daemon runs it once for each finished turn that has a reliable
+id (NFA-07). A label never affects whether or how urgently a push is sent.
+
+Each session has one small file in a private folder. It is written only when a turn finishes; lookups create nothing. A
+file in an unexpected format is never overwritten, and reading it raises `LabelsUnavailable`.
 """
 
 from __future__ import annotations

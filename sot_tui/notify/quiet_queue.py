@@ -164,7 +164,7 @@ class HeldPushQueue:
 
 
 class _SettingsReloadingPushQueue(HeldPushQueue):
-    """A queue that rereads the quiet hours from the settings each time, so that changes apply at once."""
+    """The queue of pushes held during quiet hours. It rereads the hours on each use, so changes apply at once."""
 
     def __init__(self, home: CommHome, environ: Mapping[str, str], state_dir: str) -> None:
         super().__init__(home, state_dir, None)

@@ -67,7 +67,7 @@ class RateLimitFile:
         self._path = f"{state_dir}/pause-{crc32(ascii(tuple(target)).encode()) & 0xFFFF:04x}.json"
 
     def read(self) -> RateLimitPause:
-        """Return the stored rate limit pause, or an empty one if the file is missing or invalid."""
+        """Return the stored rate limit pause. If the file is missing or invalid, the result means "not paused"."""
         with suppress(OSError, jsonline.StrictJsonError):
             match jsonline.decode_object(self._home.disk.read_up_to(self._path, 256)):
                 case {"version": 1, "until": float(until) | int(until), "refusals": int(refusals)}:

@@ -84,7 +84,7 @@ class PushSender:
         return cls(target, host, home.clock, RateLimitFile(home, state_dir, target))
 
     def switch_push_topic(self, home: CommHome, state_dir: str, target: PushTarget) -> None:
-        """Switch to another topic. The previous topic's rate limit pause no longer applies."""
+        """Send future pushes to another ntfy topic, and forget any rate limit pause of the previous topic."""
         with self._lock:
             if target != self.target:
                 self.target, self._shared, self._pause = (

@@ -1,9 +1,10 @@
-"""The notify daemon: accepts events on a private socket, acknowledges them at once, then delivers them.
+"""The notify daemon: accepts events on a private socket, acknowledges them at once, then pushes them.
 
-The order is fixed: validate the request, atomically mark a finished turn as taken if it can be deduplicated (see
-`claims`), reply (NAK-01), and only then summarise and push (NAK-04). Read time, connection count and shutdown time are
-all limited. A second daemon refuses to start if the lock is held or the socket is in use, so a live socket is never
-replaced.
+Each request is validated first. A finished turn is then recorded atomically, so that a duplicate is not pushed again
+(see `claims`). The reply is sent next (NAK-01), and only then is the event summarised and pushed (NAK-04).
+
+Read time, connection count and shutdown time are all limited. A second daemon refuses to start if the lock is held or
+the socket is in use, so a live socket is never replaced.
 """
 
 from __future__ import annotations
@@ -279,7 +280,10 @@ class NotifyServer:
         self._wake_poll_loop()
 
     def stop_on_signals(self, *signals: int) -> None:
-        """Stop on these signals. Uses a wakeup fd, since Python runs handlers only when the main thread is awake."""
+        """Make the server stop when the process receives any of `signals`.
+
+        Python runs signal handlers only in the main thread, so a wakeup fd is set to interrupt that thread's wait.
+        """
         signal.set_wakeup_fd(self._wakeup_writer.fileno(), warn_on_full_buffer=False)
         self._handles_signals = True
         for number in signals:

@@ -196,9 +196,10 @@ def _strip_links(line: str) -> str:
 
 
 def _strip_emphasis(line: str, marker: str) -> str:
-    """Remove pairs of one emphasis marker from a line whose whitespace is already collapsed.
+    """Remove Markdown emphasis written with `marker`, such as `**`, from a line, keeping the emphasised text.
 
-    Processing stops at the first marker that is never closed, so a line of only opening markers terminates.
+    The line's whitespace must already be collapsed. If an opening marker is never closed, the rest of the line is left
+    as it is, which guarantees that the loop ends.
     """
     punctuation = "".join(char for char in set(line) if unicodedata.category(char).startswith("P"))
     closer = re.compile(rf"(?<=[^{WHITESPACE}]){re.escape(marker)}(?=\Z|[{WHITESPACE}{re.escape(punctuation)}])")

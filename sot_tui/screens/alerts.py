@@ -63,7 +63,7 @@ class WaitingAgentDetector:
     def take_newly_waiting_agents(self, fleet: Fleet, now: float) -> tuple[AttentionItem, ...]:
         """Return the agents that have started to need the user since the last call.
 
-        The first complete list of agents only sets the baseline.
+        The first call with a fully loaded agent list returns nothing; it only records who is already waiting.
         """
         if fleet.registry.missing and self._known is None:
             self._known = frozenset()  # without a registry there are no needs, so the first one is new
@@ -87,7 +87,7 @@ class ShownPushTracker:
     """Remembers which push notifications this dashboard has shown, so that reconnecting does not repeat them."""
 
     def __init__(self, opened_at: float) -> None:
-        """`opened_at` is when the window opened. Earlier pushes are never shown."""
+        """`opened_at` is when the dashboard was opened. Pushes sent before then are never shown."""
         self._opened_at = opened_at
         self._shown: dict[tuple[float, str], None] = {}
 

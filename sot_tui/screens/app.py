@@ -79,7 +79,7 @@ class SotApp(App[None]):
         osc: str = alerts.OFF,
         bell: bool = False,
     ) -> None:
-        """`osc` and `bell` are the settings that choose how the terminal announces that an agent needs the user."""
+        """`osc` (a terminal notification) and `bell` (a beep) choose how to announce that an agent needs the user."""
         # With NO_COLOR, use the terminal's default colours, so that not even grey is sent.
         no_colour = "NO_COLOR" in os.environ
         # `sot-tui web` names its own driver in the environment.
@@ -161,7 +161,7 @@ class SotApp(App[None]):
         return self.nav
 
     def adapt_theme_to_terminal(self) -> None:
-        """Switch to the 16-colour theme if the terminal supports no more. Called only if no theme is configured."""
+        """Switch to the 16-colour theme if the terminal has only 16 colours. Called only if no theme is configured."""
         if self.console.color_system == "standard" and not self.no_color:
             self._set_initial_theme(themes.ANSI)
 
@@ -267,7 +267,7 @@ class SotApp(App[None]):
                 self._keys.put(event)
 
     async def _deliver_input_event(self, event: Event) -> None:
-        """Deliver an input event to the terminal being typed into, or else to Textual's normal handling."""
+        """Send an input event to the agent terminal that the user is typing in, or else let Textual handle it."""
         self._redraws.record_activity()
         if isinstance(self._driver, TerminalDriver):
             self.window_state.screen_lag = self._driver.output.display_lag_seconds(event.time)
@@ -360,7 +360,10 @@ class SotApp(App[None]):
             self._driver.tab.resend_status_in_tmux()
 
     def _announce_waiting_agents(self) -> None:
-        """Send the configured terminal notification or bell when an agent starts to need the user. Not in a browser."""
+        """Send the configured terminal notification or beep when an agent starts to need the user.
+
+        Does nothing when the dashboard is shown in a browser.
+        """
         if not isinstance(self._driver, TerminalDriver) or (self._osc == alerts.OFF and not self._bell):
             return
         notices = [

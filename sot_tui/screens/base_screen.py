@@ -249,7 +249,7 @@ class BaseScreen(Screen[T]):
             )
 
     def list_most_useful_actions(self) -> tuple[str, ...]:
-        """Return the names of the actions whose hints come first now. The rest keep the action table's order."""
+        """Return the names of the actions whose key hints are shown first. Other hints keep their default order."""
         return ()
 
     def get_key_hint_label(self, action: actions.UserAction) -> str:

@@ -1,9 +1,11 @@
-"""Chooses a dashboard's role: run the engine (host), connect to the process that does, or be read-only.
+"""Decides whether a dashboard runs the engine itself (host), connects to a running one (client), or is read-only.
 
-A kernel lock decides who hosts, so no work is done twice. A client that loses its engine races for the lock at once,
-and the losers become clients of the winner. A window that is rejected (another message folder, an incompatible version,
-a stopped host) runs a read-only engine of its own, shows the reason, and retries. All of this runs on the engine
-thread, so a window whose terminal is blocked still takes over.
+The process that holds a file lock runs the engine, so no work is done twice. If that engine goes away, all clients try
+to take the lock at once, and those that fail connect to the winner. This runs on the engine thread, so a dashboard can
+take over even while its terminal is blocked.
+
+A dashboard may be unable to connect because the engine uses another mail folder, has an incompatible version or is
+suspended. It then runs a read-only engine of its own, shows the reason, and keeps retrying.
 """
 
 from __future__ import annotations
@@ -144,7 +146,11 @@ class EngineProvider:
             self._last_fleet = client.fleet
 
     async def _run_read_only(self, reason: str) -> EngineSocketClient | None:
-        """Run a read-only engine until the main engine accepts this window, or releases the daemon lock."""
+        """Run a read-only engine in this process, and keep trying to connect to the main engine.
+
+        Returns the client once it connects, or None when the dashboard closes. It stops trying if the local engine
+        takes over as the main one.
+        """
         self._hosting.rejection_reason = reason
         async with self._run_local_engine() as engine:
             while not await wait_for_event(self._closed, RECONNECT_SECS) and _is_read_only_engine(engine):

@@ -104,7 +104,7 @@ def get_attention_item(fleet: Fleet, agent: Agent, now: float) -> AttentionItem 
 
 
 def make_snooze(fleet: Fleet, agent: Agent) -> Snooze:
-    """Capture the agent's current state, mail and pull request feedback. A snooze lasts while these stay the same."""
+    """Record the agent's state, mail and pull request feedback in a `Snooze`, which ends when any of them changes."""
     snooze, pull = _snapshot_agent_for_snooze(fleet, agent), find_pull_request_status(fleet, agent).pull
     return snooze._replace(status_at=f"{snooze.status_at} {pull.feedback_at}") if pull and pull.new_feedback else snooze
 

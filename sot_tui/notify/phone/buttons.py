@@ -1,7 +1,7 @@
 """Builds the push for an agent's question or permission request, and chooses its buttons. No I/O.
 
-A button can allow a permission request for this one time only, and only if the request's full text reaches the phone.
-An answer that grants lasting rights, changes the agent's mode or is not recognised gets no button.
+A permission request gets an allow button only if its full text reaches the phone, and that button allows it just once.
+There is never a button for an option that grants lasting rights, changes the agent's mode or is not recognised.
 """
 
 from __future__ import annotations

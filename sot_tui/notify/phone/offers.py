@@ -1,8 +1,8 @@
 """Tracks the answer buttons sent to the phone, and decides what a tap on one does. No I/O.
 
-A button posts a random code to the ntfy answer topic, and only the code's hash is stored. The caller saves this record
-before sending a push and before answering an agent. After a restart, all taps on the topic can therefore be read again
-without any push or answer being repeated.
+Tapping a button posts a random code to an ntfy topic. Only the code's hash is stored. The caller must save the
+`PushedButtonRegistry` before it sends a push and before it answers an agent. Old taps that are read again after a
+restart then repeat no push or answer.
 """
 
 from __future__ import annotations

@@ -103,10 +103,10 @@ def _assess_risk_from_warning_signs(signs: list[str], *, is_outside: bool) -> Ri
 
 
 def _extract_dialog_body_text(request: Request) -> str:
-    """Return a dialog's text without its options and hints, which mention unrelated paths.
+    """Return a permission dialog's text for risk checks, without its options and hints, which name unrelated paths.
 
-    The text is returned twice, as shown and then joined into one line, because the terminal may have wrapped a command
-    across lines.
+    The result holds the text twice: as shown, and joined into one line. The second copy restores a command that the
+    terminal wrapped across lines.
     """
     dialog = "\n".join(filter(None, (line.strip(" │─╌") for line in request.lines)))
     above = re.sub(rf"(?s)(.*)\n\W*1\. {re.escape(request.options[0])}.*", r"\1", dialog) if request.options else dialog

@@ -36,7 +36,7 @@ class CommentEditor:
         self.save_typed_text()
 
     def save_typed_text(self) -> None:
-        """Save the open comment, and make the field as high as its text."""
+        """Save the text of the comment being edited, and resize the text field to fit it."""
         if key := self.editing_id:
             self._comments.save_comment(self._comments.by_id[key]._replace(text=self.field.text))
             if len(self._view.find_screen_rows_of_comment(key)) != len(self.wrap_comment(key, self._view.code_width)):
@@ -45,7 +45,10 @@ class CommentEditor:
             self.place_over_comment()
 
     def close(self, *, is_finished: bool) -> None:
-        """Save the open comment, or delete it if it is empty. Unless `is_finished`, a new comment stays a draft."""
+        """Stop editing the comment and save it, or delete it if it is empty.
+
+        A new comment stays a draft unless `is_finished` is true.
+        """
         comment, self.editing_id = self._comments.by_id[self.editing_id], ""
         comment = comment._replace(text=self.field.text, draft=comment.draft and not is_finished)
         (self._comments.save_comment if comment.text.strip() else self._comments.delete_comment)(comment)

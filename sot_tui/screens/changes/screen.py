@@ -1,6 +1,6 @@
-"""The changes screen for one agent: files on the left, diffs on the right, and review comments in both.
+"""The screen for reviewing one agent's changes: files on the left, diffs on the right, review comments in both.
 
-Changes count as seen only if the user loaded them, not if they arrived by an automatic refresh. Refreshing is suspended
+A diff is marked as seen only if the user opened or reloaded it, not after an automatic refresh. Refreshing is suspended
 while the user writes a comment or selects a range.
 """
 

@@ -83,7 +83,7 @@ def describe_pull_request(fleet: Fleet, line: AgentListEntry, now: float, *, det
 
 
 def format_git_summary_for_pane(fleet: Fleet, line: AgentListEntry, now: float) -> list[str]:
-    """Return the parts of the git summary above an agent's terminal, with any conflicts first."""
+    """Return the phrases of the git summary that is shown above an agent's terminal, with any conflicts first."""
     status = find_git_status(fleet, line)
     conflicts = map(summary.describe_conflict, _get_conflicts_unless_agent_is_busy(status, line))
     pull_request = rules.find_pull_request_status(fleet, line.agent).error or describe_pull_request(fleet, line, now)

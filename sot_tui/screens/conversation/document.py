@@ -162,7 +162,7 @@ class ConversationDocument:
         self._search_state = "No more matches" if self._match else "No matches"
 
     def _show_entry(self, entry: TranscriptEntry, direction: int) -> _Steps[bool]:
-        """Scroll to the search match in an entry. Return False if the entry is a duplicate that is not shown."""
+        """Scroll to the search match in a conversation entry. Return False if the entry is hidden as a duplicate."""
         yield from self._ensure_entry_loaded(entry.key)
         block = self._block_for_key(entry.key)
         if block.group and not block.is_open:

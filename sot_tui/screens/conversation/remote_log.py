@@ -201,7 +201,10 @@ class RemoteTranscriptReader(TranscriptReader):
 
 
 def _validate_reply(request: ReadConversationPage, reply: ConversationPage) -> TranscriptPage:
-    """Return the page in an untrusted reply. Raises OSError if it reports a failure or does not answer the request."""
+    """Validate another machine's reply and return its page of the conversation.
+
+    Raises OSError if the reply reports a failure, or if its positions in the log do not fit the request.
+    """
     if reply.was_replaced:
         raise LogReplacedError
     if reply.fault:

@@ -87,7 +87,7 @@ class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
     """
 
     class Changed(Message):
-        """Posted when the view reaches or leaves the end, or the search status changes."""
+        """Posted when the view scrolls to or away from the end of the conversation, or the search status changes."""
 
     class ScrolledPastEnd(Message):
         """Posted when the user scrolls down while the end is already visible."""
@@ -240,7 +240,7 @@ class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
 
     @property
     def text_to_copy(self) -> str:
-        """The selected text, or else the source of the last visible answer, or else all visible text."""
+        """The selected text, or else the Markdown source of the last visible answer, or else all visible text."""
         return self.selected_text or show.sanitize_for_editing(self.frame.answer) or self.text
 
     # -- keys and mouse ------------------------------------------------------------------------------------------------

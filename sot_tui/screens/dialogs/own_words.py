@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 
 
 class TextAnswerDialog(Dialog[bool]):
-    """Takes a one-line answer to a request. Returns whether the answer was sent."""
+    """A dialog for typing a one-line answer to an agent's request. Its result is whether the answer was sent."""
 
     WHERE = KeyContext.ANSWER
     AUTO_FOCUS = "#own-text"

@@ -1,7 +1,7 @@
-"""The "Start an agent" dialog: a task, plus folder, agent, arguments, worktree and name, all with defaults.
+"""The "Start an agent" dialog. The user types a task; folder, agent, arguments, worktree and name have defaults.
 
-An error is shown in the form and focuses the field that caused it. The form's values survive closing the dialog. A
-worktree is created only if the form showed that choice. The engine queues the task as the agent's first prompt.
+The task becomes the agent's first prompt. An error is shown in the form, and the field that caused it gets focus. The
+form's values are kept when the dialog closes. A git worktree is never created unless the form showed that one would be.
 """
 
 from __future__ import annotations

@@ -45,9 +45,10 @@ def get_known_env_vars_of_machine(machine: WindowState) -> Mapping[str, str]:
 
 
 def to_absolute_path(text: str, environ: Mapping[str, str] = os.environ) -> str:
-    """Make a typed path absolute, from the working directory or, on another machine, from the home folder.
+    """Make a path that the user typed absolute.
 
-    The daemon cannot do this, because its working directory is different.
+    A relative path starts in the dashboard's working directory or, if it is for another machine, in that machine's home
+    folder. This cannot be left to the daemon, which has a different working directory.
     """
     try:
         base = environ.get("HOME", "") if isinstance(environ, RemoteEnvironment) else os.getcwd()
@@ -155,7 +156,10 @@ class StartAgentForm:
         return folder if folder.isprintable() else ""
 
     def select_machine(self, machine: str, folder: str = "") -> None:
-        """Choose another machine. What the user typed is kept, but a folder that was only proposed is replaced."""
+        """Choose the machine on which to start the agent.
+
+        The folder changes to the default for that machine, unless the user has typed one.
+        """
         if machine != self.machine:
             self.prefilled_by_machine[self.machine], self.machine = self.prefilled, machine
             proposed = self._choose_default_folder(folder or self.prefilled_by_machine.get(machine, ""))
@@ -209,7 +213,7 @@ class StartAgentForm:
 def find_name_of_agent_using_folder(machine: WindowState, project: str, *, counts_outside_agents: bool) -> str:
     """Return the name of the agent that is already working in a project's folder, or "".
 
-    Agents in terminals outside the dashboard count only with `counts_outside_agents`.
+    Agents that run outside sot-tui's terminals are ignored unless `counts_outside_agents` is true.
     """
     fleet = machine.fleet
     for line in machine.overview.entries.values():
