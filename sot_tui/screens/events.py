@@ -136,7 +136,10 @@ class EventsScreen(BaseScreen[None]):
         return lines.selected is None or lines.selected == (lines.keys[-1] if lines.keys else None)
 
     def show_push_notification_inline(self, words: str, *, good: bool) -> bool:
-        """Show a push notification as a status message, unless it is the selected event. A toast would hide the log."""
+        """Show a push notification on the status line, because a toast would cover the log.
+
+        It is not shown if the unfiltered log is following the newest event, since it appears in the log anyway.
+        """
         if not self._is_last_event_selected() or self._filter_input.text:
             self.window_state.show_command_result(CommandOutcome(good, words))
         return True

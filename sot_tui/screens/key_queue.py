@@ -1,8 +1,8 @@
-"""Delivers keys in the order typed, each to the screen that the earlier keys have led to.
+"""Delivers key presses one at a time, so that each goes to the screen or widget that the previous keys opened.
 
 Textual gives a key to whichever widget has focus when it arrives, even if earlier keys are still being handled. Text
-typed right after `Enter` would therefore go to the agent list, not to what `Enter` opens. This queue holds each key
-until all effects of the previous one are done.
+typed right after `Enter` would therefore go to the agent list, not to the terminal that `Enter` opens. This queue holds
+each key until the previous one has been fully handled.
 """
 
 from __future__ import annotations
@@ -101,7 +101,7 @@ class PostponableUpdate:
         return self._timer is not None
 
     def request(self) -> None:
-        """Run the update now or soon. Requests that have to wait are merged into one."""
+        """Run the update now, or postpone it briefly while `should_wait` is true. Postponed requests run only once."""
         if self._timer is None:
             self._deadline = monotonic() + MAX_POSTPONE_SECS
         self.cancel()

@@ -116,7 +116,10 @@ async def _run_dashboard(*, readonly: bool, on: str) -> int:
 
 
 async def _exit_when_terminal_closes(app: SotApp) -> None:
-    """Exit when the terminal closes. SIGHUP is not enough: only the session leader, such as `make run`, gets it."""
+    """Exit the dashboard when its terminal closes.
+
+    Waiting for SIGHUP is not enough. Only the session leader receives it, and that may be a parent such as `make run`.
+    """
     if os.isatty(0):
         while os.isatty(0):  # noqa: ASYNC110  (there is no event for this, so poll)
             await asyncio.sleep(_TERMINAL_POLL_SECS)

@@ -189,9 +189,10 @@ class LocksScreen(BaseScreen[None]):
         return super().explain_why_action_unavailable(name)
 
     def should_show_key_hint(self, name: str) -> bool:
-        """Show the hint for clearing the lock only if this machine can prove that its holder is dead.
+        """Return whether to show an action's key hint.
 
-        The key works without the hint, and its dialog then says who can clear the lock.
+        "Clear lock" gets a hint only if this machine can prove that the lock's holder is dead. Its key works even
+        without the hint, and then opens a dialog that says who can clear the lock.
         """
         return super().should_show_key_hint(name) and (name != "clear_lock" or self.window_state.fleet.lock.dead)
 
@@ -281,7 +282,7 @@ def _format_process_for_details_pane(process: LockProcess) -> str:
 
 
 def _build_lock_notes(locks: AllLockStates) -> list[str]:
-    """Return the notes below the list: which locks are free, and what this machine cannot see."""
+    """Return the notes shown below the list of locks, such as "No inbox is locked" or why a lock cannot be checked."""
     inboxes, others = locks.inboxes, locks.markers.others
     notes = []
     if inboxes.unknown:

@@ -1,7 +1,7 @@
 """Keeps Python's own diagnostics off the dashboard's terminal.
 
-Log records, warnings and uncaught exceptions of threads go to stderr by default. Writing them to stderr would corrupt
-the screen, and would block the engine thread while the terminal is not being read.
+By default, log records, warnings and uncaught exceptions in threads go to stderr. That would corrupt the screen. It
+would also block the engine thread whenever the terminal stops reading output.
 """
 
 from __future__ import annotations

@@ -117,7 +117,10 @@ class TerminalOutput:
 
 
 class _RemappedKeyEvent(events.Key):
-    """A key event that Textual reports as a different key. It keeps the real key, for forwarding to an agent."""
+    """A key event that also carries the key really pressed, for keys that Textual misreports.
+
+    Textual reports Alt+Enter as Enter, for example. The real key is the one forwarded to an agent.
+    """
 
     def __init__(self, named: events.Key, pressed: KeyPress) -> None:
         super().__init__(named.key, named.character)
@@ -128,14 +131,17 @@ _RemappedKeyEvent.handler_name = events.Key.handler_name
 
 
 def get_original_key_press(event: events.Key) -> KeyPress | None:
-    """Return the key that was really pressed, or None if it cannot be sent to an agent."""
+    """Return the key that the user physically pressed, which Textual may have reported as another key.
+
+    Return None for a key that cannot be forwarded to an agent.
+    """
     return (
         event.pressed if isinstance(event, _RemappedKeyEvent) else key_values.parse_key_name(event.key, event.character)
     )
 
 
 class KeyParser(XTermParser):
-    """Textual's input parser, changed to report the exact key pressed while keys go to an agent."""
+    """Textual's input parser, changed to preserve the exact key pressed so that it can be forwarded to an agent."""
 
     exact = False
     side_margins_reported = False
@@ -287,7 +293,7 @@ class TerminalDriver(LinuxDriver):
             self.write(_SIDE_MARGINS_QUERY)
 
     def draw_frame(self, update: ScreenUpdate) -> None:
-        """Send the cells that an update changes, unless the terminal is too far behind."""
+        """Write the cells that a screen update changes, unless too much earlier output is still queued."""
         if self._should_skip_frame():
             return
         app = self._app

@@ -46,7 +46,7 @@ class TabContent(NamedTuple):
 
 
 def build_tab_content(window_state: WindowState) -> TabContent:
-    """Summarize the agents and messages of all machines as a title and a status."""
+    """Return the title and status for the terminal's tab, summarizing the agents and messages of all machines."""
     agents, connections = window_state.all_agents, window_state.connections
     fleet = window_state.machines.get(window_state.only_machine, window_state).fleet
     unseen_machines = describe_machines_of_unknown_state(window_state)
@@ -134,7 +134,10 @@ class TerminalTab:
             self._write(encode_title("") + _POP_TITLES)
 
     def resend_status_in_tmux(self) -> None:
-        """Repeat the status, because tmux drops reports while the pane is hidden, detached or about to be redrawn."""
+        """Inside tmux, send the tab's status escape sequence again.
+
+        tmux drops the sequence while the pane is hidden, detached or about to be redrawn, so it may have been lost.
+        """
         if self._sent is not None and self._has_sent_status and self._environ.get("TMUX"):
             self._send_status(self._sent.status)
 

@@ -62,7 +62,10 @@ class CapsuleCheckResult(Enum):
 
 
 class AncestryAnalysis(NamedTuple):
-    """The agents among a process's ancestors, and whether it runs in the expected agent terminal (row)."""
+    """The result of inspecting a process's ancestors.
+
+    It lists the agents among them, and says whether the process runs in the agent terminal that it claims to.
+    """
 
     agents: tuple[str, ...]
     """The agents below the first capsule, nearest first. A node wrapper and its native child count as one."""
@@ -166,16 +169,20 @@ def _parse_agent_from_node_args(args: tuple[str, ...]) -> tuple[str, tuple[str, 
 
 
 def _is_agent_binary_of_node_wrapper(child: AncestorProcess, agent: str, agent_args: tuple[str, ...]) -> bool:
-    """Return whether `child` is the native agent binary that its node parent launched with the same arguments."""
+    """Return whether `child` is an agent's native binary, started by that agent's Node.js wrapper script.
+
+    It is if it has the agent's name and the same arguments as the wrapper.
+    """
     return bool(
         child.args_complete and child.args and _program_name(child.args[0]) == agent and child.args[1:] == agent_args
     )
 
 
 def _is_capsule_of_row(args: Sequence[str], row: str) -> bool:
-    """Return whether a `sot-capsule` process hosts the agent terminal `row`.
+    """Return whether `args` is the command line of the `sot-capsule` process that runs the terminal with id `row`.
 
-    It does if an argument before `--` is the terminal's folder, `workspaces/<row>`, or a path in its `voyages/`.
+    It is if an argument before `--` is that terminal's folder, `workspaces/<row>`, or a path under
+    `workspaces/<row>/voyages/`.
     """
     for argument in args[1:]:
         if argument == "--":
@@ -199,7 +206,7 @@ def read_ancestors(home: CommHome, pid: int) -> AncestorChain:
 
 
 def read_process_and_ancestors(home: CommHome, pid: int) -> AncestorChain:
-    """Read the process `pid` and all its ancestors, without the early stops of `read_ancestors`."""
+    """Return the process `pid` and all its ancestors up to the root. `read_ancestors` may stop before the root."""
     ancestors, status = _walk_ancestors(home, pid, to_the_root=True), home.procs.status(pid)
     process = _read_command_line(home, pid, status) if status else None
     if process is None:

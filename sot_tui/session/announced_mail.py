@@ -1,7 +1,7 @@
-"""Tracks which mail a session has been notified of, so that each batch is announced only once.
+"""Tracks which mail a session has been notified of, so that it is notified of each message only once.
 
-The file `state/mail-<session>.tick` holds the inbox length at the last notice. The end-of-turn hook and every other way
-of notifying a session share it. Each claims a batch of mail under a lock before announcing it.
+The file `state/mail-<session>.tick` holds the length of the inbox at the last notification. Every notifier, such as the
+hook that runs when an agent's turn ends, updates this same file under a lock before it notifies the session.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ def notice_file_name(session: str) -> str:
 
 
 def has_mail_since_last_notice(home: CommHome, session: str, count: inbox.UnreadCount) -> bool:
-    """Return whether any unread mail arrived after the last notice."""
+    """Return whether the session has unread mail that arrived after it was last notified of new mail."""
     announced = scratch.read(home, notice_file_name(session))[:18]
     return bool(count.unread) and not (announced.isdecimal() and count.newest <= int(announced) <= count.total)
 

@@ -1,8 +1,9 @@
 """Adjusts the environment of commands and hooks that Codex runs, and limits what they may start.
 
 Several Codex sessions can share one server process. Their commands and hooks inherit the environment of whichever
-process started that server, which may belong to another session's terminal (row). Such a session is therefore
-identified only by its Codex thread id, and gets its own identity file when it registers an address.
+process started that server, so their environment variables may describe another session's terminal. A session on a
+shared server is therefore identified only by its Codex thread id. It gets its own identity file when it registers a
+messaging address.
 """
 
 from __future__ import annotations
@@ -86,7 +87,10 @@ def prepare_subcommand_environment(home: CommHome, environ: MutableMapping[str, 
 
 
 def build_codex_sandbox_advice(home: CommHome, environ: Mapping[str, str], verb: str) -> list[str]:
-    """Return advice for stderr if Codex's sandbox is about to block a subcommand that could run outside it."""
+    """Return lines for stderr that say how to run a subcommand (`verb`) outside Codex's sandbox.
+
+    The list is empty unless the message folder is read-only and the subcommand is one that may run outside the sandbox.
+    """
     if verb not in UNSANDBOXED_VERBS or os.access(
         home.path if os.path.exists(home.path) else os.path.dirname(home.path), os.W_OK
     ):

@@ -42,7 +42,10 @@ You are @{handle} on sot-comm, where other sessions reach you ({repo} on {host})
 def join_and_build_instructions(
     home: CommHome, context: SessionIdentity, environ: Mapping[str, str], cwd: str, source: str
 ) -> str:
-    """Register the session if needed, and return its messaging instructions; empty if it does not use sot-comm."""
+    """Register the session if needed, and return the text that tells its agent how to send and read messages.
+
+    Return "" for a session that does not take part in messaging.
+    """
     joined = entry_updates.get_own_registry_entry(context) is not None
     if source in _SAME_PROCESS_SOURCES and (joined or not context.row):
         return _format_messaging_instructions(context, context.name) if joined else ""

@@ -1,8 +1,10 @@
-"""Determines which project owns an address (handle) (decision 0040).
+"""Determines which project owns a messaging address (handle). See decision 0040.
 
-A registry entry is authoritative. Without one, an address is still reserved by a terminal that was created with it, an
-identity file that names it, or the project whose mail is in its inbox. Join and spawn both use this to choose among a
-project's three default addresses (NAM-06). This module only looks up owners, and never registers an address.
+The address's registry entry decides, if there is one. Otherwise the address is still reserved for a project if that
+project has a terminal created with it, an identity file that names it, or mail in its inbox.
+
+Each project has three default addresses (NAM-06). Registering a session and starting an agent both use this module to
+pick one that no other project owns. The module only looks up owners, and never registers an address.
 """
 
 from __future__ import annotations
@@ -126,7 +128,7 @@ def _read_row_handles(home: CommHome, environ: Mapping[str, str]) -> Iterator[tu
 
 
 def _read_files_with_suffix(home: CommHome, folder: str, suffix: str) -> Iterator[tuple[str, bytes]]:
-    """Yield the path and contents of each matching file. An unreadable file is skipped, and reserves no address."""
+    """Yield the path and contents of each file in `folder` whose name ends in `suffix`. Skip unreadable files."""
     with suppress(OSError):
         for path in [f"{folder}/{name}" for name in home.disk.listdir(folder) if name.endswith(suffix)]:
             with suppress(OSError, ValueError):

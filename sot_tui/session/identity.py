@@ -230,8 +230,10 @@ def remove_self_file(home: CommHome, path: str) -> None:
 def find_project(home: CommHome, environ: Mapping[str, str], cwd: str) -> Project:
     """Return the project for a working folder: the top of its git work tree, or else the folder itself.
 
-    The work tree is found by searching upwards for `.git` within one file system, without running git. Outside a work
-    tree the name comes from `$PWD`, so a symlink keeps its own name. The root and handle use the real path.
+    The work tree is found by searching upwards for `.git` within one file system, without running git.
+
+    Outside a work tree, the project is named after `$PWD`, so a folder entered through a symlink gets the symlink's
+    name. The project's root and its messaging address always come from the real path.
     """
     real = real_paths.realpath_with_on_disk_case(cwd)
     top = _find_work_tree(home, real)
@@ -242,7 +244,10 @@ def find_project(home: CommHome, environ: Mapping[str, str], cwd: str) -> Projec
 
 
 def make_project(folder: str, alias_path: str = "") -> Project:
-    """Build a Project for a real path. Its name comes from `alias_path` if that is given."""
+    """Build a Project for `folder`, a path with its symlinks resolved.
+
+    The project is named after the last part of `alias_path` (such as a symlink to the folder), or else of `folder`.
+    """
     return Project(
         folder,
         _path_to_valid_utf8(folder),

@@ -1,8 +1,11 @@
-"""Registers (joins) and unregisters a session: chooses its address, and writes its entry, identity file and inbox.
+"""Registers ("joins") and unregisters a session for messaging.
 
-Unless an address (handle) is given, one is derived from the project (VRB-02). An agent terminal's address can be taken
-only from inside that terminal (HLD-01). The address is chosen under the registry lock, so concurrent joins never give
-one name to two projects. Nothing is written before that, and a failed join leaves no identity file or inbox.
+Joining chooses the session's address (handle), then writes its registry entry, identity file and inbox. Unless an
+address is requested, one is derived from the project (VRB-02). An address that belongs to an agent terminal can only be
+registered from inside that terminal (HLD-01).
+
+The address is chosen under the registry lock, so concurrent joins never give one address to two projects. Nothing is
+written before it is chosen, and a failed join leaves no identity file or inbox.
 """
 
 from __future__ import annotations
@@ -496,9 +499,10 @@ def leave(home: CommHome, context: SessionIdentity) -> LeaveSuccess | LeaveFailu
 def remove_other_sessions_entry(
     home: CommHome, context: SessionIdentity, handle: str, environ: Mapping[str, str] = os.environ
 ) -> LeaveSuccess | LeaveFailure:
-    """Remove the registry entry of another session's address, and none of that session's files.
+    """Unregister another session's address (handle), without deleting that session's files.
 
-    The address of an agent terminal (row) is kept unless the daemon says that it is free.
+    If the address is registered to an agent terminal, it is removed only if the daemon confirms that no terminal holds
+    it any more.
     """
     row = ""
     clearance = NO_RULINGS

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 
 def is_run_by_agent(home: CommHome, environ: Mapping[str, str]) -> bool:
-    """Return whether an agent reads this process's output, judging by environment variables and ancestors."""
+    """Return whether an agent ran this command, judging by environment variables and ancestor processes."""
     if any(
         environ.get(name) for agent in catalog.BUILT_IN.values() for name in (*agent.telltales, agent.session_variable)
     ):

@@ -1,7 +1,7 @@
-"""Runs probes: terminals (rows) with a plain shell, for trying things out.
+"""Runs probes: terminals that the daemon hosts with a plain shell and no agent, for trying things out.
 
-Each probe runs in its own folder, `probe/<handle>/` in the message folder (LAY-17). Its address (handle) is built from
-the probe's name and the host name. It has no agent, so nothing joins automatically. An existing probe is reused.
+Each probe runs in its own folder, `probe/<handle>/` in the message folder (LAY-17). Its messaging address (handle) is
+built from the probe's name and the host name, but is not registered automatically. An existing probe is reused.
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
-"""Sends the reply to a question exactly once: under a lock, it delivers the reply and marks the question answered.
+"""Sends the reply to a question exactly once.
 
-A crash between the two steps leaves the question open. The next attempt finds the reply in the asker's inbox and only
-adds the mark.
+Under a lock, it first delivers the reply and then marks the question as answered. A crash between the two steps leaves
+the question open. The next attempt then finds the reply already in the asker's inbox, and marks the question as
+answered without sending again.
 """
 
 from __future__ import annotations
@@ -28,9 +29,9 @@ LOCK_SECS = 20.0
 def send_reply(
     home: CommHome, environ: Mapping[str, str], repo: str, question: MailQuestion, reply: QuestionReply
 ) -> str:
-    """Send the reply from the address that was asked, and return a confirmation.
+    """Send `reply` to whoever asked `question`, and return a confirmation to print.
 
-    Raises RefusedError or UnreadableError.
+    The reply's sender is the address that the question was sent to. Raises RefusedError or UnreadableError.
     """
     if not reply.text.strip() or len(reply.text) > questions.MAX_TEXT_CHARS:
         raise RefusedError(f"an answer has 1 to {questions.MAX_TEXT_CHARS:,} characters")

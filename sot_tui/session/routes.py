@@ -106,8 +106,8 @@ def _send_via_daemon(
 ) -> SendSuccess | SendFailure:
     """Ask a daemon to deliver the message, with a single request.
 
-    Mail for an address in the local registry goes to this machine's daemon, or else to the hub. Other mail goes to the
-    hub.
+    If the recipient is in the local registry (`listed`) and a daemon runs on this machine, that daemon is asked.
+    Otherwise the request goes to the hub, the daemon that relays messages between machines.
     """
     from sot_tui.wire import client as wire, endpoints  # noqa: PLC0415  (most messages need no daemon)
 

@@ -1,10 +1,10 @@
-"""Asks the daemon whether an agent terminal (row) holds an address (handle), and tells it a terminal's new address.
+"""Asks the daemon whether a messaging address (handle) belongs to an agent terminal, and reports new addresses.
 
-Only processes in a terminal may read or take that terminal's address (HLD-01). The daemon's answer overrides the
-registry. If the daemon does not answer, the terminal named in the registry keeps the address.
+Only processes inside a terminal may read mail at that terminal's address or register it (HLD-01). The daemon's answer
+overrides the registry. If the daemon does not answer, the terminal named in the registry keeps the address.
 
-The daemon is asked before the registry lock is taken, so a "free" answer can be out of date. It is ignored if the
-address has since moved to another terminal, or is registered on another machine.
+The daemon is asked before the registry lock is taken, so its answer that an address is free can be out of date. That
+answer is ignored if the address has since moved to another terminal, or is registered on another machine.
 """
 
 from __future__ import annotations
@@ -52,7 +52,10 @@ NO_RULINGS = AddressAvailabilityReport({})
 def query_handle_availability(
     home: CommHome, environ: Mapping[str, str], context: SessionIdentity, handles: Iterable[str]
 ) -> AddressAvailabilityReport:
-    """Ask the local daemon whether an agent terminal holds each address. Stops at the first unanswered request."""
+    """Ask the local daemon, for each address (handle), whether it belongs to an agent terminal.
+
+    If the daemon does not answer for one address, the remaining ones are not asked about.
+    """
     lookup = endpoints.find_local_daemon(home, environ)
     if not lookup.endpoint:
         return AddressAvailabilityReport({}, lookup.warnings)

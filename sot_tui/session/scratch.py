@@ -43,7 +43,10 @@ def session_key(environ: Mapping[str, str], fallback_id: str = "") -> str:
 
 
 def question_marker_name(tool_use_id: str) -> str:
-    """Return the name of the marker file for an open question, given the id of the tool call that asked it."""
+    """Return the name of the file whose existence shows that an agent's question is still unanswered.
+
+    `tool_use_id` is the id of the tool call that asked the question.
+    """
     return f"askq-{file_safe_key(tool_use_id)}.marker"
 
 

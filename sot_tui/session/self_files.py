@@ -1,11 +1,11 @@
-"""Parses and audits identity files (self files), which store a session's address (handle) and project.
+"""Parses and audits identity files (self files), which store a session's messaging address and its project.
 
-An identity file that names the wrong project sends its terminal's mail to the wrong reader. The audit therefore
-compares the terminal name in the file name with the `repo=` line in the file. It allows for a suffix or path that was
-added to make the terminal name unique (VRB-06).
+If an identity file names the wrong project, its terminal's mail goes to the wrong reader. The audit detects this by
+comparing the terminal name in the file's name with the `repo=` line inside it. A suffix or path that was added to make
+the terminal name unique does not count as a mismatch (VRB-06).
 
-This module also records, in this machine's state folder, which project last registered each address. The record is
-needed because an inbox outlives its registry entry and identity file.
+This module also records, in this machine's state folder, which project last registered each address. That tells whose
+an inbox is after the registry entry and the identity file are gone.
 """
 
 from __future__ import annotations

@@ -260,7 +260,10 @@ def explain_missing_identity(script: str, context: SessionIdentity) -> str:
 
 
 def _explain_why_cannot_start_or_stop(script: str, context: SessionIdentity) -> str:
-    """Return why this process may not start or stop agent terminals; empty if it may. Plain shells need no address."""
+    """Return why this process may not start or stop agent terminals; empty if it may.
+
+    A process in an agent's terminal needs a messaging address to do so. One in a plain shell does not.
+    """
     needs_handle = context.row and not context.row.endswith(rows.SIDE_SHELL_SUFFIX)
     return explain_missing_identity(script, context) if context.refusal or needs_handle else ""
 

@@ -36,7 +36,7 @@ class SessionStartResult(NamedTuple):
 def start_session(
     home: CommHome, environ: Mapping[str, str], cwd: str, expertise: Sequence[str] = ()
 ) -> SessionStartResult:
-    """Register a starting session in sot-comm. Errors are returned, not raised, so they never stop it from starting."""
+    """Register a new session for messaging. Errors are returned, not raised, so that the session starts anyway."""
     try:
         return _try_start_session(home, environ, cwd, expertise)
     except SotError as error:

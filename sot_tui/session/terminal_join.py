@@ -1,6 +1,7 @@
-"""Automatically joins interactive Claude Code sessions in plain terminals, once `sot-tui setup` has run.
+"""Automatically registers interactive Claude Code sessions that run outside the dashboard for messaging.
 
-Each gets its own address (handle). A session that already has an identity keeps it, and `claude -p` gets none.
+This happens only after `sot-tui setup` has run. Each session gets its own address (handle), unless it already has one.
+Non-interactive sessions (`claude -p`) get none.
 """
 
 from __future__ import annotations

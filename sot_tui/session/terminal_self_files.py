@@ -64,7 +64,11 @@ def terminal_self_file_path(home: CommHome, environ: Mapping[str, str], host: st
 
 
 def project_self_file_path(home: CommHome, environ: Mapping[str, str], host: str, root: str) -> str:
-    """Return the path that stores a project's identity while another project is using the shared identity file."""
+    """Return the path of a project's own identity file, which stores its messaging address.
+
+    Sessions that sot-tui did not start normally share one identity file. This file is used instead while another
+    project has taken the shared one over.
+    """
     return f"{terminal_self_files_folder(environ, host)}/project-{_project_key(home, root)}.txt"
 
 

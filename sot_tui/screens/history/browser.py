@@ -40,9 +40,10 @@ DEBOUNCE_SECS = 0.12
 
 
 class HistoryBrowser(BaseScreen[None]):
-    """Base class of the history screens.
+    """Base class of the screens that search past conversations and finished work.
 
-    `terminal` is the terminal size for a resumed agent; `go_to` selects an agent in the agent list.
+    `terminal` is the terminal size to give an agent that is resumed from here. `go_to` is a callback that selects an
+    agent in the main list.
     """
 
     WHERE = KeyContext.HISTORY
@@ -233,7 +234,7 @@ class HistoryBrowser(BaseScreen[None]):
         )
 
     def action_headless(self) -> None:
-        """Show or hide headless runs, which were started by scripts."""
+        """Show or hide the conversations of agents that a script ran non-interactively (headless)."""
         self.shows_headless = not self.shows_headless
         self._restart_search(0)
 
@@ -260,7 +261,7 @@ class HistoryBrowser(BaseScreen[None]):
         self.action_resume(fork=True)
 
     def action_resume(self, *, fork: bool = False) -> None:
-        """Resume or fork the selected conversation. The app owns the worker, so it outlives this screen."""
+        """Resume or fork the selected conversation, in a worker that keeps running if this screen closes."""
         self._is_starting = True
         hit = self.hits[self.result_list.selected or ""]
         self.app.run_worker(self._resume_conversation(hit, fork=fork), group=OPENING, exit_on_error=False)

@@ -22,7 +22,10 @@ _FILES_CHARS = 20_000
 
 
 class FinishedWorkScreen(HistoryBrowser):
-    """Lists finished turns. A heading's key is its index, and a turn's key is `heading/turn`."""
+    """The screen that lists the turns that agents have finished, grouped under headings.
+
+    A heading's list key is its index, such as `2`. A turn's key adds its index under that heading, such as `2/0`.
+    """
 
     NAME, HEADING, HINT = "finished_work", "Finished work", 'Filter by project, file, "not merged"'
     AUTO_FOCUS = "#index"

@@ -207,7 +207,7 @@ class ActionAvailability:
         )
 
     def should_show_key_hint(self, name: str) -> bool:  # noqa: C901, PLR0911  (one case for each action)
-        """Return whether a possible action is useful enough to get a key hint."""
+        """Return whether to list an action in the key hints. Rarely useful actions work but are not listed."""
         line = self._selection.entry
         window_state = self._selection.machine_state
         match name:

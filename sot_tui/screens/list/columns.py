@@ -63,7 +63,10 @@ class EntryHeight(NamedTuple):
 def split_heading_over_two_rows(
     heading: ListEntryHeading, room: int, *, keep_whole: bool
 ) -> tuple[ListEntryHeading, str]:
-    """Split an agent's heading over two rows. Return the first row's heading and the title text for the second."""
+    """Split an agent's name and title over two rows of the list.
+
+    Return the heading for the first row, and the part of the title that goes on the second.
+    """
     if keep_whole and show.cell_width(heading.title) <= room:
         return heading._replace(title=""), heading.title
     start, rest = wrap_into_rows(heading.title, room - show.cell_width(heading.name) - len(SEPARATOR), 2)
@@ -80,9 +83,9 @@ def format_location_for_heading_row(label: AgentLabel, heading: ListEntryHeading
 
 
 def format_location_for_summary_row(label: AgentLabel, summary: str, room: int, *, briefly: bool, asks: bool) -> str:
-    """Return the agent kind and location for a single-row entry, if they fit.
+    """Return the agent's kind and location to show beside its summary on one row, or "" if they do not fit.
 
-    If the summary is a question (`asks`), it is never shortened to make room for them.
+    They may take space from a long summary, unless the summary is a question (`asks`).
     """
     cells = show.cell_width(summary) + 1
     reserved = cells if asks else min(cells, _MIN_SUMMARY_CELLS)

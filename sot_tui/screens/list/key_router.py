@@ -42,7 +42,10 @@ class KeyRouter:
         self._overdue: set[object] = set()
 
     def get_tasks_blocking_next_key(self) -> set[object]:
-        """Return the tasks that the next key waits for: an opening screen or terminal, or unsent terminal input."""
+        """Return the tasks that must finish before the next key press is delivered.
+
+        These are opening a screen, connecting to a terminal, and sending the remaining input to a terminal.
+        """
         view = self._view
         waits = (self._focus.agent and view.is_opening) or (view.is_sending_input and not view.is_typing)
         return self._get_workers_opening_a_screen() | ({view.id} if waits else set())

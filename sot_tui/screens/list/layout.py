@@ -1,12 +1,12 @@
-"""Pure layout: divides the window between list and terminal, and assigns list entries to rows.
+"""Divides the window between the agent list and the terminal, and assigns list entries to rows.
 
-When space is short, the list gives up, in this order:
-- the extra rows of quiet agents, then blank rows;
-- the second rows of working agents, then those of agents that need the user;
-- quiet agents, then working agents.
+If the entries do not fit, the list saves space in this order:
+- it drops the extra rows of inactive agents, then the blank rows;
+- it drops the second rows of working agents, then those of agents that need the user;
+- it collapses the inactive agents, then the working ones.
 
-Agents that need the user collapse last, and stay on top while the rest scrolls. Each collapsed group is one row that
-counts the hidden entries.
+A collapsed group is one row that counts the hidden entries. Agents that need the user collapse last, and stay on top
+while the rest scrolls.
 """
 
 from __future__ import annotations
@@ -64,10 +64,10 @@ class WindowSplit(NamedTuple):
 
 
 def choose_window_split(width: int, height: int, lines: int, needs: int) -> WindowSplit:
-    """Choose the window layout for a list of `lines` entries.
+    """Decide how to divide the window between the agent list and the terminal pane.
 
-    `needs` is the number of agents waiting for the user. In a short window, the terminal pane shrinks so that the list
-    can show those agents.
+    `lines` is the number of list entries, and `needs` the number of agents waiting for the user. In a short window, the
+    terminal pane shrinks so that the list can show the waiting agents.
     """
     if width >= BESIDE_FROM:
         cells = max(_LIST_CELLS[0], min(_LIST_CELLS[1], width - _TERMINAL_CELLS - 2))
@@ -110,7 +110,7 @@ EMPTY = ListRow(ListRowKind.EMPTY)
 
 
 def _find_tallest_layout_that_fits(sections: Sequence[list[ListRow]], height: int) -> list[ListRow]:
-    """Return the most spacious arrangement in which all entries fit."""
+    """Lay out all entries in `height` rows, giving them as many extra rows and blank separators as fit."""
     for limits in _ROW_LIMITS:
         if len(slots := _arrange_with_height_limits(sections, limits, spaced=True)) < height:
             return slots
@@ -153,7 +153,7 @@ class RowArranger:
         """The key of the user's own entry, which is not counted as an agent."""
 
     def arrange(self, lines: Sequence[ListRow], height: int, selected: str | None, *, narrow: bool) -> list[ListRow]:
-        """Return at most `height` rows, including those of the selected entry."""
+        """Return the rows of the list to display: at most `height` of them, always including the selected entry."""
         needs, working, quiet = ([line for line in lines if line.section is section] for section in ListSection)
         for part in (working, quiet):
             if count := sum(line.key != self.uncounted for line in part):

@@ -243,7 +243,7 @@ class NavScreen(BaseScreen[None]):
         self.show_items_behind_clicked_count(event.section.label)
 
     def show_items_behind_clicked_count(self, what: str) -> None:
-        """Show what a clicked count refers to: the user's messages, the drafts, or one section of the list."""
+        """Handle a click on a count: show the inbox, the machines, the drafts or one section of the agent list."""
         self.go_to("")
         if what == "messages":
             machines = self.window_state.machines.values()
@@ -480,7 +480,7 @@ class NavScreen(BaseScreen[None]):
 
     @work(group="away", exit_on_error=False)
     async def action_away(self) -> None:
-        """Switch away mode on every machine, because each engine sends its own notifications."""
+        """Turn away mode on or off. It is set on every machine, because each one sends its own notifications."""
         command, (local, *others) = SetAway(not self.window_state.fleet.away), self.window_state.machines.values()
         self.window_state.show_command_result(await local.client.run_command(command))
         outcomes = await asyncio.gather(*(machine.client.run_command(command) for machine in others))

@@ -28,9 +28,10 @@ class NextAgentChoice(NamedTuple):
 
 
 def choose_next_agent(agents: Sequence[ListedAgent], selected: str, skipped: frozenset[ListedAgent]) -> NextAgentChoice:
-    """Choose the next agent with a question that the user has not skipped, or else another that needs the user.
+    """Choose which of the agents that need the user to select next.
 
-    Skipped questions come up again after the end of the list, so repeated calls visit every agent that needs the user.
+    Agents with an open question come first. Moving on from a question adds it to `skipped`, and it is not offered again
+    until the other agents have been visited. Repeated calls therefore reach every agent that needs the user.
     """
     start = next((index + 1 for index, agent in enumerate(agents) if agent.key == selected), 0)
     is_on_question = start > 0 and agents[start - 1].asking_since is not None

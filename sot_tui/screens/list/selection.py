@@ -126,7 +126,7 @@ class AgentSelection:
         return line
 
     def stop_auto_selecting_top_entry(self) -> None:
-        """Stop the selection from following whichever entry is at the top of the list."""
+        """Stop automatically selecting the top entry of the list, as the dashboard does just after it starts."""
         self._follows_top_until, self._followed_key = 0.0, None
 
     def refresh(self) -> None:

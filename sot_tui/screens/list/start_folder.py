@@ -1,7 +1,8 @@
 """Chooses the machine and folder that the "Start an agent" form proposes.
 
-It follows the agent that the user last chose, because the list's selection also moves by itself: at startup, after an
-answer, and when the selected agent is removed. Following such a move could start an agent in the wrong repository.
+They are taken from the agent that the user last chose, not from the list's current selection. The selection also moves
+by itself: at startup, after an answer, and when the selected agent is removed. Using it could start an agent in the
+wrong repository.
 """
 
 from __future__ import annotations

@@ -83,7 +83,7 @@ def describe_how_agent_exited(row: RowSnapshot) -> str:
 
 
 def is_interrupted(fleet: Fleet, line: AgentListEntry, now: float) -> bool:
-    """Return whether an agent's turn was cut off, whether or not the agent is running again."""
+    """Return whether an agent's last turn was interrupted. The agent may have been restarted since."""
     return any(agent.handle == line.agent.handle for agent, _ in list_local_interrupted_agents(fleet, now))
 
 

@@ -59,10 +59,11 @@ class MergeDialog(YesNoDialog[bool]):
     OFFERS = True
 
     def __init__(self, window_state: WindowState, *keys: str, follow: bool = True, prefers_local: bool = False) -> None:
-        """`keys` are the keys or identities of the agents' list entries, in merge order.
+        """Create the dialog for the agents that `keys` identify, in the order in which they are to be merged.
 
-        With `follow`, the dialog stays open until its single merge has finished. If the project's merge method is `pr`,
-        the pull request dialog opens instead, unless `prefers_local` is set.
+        With `follow`, a dialog that merges one agent stays open until the merge has finished.
+
+        If the project's merge method is `pr`, the pull request dialog opens instead, unless `prefers_local` is set.
         """
         super().__init__(window_state)
         self._prefers_local = prefers_local

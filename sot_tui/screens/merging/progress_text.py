@@ -51,7 +51,8 @@ def format_merge_badge_for_agent_list(fleet: Fleet, line: AgentListEntry) -> tup
 def format_merge_summary_for_agent_list(fleet: Fleet, line: AgentListEntry, now: float) -> str:
     """Return the current step or the failure of an agent's merge, to show as the agent's summary in the list.
 
-    Return "" if the agent has no merge, or if the agent's own status is more urgent or is newer than a finished merge.
+    Return "" if the agent has no merge, or if its own status matters more: it is working, it has a question or problem
+    for the user, or its status has changed since the merge ended.
     """
     merge = _find_unresolved_merge_of_agent(fleet, line)
     if merge is None or line.why not in {None, AttentionReason.DONE} or line.state in {State.WORKING, State.BLOCKED}:

@@ -115,7 +115,7 @@ def quote_message(message: InboxMessage) -> str:
 
 
 def list_broadcast_recipients(fleet: Fleet, draft: Draft) -> list[str]:
-    """Return a broadcast's recipients: those that an earlier attempt missed, or else everyone but the user."""
+    """Return the addresses to send a broadcast to: every agent or, on a retry, only those that it did not reach."""
     return list(draft.recipients) or [handle for handle in fleet.agents if handle != fleet.operator]
 
 
@@ -148,7 +148,7 @@ class ComposeScreen(Dialog[None]):
     AUTO_FOCUS = ""
 
     def __init__(self, window_state: WindowState, draft: Draft, note: str = "") -> None:
-        """`note` is shown above the text, unless the message is a reply."""
+        """Create the dialog for editing `draft`. `note` is shown above the text, unless the message is a reply."""
         super().__init__(window_state)
         self._draft, self._note = draft, note
         self._needs_recipient = not draft.to

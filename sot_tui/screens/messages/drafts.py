@@ -144,9 +144,10 @@ class DraftStore:
         on_filed: Callable[[str], None] = lambda _: None,
         reachable: Callable[[], Mapping[str, EngineClient]] = dict,
     ) -> None:
-        """`report` shows an outcome to the user. `on_filed` is called with the recipient of each delivered message.
+        """Create an empty store.
 
-        `reachable` returns the clients of the connected machines by name.
+        `report` shows a command's result to the user. `on_filed` is called with the recipient of each delivered
+        message. `reachable` returns the engine client of each connected machine, by machine name.
         """
         self._client, self._reachable = client, reachable
         self._report, self._filed_callback = report, on_filed

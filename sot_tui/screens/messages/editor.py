@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 
 
 def split_editor_command(command: str) -> list[str] | str:
-    """Split the editor command into arguments. Return an error message if it is empty or malformed."""
+    """Return the editor command split into arguments, or an error message if the command is empty or malformed."""
     expanded = user_input.parse_path(command, os.environ)
     if os.path.isabs(expanded) and os.path.isfile(expanded):  # the path may contain spaces
         return [expanded]

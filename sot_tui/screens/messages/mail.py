@@ -76,7 +76,7 @@ class InboxScreen(MessageListScreen):
         return "" if name == "pane_left" else super().explain_why_action_unavailable(name)
 
     def action_pane_left(self) -> None:
-        """Move from the reading pane to the list, or from the list back to the agents."""
+        """Move focus from the reading pane to the message list. If the list has focus already, close the inbox."""
         if self.get_cached_child("index", LineList).has_focus:
             self.dismiss()
         else:
@@ -120,7 +120,10 @@ class InboxScreen(MessageListScreen):
 
     @work(group="listed", exit_on_error=False)
     async def _advance_read_cursor(self, page: MessagePage) -> None:
-        """Mark a batch of messages as read by advancing the read cursor. Call only once all of them are listed."""
+        """Mark a page of messages as read, by moving the inbox's stored read position (cursor) past them.
+
+        Call this only after all of those messages have been shown in the list.
+        """
         outcome = await self.window_state.client.run_command(AdvanceInboxCursor(page.batch))
         self.window_state.show_command_result(outcome)
         if outcome.good and page.handle == self.handle:
@@ -277,7 +280,7 @@ class InboxScreen(MessageListScreen):
             self.update_title()
 
     def selected_message(self) -> InboxMessage | None:
-        """Return the selected message, marked as read if this screen has advanced the read cursor past it."""
+        """Return the selected message. Its `read` flag is set if this screen has marked it as read since loading it."""
         message = super().selected_message()
         if message is not None and not message.read and self.is_own_inbox and message.line <= self._listed_up_to:
             return replace(message, read=True)

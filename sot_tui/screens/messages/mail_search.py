@@ -99,7 +99,10 @@ class MailResultsScreen(MessageListScreen):
 
     @work(group="search", exclusive=True, exit_on_error=False)
     async def search(self, *, fresh: bool = True) -> None:
-        """Run the search. With `fresh`, results appear as they arrive; otherwise the list is replaced at the end."""
+        """Run the mail search.
+
+        With `fresh`, results are shown as they arrive. Without it, the old results stay until the search has finished.
+        """
         self._searching, self._searched_at, self._mail_at_search = (
             True,
             self.window_state.now(),

@@ -1,8 +1,10 @@
 """The base class of the message screens: a list on the left, the selected message on the right.
 
-A message is "filed" once it is in an inbox, and "read" once the recipient's read cursor has passed it. "Opened" is the
-dashboard's own flag for messages that the user has viewed. The list holds only the start of a long message, and the
-rest is loaded when it is selected. All message content is untrusted text.
+A message is "filed" once it is in an inbox, and "read" once the recipient's stored read position is past it. "Opened"
+is a separate flag that the dashboard sets when the user views the message.
+
+The list holds only the start of a long message, and the rest is loaded when it is selected. All message content is
+untrusted text.
 """
 
 from __future__ import annotations

@@ -20,7 +20,10 @@ class CroppingCompositor(Compositor):
     """
 
     def _get_renders(self, crop: Region | None = None) -> Iterator[tuple[Region, Region, list[Strip]]]:
-        """Yield the region, clip and visible lines of each widget that shows in `crop`, front to back."""
+        """Yield (region, clip region, rendered lines) for each widget that overlaps `crop`, from front to back.
+
+        Only a widget's visible lines are rendered. Widgets behind one that covers all of `crop` are skipped.
+        """
         for widget, (region, clip) in self.visible_widgets.items():
             visible = region.intersection(clip)
             if not visible or (crop and not crop.overlaps(visible)):

@@ -84,7 +84,8 @@ class FrameEncoder:
     def _apply_update(self, update: ScreenUpdate, color_system: ColorSystem) -> dict[tuple[int, int], list[int]]:
         """Store an update's cells for the next frame, and return which lines changed.
 
-        The result maps a (start, end) range of columns, which corresponds to one widget, to its changed line numbers.
+        Each key of the result is the (start, end) column range of a widget. Its value lists the numbers of the lines
+        that changed in that range.
         """
         changed_lines = defaultdict(list)
         for x, y, strip in _iter_strips_with_positions(update):

@@ -56,7 +56,10 @@ class PromptBar(Vertical):
 
     @property
     def recipient_entry(self) -> AgentListEntry | None:
-        """The list entry of the draft's recipient, or None unless there is exactly one."""
+        """The agent list entry of the agent that the open prompt is addressed to.
+
+        None if the prompt box is closed, or the prompt does not have exactly one recipient.
+        """
         return (
             find_recipient_entry(self._window_state, self.draft.recipients[0])
             if self.draft and len(self.draft.recipients) == 1

@@ -148,10 +148,10 @@ class QueueDialog(Dialog[None]):
         )
 
     def should_show_key_hint(self, name: str) -> bool:
-        """Return whether to show a key hint.
+        """Return whether to show the key hint for an action.
 
-        "Move up" and "move down" show even on the first and last prompt, so that the hints do not shift under the
-        pointer.
+        "Move up" and "move down" are shown even when the prompt is already first or last. Otherwise the clickable hints
+        would shift under the mouse pointer while the user moves a prompt.
         """
         if name in {"move_up", "move_down"}:
             return len(self._queue.prompts) > 1 and super().should_show_key_hint("edit")

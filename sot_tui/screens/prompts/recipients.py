@@ -26,7 +26,10 @@ if TYPE_CHECKING:
 
 
 def recipient_for_agent(fleet: Fleet, line: AgentListEntry) -> str:
-    """Return the key of an agent's prompt queue, else its mail address. Empty if it can receive neither."""
+    """Return the recipient id for writing to an agent: its prompt queue's key or, without a queue, its mail address.
+
+    Return "" if the agent accepts neither prompts nor mail.
+    """
     key = get_prompt_queue_key(fleet, line.agent)
     if is_queue_tied_to_process(key):
         key = f"{key} {rules.get_external_conversation_key(fleet, line.agent)}"

@@ -75,7 +75,10 @@ class PromptSender:
         return task
 
     async def forget_delivered_prompt(self, machine: str, prompt_id: str) -> None:
-        """Remove a recipient from a failed draft, because the prompt turned out to have reached it after all."""
+        """Update an unsent draft after learning that its prompt did reach an agent, although sending seemed to fail.
+
+        That agent is removed from the draft's recipients. The draft is deleted if none are left.
+        """
         drafts = self._window_state.drafts
         for draft in drafts.list_unsent():
             arrived = {

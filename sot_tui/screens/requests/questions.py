@@ -52,7 +52,10 @@ class AgentQuestion(NamedTuple):
 
     @property
     def answers_to_display(self) -> tuple[AnswerOption, ...]:
-        """The answers to display. The built-in No (key 0) is left out if the agent offers its own, but still works."""
+        """The answers to list below the question.
+
+        The dashboard's own "No" (key 0) is not listed if the agent also offers a "No". Key 0 still works then.
+        """
         has_own_no = any(answer.effect == effects.DENY and answer.key != NO_KEY for answer in self.answers)
         return tuple(answer for answer in self.answers if not (has_own_no and answer.key == NO_KEY))
 
@@ -102,9 +105,9 @@ def question_from_dialog(dialog: TerminalDialogContent) -> AgentQuestion:
 
 
 def option_line_ranges(dialog: TerminalDialogContent) -> list[range]:
-    """Return the range of lines that each option of a numbered dialog occupies.
+    """Return the range of line indexes that each numbered option occupies in an agent's terminal dialog.
 
-    Numbered lines above the options count as part of the question's text.
+    A numbered list above the options is treated as part of the question, not as options.
     """
     from sot_tui.wake.dialog import OPTION  # noqa: PLC0415  (not in the first frame)
 

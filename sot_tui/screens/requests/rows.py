@@ -39,7 +39,7 @@ class QuestionRow(NamedTuple):
 
 @lru_cache(16)
 def render_question_text(question: AgentQuestion, width: int, *, tinted: bool = True) -> tuple[QuestionRow, ...]:
-    """Render a question's text. `tinted` is false for themes that have no translucent backgrounds."""
+    """Render a question's text as screen rows. With `tinted`, the changed lines of a diff get a coloured background."""
     room, request = max(8, width - len(_INDENT) - 1), question.request
     body_format = request.body_format if request else ""
     start = request.body_start if request and body_format in {"diff", "markdown"} else len(question.lines)

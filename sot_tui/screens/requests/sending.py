@@ -17,9 +17,10 @@ if TYPE_CHECKING:
 
 
 def is_question_still_open(window_state: WindowState, line: AgentListEntry, question: AgentQuestion) -> bool:
-    """Return whether a question is still open and unchanged.
+    """Return whether an agent's question is still unanswered and unchanged.
 
-    For a dialog in a terminal, this only checks that the agent is still blocked. The engine compares the screen itself.
+    If the question was read from the agent's terminal, this only checks that the agent is still blocked. The engine
+    checks separately that the terminal still shows the same question.
     """
     fleet = window_state.fleet
     if question.request:

@@ -55,7 +55,7 @@ class RequestView(show.SafeText):
         self.set_content(content)
 
     def show_footer(self, footer: Sequence[QuestionRow]) -> None:
-        """Show only the given footer rows. Used below a dialog that the agent has drawn in its own terminal."""
+        """Show only the footer rows. Used when the question itself is visible in the agent's terminal above."""
         self._question, self.all_seen = None, False
         self._show_rows(footer)
 
@@ -145,7 +145,7 @@ class RequestView(show.SafeText):
         self.move_by_lines(-WHEEL_LINES)
 
     def on_click(self, event: Click) -> None:
-        """Press the key of the clicked answer, so that a click passes the same checks as a key."""
+        """Act on a clicked answer as if its key had been pressed, so that clicks and keys pass the same checks."""
         row = self._visible[event.y] if 0 <= event.y < len(self._visible) else None
         if row and row.key and event.button == 1 and event.x < (row.cells or row.content.cell_length):
             action = "act('open')" if row.key == TERMINAL_KEY else f"act('answer', '{row.key}')"

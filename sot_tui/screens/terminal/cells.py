@@ -1,8 +1,10 @@
-"""Converts the cells of an agent's terminal to Textual strips, keeping each cell in exactly its own columns.
+"""Converts the cells of an agent's terminal to Textual strips (rendered lines), keeping each cell in its columns.
 
-An agent's output is untrusted. A cell shows one character with at most two combining marks. Anything that could control
-the user's terminal, join its neighbour or differ from its cell's width is replaced. Lines are never measured again
-after that: terminals disagree on joined characters, and a line that is one column off stays off.
+An agent's output is untrusted, so a cell shows one character with at most two combining marks. A character is replaced
+if it could control the user's terminal, combine with its neighbour, or be wider or narrower than its cell.
+
+A line's width is then taken from its cells, never measured from its text. Terminals disagree on the width of combined
+characters, and one wrong width would shift the rest of the line.
 """
 
 from __future__ import annotations
@@ -109,9 +111,9 @@ def render_row(
 def _render_cells(
     row: Sequence[Cell], end: int, palette: TerminalPalette | None, overlays: Sequence[OverlaySpan]
 ) -> list[tuple[Style, str, bool]]:
-    """Return each cell's style, its text, and whether it needs a segment of its own.
+    """Return (style, text, needs its own segment) for each character in a terminal row, up to column `end`.
 
-    A separate segment keeps a character from joining its neighbour.
+    A character gets its own Rich segment if it could otherwise combine with its neighbour.
     """
     rendered: list[tuple[Style, str, bool]] = []
     at = 0

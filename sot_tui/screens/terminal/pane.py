@@ -314,7 +314,11 @@ class AgentPane(Horizontal):
         return ShownQuestion(None if dialog else request), range(0)
 
     def _show_terminal_dialog(self, dialog: DetectedTerminalDialog, width: int) -> tuple[ShownQuestion, range]:
-        """Show a dialog from the agent's terminal that can only be answered by sending it keys."""
+        """Show a question that an agent asks in its terminal.
+
+        The terminal's own dialog is shown with a footer. If it does not fit in the pane, the dashboard may draw the
+        question itself instead. Return the question as shown, and the window rows that it occupies.
+        """
         view, asked = self.view, dialog.question
         footer = rows.render_footer(asked, width)
         room = self._available_rows() - len(footer)

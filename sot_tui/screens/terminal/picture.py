@@ -1,7 +1,7 @@
 """The read-only display of an agent's terminal: its screen, scrollback and search. It sends no input.
 
-Only changed rows are repainted: an unchanged row is the same object in the next snapshot. A view that is smaller than
-the terminal shows its lower left corner, where agents write.
+Only changed rows are repainted. They are found by identity, since snapshots of the terminal share their unchanged row
+objects. If the widget is smaller than the terminal, it shows the terminal's lower left corner, where agents write.
 """
 
 from __future__ import annotations

@@ -23,7 +23,10 @@ _F9, _BACKSLASH = KeyPress("f9"), KeyPress("\\", ctrl=True)
 
 
 class ReservedKeys(NamedTuple):
-    """The keys that are not passed to the agent. Each field holds one setting, or None if the setting is empty."""
+    """The keys that control the dashboard, and are not passed on, while the user types into an agent's terminal.
+
+    Each field holds the key from one setting, or None if that setting is empty.
+    """
 
     leave_key: KeyPress | None = KeyPress("f12")
     second_leave_key: KeyPress | None = _BRACKET

@@ -247,7 +247,7 @@ class TerminalView(LiveTerminal):
         ) and bool(screen.modes & _MOUSE_MODES)
 
     def _send_mouse_event(self, kind: str, event: events.MouseEvent, button: str) -> bool:
-        """Send a mouse event to the agent if it lies within the agent's screen, and return whether it did."""
+        """Send a mouse event to the agent, unless it is outside the agent's screen. Return whether it was sent."""
         screen = self._screen
         column, line = event.x, event.y + self._hidden_top_row_count
         if screen is None or not (0 <= column < screen.columns and 0 <= line < screen.lines):

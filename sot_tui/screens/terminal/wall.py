@@ -140,7 +140,7 @@ class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
         yield KeyHintLine(KeyContext.WALL)
 
     def refresh_on_clock_tick(self) -> None:
-        """Choose the agents to show, and update their tiles."""
+        """Choose which agents the grid shows, and update the tile of each."""
         width, height = self.app.size
         across, down = (max(1, min(_SIDE, fit)) for fit in (width // _TILE_COLUMNS, (height - 3) // _TILE_ROWS))
         shown = self.shown = choose_agents_for_tiles(
@@ -185,10 +185,10 @@ class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
     on_resize = refresh_from_agent_snapshot = refresh_on_clock_tick
 
     def _question_preview(self, line: AgentListEntry, width: int, height: int) -> Content:
-        """Return the start of an agent's question, for its tile.
+        """Return the first lines of the question that an agent is waiting on, to show in its tile of the grid.
 
-        The tile needs it because the terminal may show only the options, and the conversation may not show the question
-        at all.
+        The tile's own content is not enough: a terminal may show only the answer options, and a conversation may not
+        show the question at all.
         """
         machine = self.window_state.machine_state_for_entry(line)
         fleet, now = machine.fleet, machine.now()

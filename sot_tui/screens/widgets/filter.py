@@ -27,7 +27,7 @@ FILTER_INPUT_ID = "filter-text"
 
 
 class FilterLine(Horizontal):
-    """Filters the list widget with the given id. `text` is empty while no filter is active."""
+    """A one-line input for filtering the list widget `list_id`. Its `text` is empty while no filter is active."""
 
     DEFAULT_CSS = """
     FilterLine { height: 1; display: none; background: $panel; padding: 0 1; }

@@ -22,9 +22,10 @@ class Autocomplete:
     def __init__(
         self, field: TextField, lines: LineList, on_accept: Callable[[str], str], container: Widget | None = None
     ) -> None:
-        """`on_accept` turns an accepted suggestion into the input's new value.
+        """Connect a text input to the list widget that shows its suggestions.
 
-        `container` is hidden whenever the list of suggestions is.
+        `on_accept` takes the accepted suggestion and returns the input's new value. `container` is a widget around the
+        list, which is shown and hidden with it.
         """
         self._field, self._lines, self._accept_callback = field, lines, on_accept
         self._container = container or lines

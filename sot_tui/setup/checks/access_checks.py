@@ -100,7 +100,7 @@ def _find_root_owned_paths(path: str, depth: int = _DEPTH) -> Iterator[str]:
 
 
 def _is_read_only(path: str) -> bool:
-    """Return whether a folder cannot be created, or is on a read-only file system."""
+    """Return whether a folder is on a read-only file system, or is missing and its parent is not writable."""
     existing = _nearest_existing_path(path)
     try:
         on_read_only = bool(os.statvfs(existing).f_flag & os.ST_RDONLY)

@@ -101,9 +101,9 @@ def describe_topology_role(host: str, machines: Topology | NoRoute | None) -> st
 
 
 def format_machine_role(role_name: str) -> str:
-    """Reword a machine's role for display: "a box of" becomes "a member of".
+    """Return a machine's role as shown to the user, with "a box of" replaced by "a member of".
 
-    The original wording is kept for `info --json`, so that its output matches earlier releases.
+    `info --json` still prints "a box of", so that its output matches earlier releases.
     """
     return role_name.replace("a box of", "a member of", 1)
 
@@ -166,8 +166,8 @@ def assess_daemon_version(running: str, installed: str) -> tuple[DoctorFinding, 
 def assess_hub_endpoint(endpoint: str, notes: Sequence[str], missing: str = "", hub: str = "") -> DoctorFinding:
     """Report how this machine reaches the hub, the daemon that relays messages between machines.
 
-    Without `hosts.toml`, the hub is the local daemon. `hub` names the hub's machine. If the hub's socket should be
-    forwarded to this machine but is absent, `missing` is the path at which it was expected.
+    Without `hosts.toml`, the hub is the local daemon. `hub` is the name of the hub's machine. `missing` is normally
+    empty. It holds the local path to which ssh should forward the hub's socket, if nothing exists at that path.
     """
     if notes:
         return DoctorFinding(FindingLevel.WARN, "relay", notes[0], "unset SOT_RELAY_ENDPOINT SOT_SPAWN_ENDPOINT")
@@ -202,7 +202,7 @@ def assess_machine_links(
 
 
 def report_unwritable_inboxes(path: str, mount: Mount | None) -> DoctorFinding:
-    """Report that the daemon may not write to the inboxes, and so refuses every message from the hub."""
+    """Report that the inboxes may not be on a local disk, so the daemon refuses messages from other machines."""
     kind = mount.fs_type if mount is not None else "an unknown file system"
     fact = f"{path} is on {kind}, which may not be a local disk, so messages from the hub are refused"
     return DoctorFinding(FindingLevel.FAULT, "link", fact, "export SOT_COMM_HOME=/a/folder/on/a/local/disk")

@@ -93,9 +93,9 @@ def _encode_path(text: str) -> bytes:
 
 
 def report_broken_symlink(what: str, path: str, link: str) -> DoctorFinding:
-    """Report a broken symlink.
+    """Return the finding for the broken symlink `link`, which is `path` or one of its parent folders.
 
-    If it is a parent folder of `path`, removing it is not suggested, because its disk may just be unmounted.
+    Removing the link is suggested only if it is `path` itself. A parent may just point to an unmounted disk.
     """
     step = f"rm {quote_for_shell(link)}" if link == path else f"ls -l {quote_for_shell(link)}"
     return DoctorFinding(FindingLevel.FAULT, what, f"{link} is a broken link", step)

@@ -41,7 +41,7 @@ class HookInstallStatus(NamedTuple):
 
 
 def check_agents(subject: CheckContext) -> list[DoctorFinding]:
-    """Check each agent's hooks, and how the installed agents can be answered and prompted."""
+    """Check each agent's hooks, and report how the dashboard can send answers and prompts to each installed agent."""
     findings = [finding for table in BUILT_IN.values() for finding in _check_agent(subject.home, table)]
     return findings + start_checks.check_plugin_connections(subject.home, os.environ)
 

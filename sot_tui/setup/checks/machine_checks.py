@@ -58,9 +58,10 @@ def check_snoozes_and_old_data(subject: CheckContext) -> list[DoctorFinding]:
 
 
 def check_scripts(home: CommHome) -> DoctorFinding:
-    """Check that the `comm-*.sh` scripts are installed.
+    """Check that the `comm-*.sh` messaging scripts are installed.
 
-    If both the scripts and an agent's hooks are missing, this finding is hidden: the fix for the hooks installs both.
+    Missing scripts are not shown as a problem if an agent's hooks are missing too, because installing the hooks also
+    installs the scripts.
     """
     status = scripts.inspect_scripts(home, probes.current_release())
     awaits_setup = status.state is ScriptsState.MISSING and missing_steps.find_accounts_without_hooks(
@@ -114,9 +115,9 @@ def check_installation(_subject: CheckContext) -> list[DoctorFinding]:
 
 
 def assess_clock(now: float, newest: Sequence[ObservedTimestamp]) -> DoctorFinding:
-    """Report a timestamp in the future, which means that this clock is slow or another one is fast.
+    """Report a timestamp that lies in the future: either this machine's clock is slow, or its writer's is fast.
 
-    A local clock that is ahead of all others cannot be detected: it looks as if all agents were idle.
+    This check cannot detect a local clock that is too fast, because that only makes every agent look idle.
     """
     what = "clock"
     ahead = max(newest, key=lambda timestamp: timestamp.at, default=None)
@@ -185,7 +186,10 @@ def assess_state_root(path: str, mount: Mount | None, info: PathInfo) -> DoctorF
 
 
 def assess_snooze_file(path: str, error: str) -> tuple[DoctorFinding, ...]:
-    """Warn if the snooze file cannot be read. Nothing is snoozed then, so no waiting agent is hidden."""
+    """Return a warning if the file that lists snoozed agents could not be read.
+
+    It is only a warning: without the file no agent counts as snoozed, so no waiting agent is hidden.
+    """
     if not error:
         return ()
     return (

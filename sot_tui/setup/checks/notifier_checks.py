@@ -61,7 +61,10 @@ def assess_sender_settings_mismatch(process: SenderWithDifferentSettings, *, her
 
 
 def _format_sender_restart_command(process: SenderWithDifferentSettings) -> str:
-    """Return the command that restarts the push sender with this shell's environment. Agents keep running."""
+    """Return the shell command that restarts the push notification sender with this shell's environment.
+
+    Running that command does not stop any agent.
+    """
     if process.managed:
         return "sot-tui service install && systemctl --user daemon-reload && systemctl --user restart sotd.service"
     if process.what == "dashboard":
