@@ -99,11 +99,11 @@ _NO_WINDOWS = "sot-tui: Windows is not supported; it runs on Linux and macOS, an
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the command line and return its exit code.
+    """Run the command line `argv` and return its exit code.
 
-    Without `argv` it uses `sys.argv`, and a subcommand ends with `os._exit`: all output is written by then, and a
-    normal interpreter shutdown costs a fifth of a subcommand's run time. Garbage collection is disabled for the same
-    reason.
+    If `argv` is None, `sys.argv` is used, and a subcommand never returns: it flushes its output and calls `os._exit`.
+    That skips the interpreter's shutdown, which would take a fifth of the run time. Garbage collection is also disabled
+    then, to save time.
     """
     if argv is not None:
         return _run_command_and_report_errors(argv)

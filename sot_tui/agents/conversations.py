@@ -43,9 +43,10 @@ def is_valid_conversation_id(text: str) -> bool:
 
 
 def read_conversation_id(home: CommHome, row_folder: str, agent: str) -> str | None:
-    """Read the conversation id stored for an agent terminal (row). Raises OSError.
+    """Return the id of the conversation that is stored in an agent terminal's state folder, `row_folder`.
 
-    Returns "" if the row has no conversation yet, and None if no id was ever stored.
+    Returns None if the id file does not exist, and "" if it holds no valid id, as when no conversation has begun yet.
+    Raises OSError if it cannot be read.
     """
     try:
         stored_id = home.disk.read_up_to(f"{row_folder}/{FILE}.{agent}", 1024).decode("ascii", "replace").strip()

@@ -1,4 +1,7 @@
-"""The definition of GitHub Copilot CLI. It logs session events, and reports progress only to known terminals."""
+"""The definition of GitHub Copilot CLI.
+
+Copilot writes an event log for each session. It sends progress escape sequences only to terminals that it recognizes.
+"""
 
 from sot_tui.agents.definition import DAY_S, AgentDefinition, CliOptions, HookSpec
 

@@ -1,9 +1,10 @@
 """Loads custom agents, and overrides of built-in agents, from `<config folder>/agents/NAME.toml`.
 
-The keys are fields of `AgentDefinition`, and only the engine reads the files. A file cannot enable hooks, or the typing
-of mail notifications into the agent's terminal. The search for an agent among a process's ancestors also ignores these
-files. A file with an error is rejected entirely and its agent does not start, because a partial command line is never
-what the user intended.
+A file's keys are fields of `AgentDefinition`. A file with any error is rejected and its agent does not start, because a
+partial command line is never what the user intended.
+
+Custom definitions have limits. They cannot enable hooks, or make sot-tui type mail notifications into the agent's
+terminal. Only the engine reads them, and they are not used to recognize an agent among a process's ancestors.
 """
 
 from __future__ import annotations

@@ -26,8 +26,8 @@ _HALF_YEAR_SECS = 183 * 86400
 def is_usage_limit_message(message: str) -> bool:
     """Return whether an agent's message says that it has hit a usage limit.
 
-    A message that contains a question never counts. sot-tui can send `continue` when a limit resets, and the agent
-    would take that as the answer.
+    Returns False if the message also asks a question. sot-tui may send `continue` once a limit resets, and the agent
+    would mistake that for the answer to its question.
     """
     return re.match(_LIMIT_PATTERN, message) is not None and not re.search(r"\?(?!\w)", message)
 

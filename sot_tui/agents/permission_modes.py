@@ -1,9 +1,10 @@
 """Finds a conversation's last permission mode, so that resuming it does not change the mode.
 
-Codex, Copilot CLI and opencode restore the mode themselves. Claude Code records it only with a prompt and on a clean
-exit, and lets the settings override its default mode. Gemini CLI does not record it. So for Claude Code and Gemini CLI,
-the process that hosts the terminal (the capsule) also stores the mode shown on screen, in `conversation-mode.<agent>`
-in the terminal's state folder.
+Codex, Copilot CLI and opencode restore the mode themselves. Gemini CLI never records it. Claude Code records it only
+when a prompt is sent and on a clean exit, and its settings can override a recorded default mode.
+
+So for Claude Code and Gemini CLI, the mode is also read from the screen. The process that hosts the agent's terminal
+stores it in the file `conversation-mode.<agent>`, in that terminal's state folder.
 """
 
 from __future__ import annotations
@@ -61,8 +62,8 @@ def find_last_permission_mode(
 def build_resume_arguments(table: AgentDefinition, argv: Sequence[str], mode: str | None) -> Argv:
     """Return the arguments that resume a conversation in its last permission mode.
 
-    The mode that skips all permission checks is restored only if the agent's own arguments already allow it. So no file
-    or screen text can enable that mode.
+    The mode that skips all permission checks is restored only if the original arguments, `argv`, already allow it.
+    `mode` comes from a file or from the screen, and neither may be able to turn the checks off.
     """
     others = arguments.strip_permission_mode(table, argv)
     if not table.modes:

@@ -68,10 +68,10 @@ NO_REPORT = StatusReport()
 
 
 def apply_osc_status_report(previous: StatusReport, text: str, now: float) -> StatusReport:
-    """Return the `previous` status updated with the payload of an OSC 7501 sequence. An unknown state is ignored.
+    """Return `previous` updated with an agent's status report, the `text` of an OSC 7501 escape sequence.
 
-    A report sent by a sot-tui dashboard is ignored too. Otherwise a dashboard that runs in one of the terminals it
-    lists would count itself as needing the user, forever.
+    A report with an unknown state is ignored. So is a report from sot-tui's own dashboard. A dashboard may run inside a
+    terminal that it lists, and would otherwise keep showing itself as waiting for the user.
     """
     fields = {key: value for key, _, value in (field.partition("=") for field in text.split(":"))}
     if fields.get("app") == DASHBOARD_APP:

@@ -95,10 +95,10 @@ def read_state_from_screen(lines: Sequence[str], table: AgentDefinition, now: fl
 
 
 def _normalize_status_report(status: StatusReport) -> StatusReport:
-    """Adjust a status report by the rules in the reporting agent's definition.
+    """Return a status report with the corrections that are specific to the agent that sent it.
 
-    Background tasks that are shell commands are flagged, and generic status texts are dropped. `working` becomes `done`
-    if the text says that only background commands are still running.
+    Background tasks that are shell commands are marked as such, and status texts that carry no information are dropped.
+    `working` becomes `done` if the text says that only background commands are still running.
     """
     table = catalog.find_agent_by_app_name(status.app) or catalog.SHELL
     parts = tuple(part._replace(command=_matches_pattern(table.command_part, part.id)) for part in status.parts)

@@ -66,10 +66,10 @@ def has_timestamp_format(text: object) -> bool:
 
 
 def is_last_seen_recent(last_seen: object, now: float, secs: float) -> bool:
-    """Return whether an agent's `last_seen` timestamp is recent enough for the agent to count as live.
+    """Return whether an agent's `last_seen` timestamp is less than `secs` seconds old.
 
-    No other rule decides liveness. Timestamps are compared as strings, as the protocol's daemon and shell scripts do,
-    so an impossible date such as month 99 is not rejected.
+    This is the only test for whether a registered agent counts as live. Timestamps are compared as strings, as the
+    protocol's daemon and shell scripts do, so an impossible date such as month 99 is not rejected.
     """
     return isinstance(last_seen, str) and has_timestamp_format(last_seen) and last_seen > format_timestamp(now - secs)
 

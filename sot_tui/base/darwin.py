@@ -1,8 +1,11 @@
 """macOS system calls that Python lacks: mount flags, host and boot UUIDs, and process start time.
 
-On macOS a lock holder is identified by the host UUID, the boot session UUID, the word `darwin`, its pid and its start
-time (LCK-03). Its death can be proved only on a local disk, MNT_LOCAL (PRF-06). Each system call has a separate decoder
-that takes plain bytes. If a call fails, the value counts as unreadable and is never guessed.
+They are needed to tell whether the process that holds a lock has died. On macOS, that process is identified by the host
+UUID, the boot session UUID, the word `darwin`, its pid and its start time (LCK-03). It can be proved dead only if the
+lock is on a local disk, one with the MNT_LOCAL flag (PRF-06).
+
+Each call's raw bytes are parsed by a separate function. If a call fails, the value is reported as unreadable and is
+never guessed.
 """
 
 from __future__ import annotations

@@ -1,12 +1,12 @@
-"""JSON encoding, and decoding that is either strict or as lenient as jq.
+"""JSON encoding, and two decoders: a strict one, and one that is as lenient as jq.
 
-Only an inbox line that is strict JSON counts as mail (FRM-14), and `decode` decides that. The protocol's shell scripts
-use jq, which also accepts NaN, out-of-range numbers, over 127 levels of nesting, a leading byte-order mark and invalid
-UTF-8. `decode_leniently_like_jq` is for display, so that no line that those scripts would show is hidden.
+`decode` is strict. An inbox line counts as mail only if it accepts the line (FRM-14). It must never accept input that
+another parser could read differently, and it raises only `StrictJsonError`. It is built here because no JSON library
+rejects duplicate keys, and the standard one accepts a byte-order mark, NaN and lone surrogates.
 
-The strict decoder is built here because no JSON library rejects duplicate keys, and the standard one accepts a
-byte-order mark, NaN and lone surrogates. Our decoder must never accept input that another parser could read
-differently, and must raise only `StrictJsonError`.
+`decode_leniently_like_jq` is for display, so that sot-tui shows every line that the protocol's jq-based shell scripts
+would show. It also accepts NaN, out-of-range numbers, over 127 levels of nesting, a leading byte-order mark and invalid
+UTF-8.
 """
 
 from __future__ import annotations

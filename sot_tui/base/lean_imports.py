@@ -1,8 +1,10 @@
-"""Imports libraries without the dependencies that we rarely or never use.
+"""Imports libraries without loading those of their dependencies that sot-tui rarely or never uses.
 
-Those dependencies would occupy memory in every agent terminal's host process, and slow the dashboard's startup. Call
-these functions only at startup, while the process has one thread. Afterwards imports and the libraries work normally: a
-skipped module is loaded on its first call (decisions 0054 and 0055).
+Those dependencies would slow the dashboard's startup, and use memory in every process that hosts an agent's terminal.
+They are replaced by stubs that load the real module on first use, so the libraries still work normally (decisions 0054
+and 0055).
+
+Call these functions only at startup, while the process has one thread.
 """
 
 from __future__ import annotations

@@ -1,9 +1,10 @@
 """A stable name for this machine: the host name it had when sot-tui first ran on it (decision 0046).
 
-Agent terminals (rows), addresses (handles) and session identity files contain the host name, but a laptop may get a new
-one on every network. So the first name is stored in a file. The machine id is stored with it, so that the name is
-ignored if the state folder is copied to another machine. That file's format number also versions the whole state
-folder.
+A laptop may get a new host name on every network. But the name is part of agents' addresses, terminal records and
+session identity files, so the first one is stored in `machine.json`. The machine id is stored with it, so that the name
+is ignored if the state folder is copied to another machine.
+
+The format version in `machine.json` also serves as the version of the whole state folder.
 """
 
 from __future__ import annotations

@@ -23,7 +23,10 @@ def import_reachable_modules(root: str) -> None:
 
 
 def import_modules_one_by_one(root: str) -> Iterator[str]:
-    """Like `import_reachable_modules`, but yield after each import, so that the caller can stop early."""
+    """Import every module of this package that the module `root` can reach, yielding each name once it is loaded.
+
+    The caller can stop early by ending the iteration.
+    """
     __import__(root)
     pending, seen = [root], {root}
     while pending:

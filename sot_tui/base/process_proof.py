@@ -1,10 +1,13 @@
-"""Identifies this process as a lock holder, and decides whether another holder is provably dead.
+"""Identifies this process as a lock holder, and decides whether another lock holder is provably dead.
 
-A holder's record is `name:machine:boot:pidns:pid:start` (LCK-01). An unreadable field is written `-` and matches
-nothing (LCK-04). Only the machine that a holder ran on can prove it dead, in one of two ways. Within the same boot and
-pid namespace, the pid has vanished or has a new start time (PRF-01). Or the machine id and host name match, but the
-machine has rebooted since (PRF-02). Elapsed time is not evidence, so a holder that is frozen or cannot be checked from
-this machine counts as alive (PRF-07).
+A holder is recorded as `name:machine:boot:pidns:pid:start` (LCK-01). A field that could not be read is written as `-`,
+and never counts as equal to anything (LCK-04).
+
+Only the machine that a holder ran on can prove it dead, and there are two proofs. First: the boot and pid namespace are
+the same, but the pid is gone or has another start time (PRF-01). Second: the machine id and host name are the same, but
+the machine has rebooted since (PRF-02).
+
+A lock's age proves nothing. A holder that is suspended, or cannot be checked from here, counts as alive (PRF-07).
 """
 
 from __future__ import annotations
@@ -189,8 +192,9 @@ class LivenessVerdict(NamedTuple):
 def current_process_record(procs: ProcessInfoProvider, *, fresh_reads: bool) -> ProcessRecord:
     """Return the record that identifies this process as a lock holder.
 
-    Pass `fresh_reads=False` if reads from the message folder may be stale. Machine, boot, namespace and start time are
-    then written as `-`, so that no other process can prove this one dead (LCK-05).
+    Pass `fresh_reads=False` if the lock's file system may return outdated file contents. The machine id, boot id, pid
+    namespace and start time are then written as `-`. Without them, no other process can prove this one dead and remove
+    its lock (LCK-05).
     """
     name, pid = procs.host_name(), procs.pid()
     if not fresh_reads:
@@ -214,11 +218,11 @@ def _build_process_record(name: str, machine: str, boot: str, namespace: str, pi
 
 
 def parse_process_record(data: bytes) -> ProcessRecord | None:
-    """Parse the contents of a lock or marker file; None if they are not a valid record.
+    """Parse a lock file or reclaim marker into the identity of the process that wrote it; None if it is invalid.
 
-    The newline is required, because a truncated record would seem to have a different start time. Slashes are rejected,
-    because in a marker's name they could lead outside the message folder. Pid 0 is rejected, because the kernel takes
-    it to mean the caller's process group.
+    The final newline is required, because a truncated record would seem to have a different start time. Slashes are
+    rejected, because the record is used in file names and could lead outside the message folder. Pid 0 is rejected,
+    because the kernel takes it to mean the caller's process group.
     """
     match = re.fullmatch(_RECORD, data.decode("utf-8", "replace"))
     return ProcessRecord(*match.groups()) if match and "\ufffd" not in match[0] else None

@@ -203,7 +203,10 @@ def list_all_pids() -> list[int] | UnknownResult:
 
 
 def find_lock_holders(files: Mapping[str, os.stat_result], candidates: Iterable[int]) -> dict[str, int] | UnknownResult:
-    """Map each locked file's path to the pid that holds it. Without /proc, only `candidates` are considered."""
+    """Return the pid that holds the lock on each of `files`, by path; `UNKNOWN` if the system does not tell.
+
+    On a system without /proc, only the pids in `candidates` are checked.
+    """
     try:
         return _select_backend().find_lock_holders(files, candidates)
     except (OSError, ImportError):
@@ -302,7 +305,7 @@ def is_capsule_command(argv: Sequence[str]) -> bool:
 
 
 def parse_capsule_folder(argv: Sequence[str]) -> str:
-    """Return the state folder of the agent terminal from the command line of its host process (capsule)."""
+    """Return an agent terminal's state folder, given the command line of the process that hosts it; "" if absent."""
     return next((argument for argument in argv[1:] if argument.startswith("/")), "")
 
 
@@ -323,10 +326,10 @@ def find_row_id_of_process(pid: int) -> str | UnknownResult:
 
 
 def has_uninspectable_ancestor(pid: int) -> bool:
-    """Return whether a process has an ancestor that cannot be inspected, and so could be an agent or its terminal.
+    """Return whether a process has an ancestor whose command line cannot be read, and which could thus be an agent.
 
-    Ancestors that belong to other accounts, such as launchd and login, do not count. macOS always hides their
-    arguments.
+    Such an ancestor could also be the process that hosts an agent's terminal. Ancestors that run as another OS user,
+    such as launchd and login, do not count, because macOS always hides their command lines.
     """
     lineage = _list_pid_and_ancestors(pid)
     return lineage is UNKNOWN or any(

@@ -16,7 +16,7 @@ _listener: Callable[[str], None] | None = None
 
 
 def notify_race_point_listener(point: str) -> None:
-    """Call the test listener, if there is one, with the name of this point."""
+    """Tell a test that execution has reached the place named `point`. Does nothing unless a test has set a listener."""
     if _listener is not None:
         _listener(point)
 

@@ -1,12 +1,13 @@
-"""The read cursor, which records how many lines of an inbox have been shown. No I/O.
+"""Parses and formats the read cursor, which records how many lines of an inbox have been shown. No I/O.
 
-The format is `<count> <crc>-<len>`: the number of lines shown, and the cksum of the last one without its newline and
-NULs (FRM-06). A different cksum at that position means that the shown line was removed. The reader then goes back one
-line and reports that it did (FRM-07). Only newline-terminated lines count (FRM-10). A cursor never skips a line that
-was not shown.
+The format is `<count> <crc>-<len>`. `<count>` is the number of lines shown; only newline-terminated lines count
+(FRM-10). `<crc>-<len>` is the `cksum` of the last line shown, without its newline and NULs (FRM-06).
 
-Two older formats are accepted. One is a bare count (FRM-08). The other is a timestamp: reading resumes at the first
-line with a later `ts` (FRM-04).
+If the inbox's line number `<count>` now has another checksum, the line that was shown has been removed. The reader then
+goes back one line and says so (FRM-07). A cursor never skips a line that was not shown.
+
+Two older formats are accepted: a bare count (FRM-08), and a timestamp. With a timestamp, reading resumes at the first
+line that has a later `ts` (FRM-04).
 """
 
 from __future__ import annotations

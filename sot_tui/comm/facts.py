@@ -35,7 +35,7 @@ class WorkState(NamedTuple):
 
 
 class StatusSubcommand(Enum):
-    """The subcommands of `sot-tui status`. Each value is the word that a session types."""
+    """The subcommands of `sot-tui status`, with which an agent reports its state. Each value is the name as typed."""
 
     PROMPT = "prompt"
     """A turn starts."""
@@ -76,7 +76,10 @@ MACHINE = "machine"
 
 
 def derive_work_state(entry: dict[str, Any]) -> WorkState:
-    """Derive the work state from a registry entry. The first matching rule wins (WRK-04)."""
+    """Derive an agent's state, such as blocked or idle, and its summary from its registry entry (WRK-04).
+
+    The checks are in order of priority: the first that matches decides.
+    """
     if _is_status_field_set(entry, "dialog"):
         return WorkState("blocked", get_str(entry, "dialog"))
     if _is_status_field_set(entry, "question") and not _is_status_field_set(entry, "floor"):
@@ -91,10 +94,11 @@ def derive_work_state(entry: dict[str, Any]) -> WorkState:
 def apply_status_to_registry_entry(
     entry: dict[str, Any], verb: StatusSubcommand, text: str | None, origin: str, now: Timestamp
 ) -> dict[str, Any]:
-    """Return a copy of an agent's registry entry, updated for one `sot-tui status` subcommand (verb).
+    """Return a copy of an agent's registry entry, updated for the `sot-tui status` subcommand `verb`.
 
-    The entry's state and timestamps are updated too. `text` is the verb's argument; None (no argument) differs from an
-    empty string. For the `prompt` verb, `origin` says who started the turn: any value but `user` means software did.
+    The entry's state and timestamps are updated too. `text` is the subcommand's argument, or None if it has none; an
+    empty string counts as an argument. For `status prompt`, `origin` is "user" if the user started the turn, and any
+    other value if software did.
     """
     updated = dict(entry)
     match verb:
@@ -141,9 +145,10 @@ def truncate_text(text: str) -> str:
 
 
 def _set_question_or_waiting_field(entry: dict[str, Any], fact: str, text: str | None) -> None:
-    """Set the field `fact` (`question` or `waiting`) of a registry entry to `text`, and clear the entry's `note`.
+    """Set the `question` or `waiting` field of a registry entry. `fact` is the field's name.
 
-    If `text` is None, the note is kept. The field then keeps its value, or takes the note's text if it was unset.
+    If `text` is given, it becomes the value and the entry's `note` is cleared. If `text` is None, an existing value is
+    kept, and a missing one is copied from `note`.
     """
     if text is None:
         entry[fact] = get_str(entry, fact if _is_status_field_set(entry, fact) else "note")

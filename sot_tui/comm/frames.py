@@ -1,9 +1,10 @@
-"""Encodes and parses message frames, the JSON lines of an inbox.
+"""Encodes and parses message frames, the JSON lines of an inbox. Parsing never raises.
 
-Each line is one object, `{"from","to","repo","msg","ts"}`, written as `jq -c` writes it (FRM-01). It counts as unread
-mail only if `to` is the inbox's handle and `from` is not. A poll also shows the other lines without counting them:
-broadcast copies, where `to` is "" (FRM-11), the address's own messages, and lines whose `to` is absent, not a string,
-or another handle (FRM-12). Parsing never raises.
+Each line is one object, `{"from","to","repo","msg","ts"}`, written as `jq -c` writes it (FRM-01). A line counts as
+unread mail only if it is addressed to the inbox's owner and was sent by someone else.
+
+`sot-tui poll` also shows the other lines, but does not count them. These are broadcast copies, whose `to` is ""
+(FRM-11), the owner's own messages, and lines whose `to` is missing, not a string, or another address (FRM-12).
 """
 
 from __future__ import annotations

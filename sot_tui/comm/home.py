@@ -110,10 +110,10 @@ def get_current_comm_home() -> CommHome:
 
 
 def ensure_comm_home(home: CommHome) -> None:
-    """Create any missing parts of the message folder, and tighten permissions that an older version left open.
+    """Create any missing parts of the message folder, and make it private if an older version did not.
 
-    If the top folder is already 0700, no mode beneath it is changed. An existing registry is never touched, whatever it
-    contains. Raises OSError from the first step that fails.
+    If the message folder itself already has mode 0700, no permissions inside it are changed. An existing registry is
+    never touched, whatever it contains. Raises OSError from the first step that fails.
     """
     disk = home.disk
     try:

@@ -1,14 +1,14 @@
 """Inboxes: append messages durably, read new ones, and count unread ones.
 
-A line reported as `filed` (delivered) must never be lost, and a partial line must never be shown.
+Each message is one line. A message reported as delivered must never be lost, and a partial line must never be shown.
 
-A writer has the inbox open only while it holds the lock (RT1-02). It first truncates any partial line that a dead
+A writer has the inbox open only while it holds the lock (RT1-02). It first removes any partial line that a crashed
 writer left (RT1-04), and returns only after flushing its own line (RT1-03). If the append fails, it truncates the file
 to its earlier length, measured by seeking (RT1-05).
 
-On a machine that may append, readers take a shared lock (RDR-01). If it is busy they must retry, never skip (RDR-04);
-on any other lock error they report it and read without the lock (RDR-08). The new read cursor is computed from the
-bytes already read (RDR-03).
+Readers take a shared lock if their machine is allowed to write to inboxes (RDR-01). If the lock is busy, they must try
+again later (RDR-04). On any other lock error, they report it and read without the lock (RDR-08). The new read position
+(cursor) is computed from the bytes that were read, not from a second read (RDR-03).
 """
 
 from __future__ import annotations
@@ -57,8 +57,8 @@ def append_lines(
 ) -> MessagesAppended | AppendFailed:
     """Append one or more lines to the inbox of the address `handle`. Either all of them are stored or none is.
 
-    Each line must end in its only newline. `manager` names this machine's file locking system, and is looked up from
-    the mount by default. The caller must have checked that the `inbox-lock-manager` file names the same one. `wait_s`
+    Each line must end in a newline and contain no other. `manager` names this machine's file locking system, and is
+    looked up by default. The caller must already have checked that it matches the `inbox-lock-manager` file. `wait_s`
     is the lock timeout, `$SOT_INBOX_LOCK_WAIT_SECS` by default.
     """
     timeout = inbox_lock.timeout_from_env(inbox_lock.WRITE_TIMEOUT_VARIABLE) if wait_s is None else wait_s
@@ -218,9 +218,10 @@ class UnreadCount(NamedTuple):
 def read_unread_batch(
     home: CommHome, handle: str, manager: str | None = None, wait_s: float | None = None
 ) -> UnreadMessageBatch | InboxBusy | InboxReadFailed:
-    """Read the inbox lines after the cursor, under the shared lock. Call `write_cursor` to mark them as read.
+    """Read an inbox's unread lines under its shared lock. Call `write_cursor` afterwards to mark them as read.
 
-    `manager` and `wait_s` are as for `count_unread`.
+    `manager` names this machine's file locking system, and `wait_s` is the lock timeout. See `count_unread` for their
+    defaults.
     """
     scan = _scan_inbox(home, handle, manager, wait_s, batch=True)
     if scan is None:
@@ -262,14 +263,13 @@ def write_cursor(home: CommHome, handle: str, batch: UnreadMessageBatch) -> Read
 def count_unread(
     home: CommHome, handle: str, manager: str | None = None, wait_s: float | None = None, limit: int | None = None
 ) -> UnreadCount | InboxBusy | InboxReadFailed:
-    """Count the unread messages of the address `handle`, under the shared lock.
+    """Count the unread messages in the inbox of the address `handle`, stopping at `limit` if given.
 
-    `manager` names the file locking system that a writer on this machine would use, or is "" if this machine may not
-    append. It is looked up by default. `wait_s` is the lock timeout, `$SOT_INBOX_READ_WAIT_SECS` by default; 0 means
-    one attempt. Counting stops at `limit` messages.
+    `manager` names this machine's file locking system, and is looked up by default. It is "" on a machine that may not
+    write to inboxes. `wait_s` is the lock timeout, `$SOT_INBOX_READ_WAIT_SECS` by default; 0 means one attempt.
 
-    The lock is held only to find where the unread lines start and end. Those lines are complete and flushed, so they
-    can be parsed afterwards, one at a time, without making a writer wait (decision 0020).
+    The inbox's shared lock is held only to find where the unread lines start and end. They are parsed after it is
+    released, so that writers need not wait. That is safe because they are complete and flushed (decision 0020).
     """
     scan = _scan_inbox(home, handle, manager, wait_s, batch=False, use_cache=limit is None)
     if scan is None:

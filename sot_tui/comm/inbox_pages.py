@@ -59,10 +59,10 @@ class InboxMatches(NamedTuple):
 def peek_inbox(
     home: CommHome, handle: str, newest: int, before: int = 0, max_bytes: int = MAX_PAGE_BYTES
 ) -> InboxPage | InboxReadFailed:
-    """Return the last `newest` lines of an inbox, or the last ones before line `before`, without moving the cursor.
+    """Return one page of an inbox's lines, without marking them as read.
 
-    Fewer are returned if they would exceed `max_bytes`. The earlier part of the inbox is only scanned to count
-    newlines.
+    The page holds the last `newest` lines, or fewer if they exceed `max_bytes`. If `before` is given, the page ends
+    just before that line number. Earlier lines are only counted, not parsed.
     """
     disk = home.disk
     cursor_data = inbox.read_cursor(home, handle)  # read first, so that it never points past the inbox

@@ -43,7 +43,10 @@ def format_advice_for_failed_lock_clear(home: CommHome, blocked: LockFailure) ->
 
 
 def format_lock_failure(home: CommHome, blocked: LockFailure, age: float | None) -> str:
-    """Return the FAILED line for a failed lock attempt, without a prefix. `age` is None if the lock is now gone."""
+    """Return the error message for a failed attempt to lock the registry, without the `FAILED` prefix.
+
+    `age` is the lock's age in seconds, or None if the lock no longer exists.
+    """
     holder, lock = blocked.holder, f"registry lock {home.lock_path}"
     if blocked.kind is LockFailureKind.HELD and holder is not None:
         who = f"{holder.name} pid {holder.pid} start {holder.start}"

@@ -1,11 +1,12 @@
-"""Finds the mount that holds a folder, and what it guarantees about uncached reads and file locks.
+"""Finds the mount that holds a folder, and tells whether reads and file locks on it can be trusted.
 
-A lock holder can be proved dead only if the topmost mount that holds the message folder (comm home) never gives stale
-reads (PRF-04). A mount that cannot be read, or whose type is not listed here, is assumed to guarantee nothing.
+Some file systems return outdated file contents. A dead process's lock may be removed only if the mount that holds the
+message folder (comm home) never does (PRF-04). With stacked mounts, the topmost one counts. A mount that is unreadable
+or of an unknown type is not trusted.
 
 Writers that use different file locking systems (lock managers) do not exclude each other. So the main machine (hub)
 names its lock manager in the file `inbox-lock-manager` (RT1-06), and each writer compares its own with line 1 of that
-file (RT1-11). If another machine wrote the file, it is never replaced.
+file (RT1-11). A machine never replaces that file if another machine wrote it.
 """
 
 from __future__ import annotations
@@ -151,7 +152,10 @@ def comm_home_guarantees_fresh_reads(home: CommHome) -> bool:
 
 
 def mount_guarantees_fresh_reads(mount: Mount) -> bool:
-    """Return whether a mount's type guarantees fresh reads. nfs and nfs4 qualify only without `nocto`."""
+    """Return whether a mount never returns outdated file contents, judging by its file system type.
+
+    An NFS mount qualifies unless it has the `nocto` option.
+    """
     return mount.fs_type in FRESH_READ_TYPES or (mount.fs_type in NFS_TYPES and "nocto" not in mount.options)
 
 
@@ -190,10 +194,11 @@ def read_lock_manager_record(home: CommHome) -> LockManagerRecord | None:
 
 
 def get_lock_manager_if_append_allowed(home: CommHome, *, daemon: bool = False) -> str | None:
-    """Return this machine's file locking system (lock manager) if it may write to inboxes directly, else None.
+    """Return the name of this machine's file locking system if it may write to inboxes directly, else None.
 
-    It may write only if line 1 of the `inbox-lock-manager` file names the same lock manager. The bare name `none` never
-    matches (RT1-07, RT1-18), nor does an unreadable file. Outside Linux, only the daemon may write.
+    All writers must use the same locking system, so the name must equal line 1 of the `inbox-lock-manager` file.
+    Writing is not allowed if that file is unreadable, or if the name is `none`, which means that the machine has no id
+    (RT1-07, RT1-18). Outside Linux, only the daemon may write.
     """
     if not daemon and sys.platform != "linux":
         return None
@@ -215,11 +220,13 @@ class LockManagerCheckResult(NamedTuple):
 
 
 def record_lock_manager(home: CommHome, *, named_hub: bool) -> LockManagerCheckResult:
-    """Record this machine's file locking system in `inbox-lock-manager`, if this is the main machine (hub).
+    """If this is the main machine (hub), record its file locking system in the `inbox-lock-manager` file.
 
-    Called when the engine starts; the inbox folder must exist. `named_hub` is true if there is no list of machines
-    (topology), or if the list names this machine as the hub. A machine that has the message folder on a local disk also
-    counts as the hub (RT1-12). Other machines write nothing (RT1-13).
+    This machine is the hub if `named_hub` is true, or if the message folder is on its local disk (RT1-12). Pass
+    `named_hub=True` if the list of machines names this one as the hub, or if there is no list. Other machines write
+    nothing (RT1-13).
+
+    Called when the engine starts. The inbox folder must exist.
     """
     own_manager = identify_lock_manager(home)
     if not (named_hub or is_on_local_disk(home)):
@@ -267,7 +274,11 @@ def format_foreign_lock_manager_error(home: CommHome, record: LockManagerRecord,
 
 
 def format_lock_manager_mismatch(home: CommHome, record: LockManagerRecord | None, own_manager: str) -> str:
-    """Return the error for a main machine (hub) whose locking system does not match `inbox-lock-manager` (RT1-23)."""
+    """Return the error shown when the main machine (hub) cannot lock inboxes in the agreed way (RT1-23).
+
+    `record` is the `inbox-lock-manager` file, which names the file locking system that all writers must use.
+    `own_manager` is the system that this machine uses.
+    """
     if own_manager == NO_MANAGER:
         return format_no_machine_id_error(home)
     if record is None:

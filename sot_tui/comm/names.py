@@ -1,8 +1,9 @@
 """Validates and derives agent addresses (handles), host names and workspace slugs.
 
-A session is named after its repository, not its task (NAM-01): `<base>-<host>`, case preserved (NAM-03). The project
-folder gives `<base>`, up to 20 characters of `[A-Za-z0-9._-]` (NAM-04). The machine gives `<host>`, up to 12; a name
-that had to be altered gains `-<hash6>`, a hash of the original (NAM-05).
+An agent's address names its repository, not its task (NAM-01). It has the form `<base>-<host>`, with letter case
+preserved (NAM-03). `<base>` is the project folder's name, limited to 20 characters of `[A-Za-z0-9._-]` (NAM-04).
+`<host>` is the machine's name, limited to 12 characters. If the machine's name had to be changed to fit, a six-digit
+hash of the original is appended (NAM-05).
 """
 
 from __future__ import annotations

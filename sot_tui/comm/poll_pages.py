@@ -68,7 +68,8 @@ def _format_footer(notice: str) -> bytes:
 def _find_message_split_offset(message: bytes, max_bytes: int) -> int:
     """Return the byte offset at which to split a message that is too long for one page.
 
-    The split is at a line end if that fills more than half of the page, and otherwise between two characters.
+    The split is after the last line that fits. If that would leave half of the page or more empty, the page is filled
+    instead, up to a UTF-8 character boundary.
     """
     end = len(b"\n".join(message[:max_bytes].split(b"\n")[:PAGE_LINES]))
     if (line_end := message.rfind(b"\n", 0, min(end + 1, len(message) - 1)) + 1) > end // 2:

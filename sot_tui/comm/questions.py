@@ -92,7 +92,10 @@ def parse_question(line: bytes, handle: str) -> MailQuestion | None:
 
 
 def read_questions(home: CommHome, handle: str, *, recent: bool = False) -> dict[str, MailQuestion]:
-    """Return the questions in an inbox, open or not, by id and oldest first. The first use of an id wins."""
+    """Return all questions in an inbox, answered or not, keyed by id and oldest first.
+
+    If two questions have the same id, the older one is kept.
+    """
     by_id = {}
     for entry in _search_inbox_newest_first(home, handle, b'"[question ', recent=recent):
         if question := parse_question(entry.line, handle):

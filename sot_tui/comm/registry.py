@@ -171,10 +171,11 @@ def update_last_seen(
 
 
 def clear_done_flag(home: CommHome, handle: str, own_host: str) -> RegistryWritten | RegistryWriteFailed | None:
-    """Clear an agent's `done` flag after the user has viewed it. Return None if there was nothing to clear.
+    """Clear the `done` flag in an agent's registry entry, once the user has seen that the agent finished.
 
-    Only entries of this host are changed. A `done` state becomes `idle`, and other keys are untouched. The lock is
-    taken only if an unlocked read finds something to clear.
+    Returns the result of the write, or None if there was nothing to clear. Only an entry of the machine `own_host` is
+    changed. A `done` state becomes `idle`, and other keys are untouched. The registry is first read without its lock,
+    which is taken only if there is a flag to clear.
     """
     was_done: list[bool] = []
 
@@ -202,10 +203,10 @@ def entry_belongs_to_host(entry: Mapping[str, Any], host: str) -> bool:
 
 
 def remove_row_entries(registry: Registry, row: str, handle: str, own_host: str | None) -> bool:
-    """Remove the registry entries of an agent terminal (row) that has ended. Return whether there were any.
+    """Remove the registry entries of an agent terminal that has ended. Return whether any were removed.
 
-    An entry is removed if its `workspace_id` is `row`, or if it has no `workspace_id` and its address is `handle`.
-    Unless `own_host` is None, the entries of other hosts are kept.
+    `row` is the terminal's id. An entry is removed if its `workspace_id` is that id, or if it has no `workspace_id` and
+    its address is `handle`. If `own_host` is given, only that machine's entries are removed.
     """
     removed = [
         name
@@ -254,10 +255,10 @@ def _to_registry_read_failure(error: OSError) -> RegistryReadFailed:
 
 
 def _write_atomically(home: CommHome, lock: HeldRegistryLock, data: bytes) -> str:
-    """Atomically replace the registry with `data`. Return the FAILED line, or "" on success.
+    """Atomically replace the registry with `data`. Return an error message, or "" on success.
 
-    The lock is checked again before the rename. If this process was frozen and the user removed its lock meanwhile, its
-    stale data must not overwrite the next holder's.
+    Just before the rename, this checks that the lock is still held. The user may have removed the lock while this
+    process was suspended, and outdated data must not overwrite what another process has written since.
     """
     disk, temp = home.disk, f"{home.registry_path}.tmp"
     try:

@@ -1,9 +1,13 @@
-"""The registry lock: acquiring it, releasing it, and reclaiming it from a dead holder.
+"""The registry lock: acquiring it, releasing it, and removing it after its holder has died.
 
-The lock file contains a single line that identifies its holder (LCK-01). It is created by hard link, so it appears
-complete and overwrites nothing (TAK-02). Another process's lock is removed only if this machine proves that process
-dead, never on a timeout (PRF-07). Before removing it, we create a reclaim marker file, wait a second and read the lock
-again (RCL-02). Every failure message says who holds the lock, why it was not removed, and what to do (`lock_messages`).
+The lock file contains a single line that identifies its holder (LCK-01). It is created by hard link, so it is never
+seen half-written and never overwrites another lock (TAK-02).
+
+Another process's lock is removed only if this machine proves that process dead, never on a timeout (PRF-07). The
+remover first claims the job by creating a file (a reclaim marker). It then waits a second and checks that the lock is
+unchanged (RCL-02).
+
+Every failure message says who holds the lock, why it was not removed, and what to do (see `lock_messages`).
 """
 
 from __future__ import annotations
@@ -109,7 +113,7 @@ class LockAlreadyFree(NamedTuple):
 
 
 class LockNotCleared(NamedTuple):
-    """The registry lock remains, because its holder is not proved dead or it cannot be reclaimed."""
+    """The result when the registry lock was left in place: its holder may be alive, or the removal failed."""
 
     message: str
     """The reason and the recovery advice."""
@@ -145,9 +149,10 @@ if hasattr(os, "register_at_fork"):
 
 
 def acquire_registry_lock(home: CommHome, wait: RegistryLockTimeout) -> HeldRegistryLock | LockNotAcquired:
-    """Acquire the registry lock, reclaiming it from a dead holder if necessary, or return why that failed.
+    """Acquire the registry lock, or return why that failed. A lock whose holder has died is removed first.
 
-    At least one attempt, including its reclaim, is always made. Raises UsageError if `SOT_LOCK_WAIT_SECS` is invalid.
+    Even with a timeout of zero, one full attempt is made, including that removal. Raises UsageError if
+    `SOT_LOCK_WAIT_SECS` is invalid.
     """
     deadline = home.clock.monotonic() + wait.seconds
     if not _acquire_thread_mutex(home, deadline):
@@ -215,7 +220,10 @@ def is_lock_still_held(home: CommHome, held: HeldRegistryLock) -> bool:
 
 
 def clear_stale_lock(home: CommHome) -> StaleLockCleared | LockAlreadyFree | LockNotCleared:
-    """Reclaim and remove the registry lock if this machine can prove its holder dead. No timeout applies."""
+    """Remove the registry lock if this machine can prove that its holder is dead.
+
+    Unlike `acquire_registry_lock`, this has no deadline for the removal.
+    """
     if not _acquire_thread_mutex(home, home.clock.monotonic() + MUTEX_TIMEOUT_S):
         return LockNotCleared(
             f"NOT cleared: registry lock {home.lock_path} was not tried: another thread of this daemon held its turn "
@@ -320,10 +328,11 @@ class _LockAcquirer:
         return _LockRemoved(holder)
 
     def _create_reclaim_marker(self, holder: ProcessRecord, stale_reason: str) -> _ReclaimMarkerChain | LockFailure:
-        """Claim the right to remove a dead holder's lock by creating a reclaim marker file.
+        """Claim the right to remove a dead holder's lock, by creating a marker file named after that holder.
 
-        If the marker exists and its creator is dead too, a further marker is created for that creator, forming a chain.
-        A marker that this process left in an earlier attempt is reused.
+        Another process may have created that marker and then died too. In that case a marker named after that process
+        is created, and so on. A marker that this process left in an earlier attempt is reused. Returns the chain of
+        dead processes, or the reason why the claim failed.
         """
         visited, vanished = [holder], 0
         while True:

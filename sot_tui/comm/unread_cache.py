@@ -1,7 +1,8 @@
 """Caches the unread count of each large inbox, so that the next count reads only the appended lines.
 
-An inbox only grows, or is truncated at its end (RT1-04, RT1-05). A cached count is therefore valid while the file, the
-cursor and the last bytes counted are the same. The cache is in memory only; on a miss, everything is counted again.
+An inbox changes only at its end, by an append or a truncation (RT1-04, RT1-05). So a cached count stays valid while
+three things are unchanged: the file's identity, the stored read position (cursor), and the last bytes that were
+counted. The cache is in memory only. On a miss, everything is counted again.
 """
 
 from __future__ import annotations

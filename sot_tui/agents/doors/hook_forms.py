@@ -134,10 +134,10 @@ def _build_file_edit_form(
     dialog: PermissionDialogContext,
     file: FileSnapshot,
 ) -> RequestForm:
-    """Build the form for a file edit, with a diff if possible.
+    """Build the form that asks the user to approve a file edit, with a diff if one can be made.
 
-    Without a diff, the form shows the tool's raw input. Its `action` field is then left empty, so that the request is
-    never treated as harmless.
+    Otherwise the form shows the tool's raw input, and the form's `action` field is left empty so that the edit is never
+    classified as harmless.
     """
     try:
         diff, notes = file_edits.preview_edit_as_diff(tool, tool_input, file), []
@@ -188,7 +188,7 @@ def _build_question_form(agent: str, event: Mapping[str, Any], tool_input: Mappi
 
 
 def _build_mcp_input_form(event: Mapping[str, Any]) -> RequestForm:
-    """Build a read-only form for an MCP server's input request, which must be filled in at the terminal."""
+    """Build a form that displays an MCP server's request for input. It can be answered only in the agent's terminal."""
     message, inputs = string_or_empty(event.get("message")), get_nested_value(event, "requested_schema", "properties")
     fields = {"MCP server": event.get("mcp_server_name"), "url": event.get("url")}
     fields["fields"] = ", ".join(inputs) if isinstance(inputs, dict) and inputs else None

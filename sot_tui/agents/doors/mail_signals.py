@@ -36,7 +36,7 @@ class MailSignalFile(NamedTuple):
 
     @property
     def exists(self) -> bool:
-        """Whether the file exists, which means that the session watches it."""
+        """Whether the signal file exists. If it does, the agent session is watching it for notice of new mail."""
         return os.path.exists(self.path)
 
     def create(self, agent_pid: int) -> str:

@@ -63,7 +63,10 @@ def main(agent: str, path: str, program: str, *arguments: str) -> None:
 
 
 def _extract_setting_overrides(arguments: tuple[str, ...]) -> list[str]:
-    """Extract the options that override settings. The server needs them too, since it loads hooks and providers."""
+    """Return the Codex command-line options that override settings, so that they can be passed to its server too.
+
+    The server needs them because it is the process that loads hooks and model providers.
+    """
     overrides: list[str] = []
     remaining = iter(arguments)
     for arg in remaining:

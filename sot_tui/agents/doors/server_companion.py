@@ -1,12 +1,13 @@
-"""A helper process that gives one terminal's private Codex server sot-tui's skills, and lets the agent read its mail.
+"""A helper process for the Codex server of one terminal. It registers sot-tui's skills and approves mail reads.
 
-Usage: `python -m sot_tui.agents.doors.server_companion SOCKET PARENT`. The helper exits with its parent, Codex's
-terminal client. Until then it holds open the pipe that keeps the server alive (see `own_server`), because npm's
-launcher closes the client's copy of that pipe.
+Codex's sandbox blocks `sot-tui poll`, the command with which an agent reads its mail, and Codex's command line accepts
+neither approval rules nor skills. So the helper approves requests to run that command, unless the user has their own
+rule for it. It answers no other request.
 
-Codex accepts neither approval rules nor skills on its command line, and its sandbox blocks `sot-tui poll`. So the
-helper approves requests to run that command, unless the user has a rule of their own for it. It answers no other
-request.
+The helper also keeps the server alive. The server is killed when a certain pipe closes (see `own_server`), and npm's
+launcher closes the copy that Codex's terminal client holds. So the helper holds the pipe until that client exits.
+
+Usage: `python -m sot_tui.agents.doors.server_companion SOCKET PARENT`, where PARENT is the client's pid.
 """
 
 from __future__ import annotations
@@ -98,7 +99,10 @@ class _CodexHelperClient:
                 self._server.send(id=message.get("id"), result={"decision": "accept"})
 
     def _update_thread_subscription(self, thread: str, flags: list[Any]) -> None:
-        """Subscribe to a thread only while it awaits approval, because a thread with a subscriber is never closed."""
+        """Subscribe to a Codex thread (conversation) while it awaits approval, and unsubscribe afterwards.
+
+        Staying subscribed would keep the thread open forever, because Codex never closes one that has a subscriber.
+        """
         waits = "waitingOnApproval" in flags
         if waits and thread not in self._subscribed:
             self._subscribed.add(thread)

@@ -1,9 +1,11 @@
 """Connects to a Codex server as an extra client, to list its threads (conversations) and their pending requests.
 
-The server is either shared or private to one terminal. Any client can make it run arbitrary commands, so this client
-sends only the calls in this module and `codex_turns`: list, read, answer an open request, queue a notification, and
-start a turn with the user's prompt. It subscribes to a thread only while the thread waits for the user, because Codex
-never closes a thread that has a subscriber.
+A server is either shared by all Codex sessions or private to one terminal. Any client can make it run arbitrary
+commands, so sot-tui limits itself to the calls in this module and in `codex_turns`. They list and read threads, answer
+an open request, queue a notification, and start a turn with the user's prompt.
+
+This client subscribes to a thread only while the thread waits for the user, because Codex never closes a thread that
+has a subscriber.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Discovers all of this user's agent sessions on this machine, and the terminal in which each runs.
 
-Sessions are read from the agents' config folders. The scan covers each agent's default folder, the one named by this
-process's environment, those of the user's additional accounts (logins), those used by running agents with the same
-HOME, and those in the `agent_folders` setting.
+Sessions are read from the agents' config folders, such as `~/.claude`. The scan covers each agent's default folder, and
+any folder that is named by this process's environment or by the `agent_folders` setting. It also covers the folders of
+the user's additional accounts (logins), and those of running agents that have the same `$HOME`.
 """
 
 from __future__ import annotations
@@ -101,7 +101,10 @@ class SessionScanner:
         self._scan_at = 0.0
 
     def may_have_new_sessions(self) -> bool:
-        """Check cheaply whether a session may have started that file events would miss, so that a full scan is due."""
+        """Return whether a new agent session may have started, so that a full scan is needed.
+
+        This is a cheap check for sessions whose start causes no file event.
+        """
         known = self._list_agent_processes()
         self._scan_processes()
         is_new = self._list_agent_processes() != known or any(map(os.path.isdir, self._missing_folders))
@@ -288,10 +291,10 @@ class SessionScanner:
     def _add_codex_client_pid(
         self, folder: str, session: Session, served: list[Session], known_pids: Iterable[int]
     ) -> Session:
-        """Add to a session the pid of the Codex terminal client that displays it.
+        """Return a Codex session with the pid of the terminal client that displays it, if that can be inferred.
 
-        The server does not report that pid. It is inferred if only one client in the thread's folder could be showing
-        it.
+        The Codex server does not report the pid. So the candidates are the Codex clients that run in the session's
+        folder, and one is chosen only if there is no ambiguity.
         """
         taken = {"", *map(processes.read_stdin_terminal, known_pids)}
         candidates = (pid for pid, identity in self._running.items() if identity == (session.agent, folder))
@@ -366,10 +369,10 @@ class SessionScanner:
 
 
 def _find_private_codex_servers(pids: Iterable[int]) -> dict[str, int]:
-    """Return the pid of each private Codex server among `pids`, by the path of its socket.
+    """Return {socket path: pid} for the Codex servers among `pids` that each serve a single agent terminal.
 
-    npm's launcher has the same arguments as the server that it starts. If two processes name one socket, the child
-    wins.
+    npm's launcher has the same arguments as the server that it starts. So if two processes name the same socket, the
+    child is taken to be the server.
     """
     servers: dict[str, int] = {}
     for pid in pids:

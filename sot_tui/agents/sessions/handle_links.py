@@ -1,10 +1,11 @@
-"""Records which session and process use each mail address (handle), in one small file (a link) per address.
+"""Records which agent session and process use each mail address (handle), in one small link file per address.
 
-The agent registry may only hold the fields that the protocol defines, so `sot-tui join` and the hooks write these links
+The agent registry may only hold the fields that the protocol defines, so `sot-tui join` and the hooks write these files
 to sot-tui's state folder instead. Write errors are ignored.
 
-Links let the dashboard list a registered session only once, notice that an address's process has exited, and route mail
-notifications. They also show whether an agent asked its question in a dialog or at the end of a turn.
+With the links, the dashboard avoids listing one agent twice, as a session and as an address. It also uses them to
+notice that an address's process has exited, and to notify the right session of mail. A link also records whether the
+agent asked its last question in a dialog or at the end of a turn.
 """
 
 from __future__ import annotations

@@ -1,9 +1,11 @@
-"""Infers the sessions of Gemini CLI, pi and opencode, which write no file that links a conversation to a process.
+"""Works out which conversation each running Gemini CLI, pi or opencode process has open.
 
-A conversation belongs to the agent process that runs in its folder. If several do, three rules are tried in order.
-First, the process with the conversation's id on its command line. Second, the only process that was running when the
-conversation was last written. Third, the process that started just before the conversation was created. If no rule
-decides, no session is reported.
+These agents do not record that themselves. So a conversation is assigned to the agent process that runs in the
+conversation's folder.
+
+If several processes run there, the first of these rules that picks one is used. (1) The process has the conversation's
+id on its command line. (2) It is the only one that was running when the conversation was last written. (3) It started
+just before the conversation was created. If no rule picks one, no session is reported.
 """
 
 from __future__ import annotations
@@ -66,9 +68,10 @@ class StoredConversation(NamedTuple):
 def read_interactive_agent_process(
     home: CommHome, environ: Mapping[str, str], table: AgentDefinition, pid: int
 ) -> InteractiveAgentProcess | None:
-    """Describe a running Gemini CLI, pi or opencode process.
+    """Return the details of the Gemini CLI, pi or opencode process `pid`, or None if it should be ignored.
 
-    Returns None if its HOME differs from this process's, if it is not interactive, or if its parent is the same agent.
+    A process is ignored if it is not interactive, if its `$HOME` differs from the caller's, or if it is a child that
+    the agent started to relaunch itself.
     """
     argv, variables = processes.read_cmdline(pid), processes.read_selected_env_vars(pid, _VARIABLES) or {}
     parent = next(processes.iter_ancestors(pid), 0)

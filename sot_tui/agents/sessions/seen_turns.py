@@ -19,7 +19,7 @@ _MAX_SESSIONS = 1000
 
 
 class SeenTurnCutoffs(NamedTuple):
-    """The times up to which the user has seen finished turns, overall and per session."""
+    """Cutoff times, one overall and one per session. A turn that ended before either counts as seen by the user."""
 
     before: float
     """Every turn that ended before this counts as seen."""
@@ -33,9 +33,9 @@ class SeenTurnCutoffs(NamedTuple):
 
 
 def read_seen_turns(home: CommHome, environ: Mapping[str, str]) -> SeenTurnCutoffs:
-    """Read which finished turns the user has seen.
+    """Read the stored cutoff times that tell which finished agent turns the user has seen.
 
-    If the file is missing or damaged, all turns older than `FIRST_START_SECS` count as seen.
+    If the file is missing or damaged, all turns that ended over `FIRST_START_SECS` seconds ago count as seen.
     """
     return _get_seen_turns_file(home, environ).read_or_default(
         lambda fields: SeenTurnCutoffs(

@@ -58,9 +58,9 @@ def find_lock_holder_pid(path: str) -> int | None:
 
 
 def _query_conflicting_lock(descriptor: int) -> tuple[int, int]:
-    """Return the type and owner of a lock that would block a reader.
+    """Return the type and the holder's pid of any lock on this file that would block a read lock (F_GETLK).
 
-    Linux and macOS lay out `struct flock` differently.
+    The query is packed per system, because Linux and macOS order the fields of `struct flock` differently.
     """
     if os.uname().sysname == "Darwin":
         request = struct.pack("qqihh", 0, 0, 0, fcntl.F_RDLCK, os.SEEK_SET)

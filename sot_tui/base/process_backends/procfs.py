@@ -143,7 +143,7 @@ def read_pid_namespace() -> str:
 def read_start_tick(pid: int, root: str = ROOT) -> str:
     """Return a process's start time in clock ticks, even if it is a zombie.
 
-    Raises OSError if the value is unreliable, as when a time namespace shifts it or /proc is another pid namespace's.
+    Raises OSError if the value is unreliable: a time namespace shifts it, or /proc belongs to another pid namespace.
     """
     _require_own_pid_namespace(root)
     with open(f"{root}/{pid}/stat", "rb") as file:

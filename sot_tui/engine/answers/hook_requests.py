@@ -1,8 +1,10 @@
 """Tracks the questions and permission requests that agents send through their hooks.
 
-A request can be answered while the hook waits, and is listed until its dialog closes. Claude Code shows an MCP form, or
-a background sub-agent's dialog, only after the hook has exited. Such a hook is told to exit at once, and its request
-stays listed without answer options.
+The hook process waits for the user's answer and passes it to the agent. The dashboard lists the request until the
+agent's own dialog closes.
+
+Claude Code shows two kinds of dialog only after the hook has exited: MCP forms, and those of background sub-agents. For
+these, the hook is told to exit at once. The request stays listed, but must be answered in the agent's terminal.
 """
 
 from __future__ import annotations
@@ -184,10 +186,10 @@ class _HookRequest:
         core, waiting = self._core, self._pending
 
         def should_let_hook_exit_unanswered() -> bool:
-            """Return whether to let the hook exit without an answer.
+            """Return whether the waiting hook should exit now, so that the agent can show its own dialog.
 
-            Some hooks keep the agent's own dialog hidden while they run. Such a hook may wait only while the user is
-            away and the request can be answered remotely.
+            Some dialogs stay hidden while the hook runs. Their hook keeps waiting only if the user is in away mode and
+            the request has options that can be chosen remotely.
             """
             return self._message.is_true("hidden") and not (core.fleet.away and self.has_answer_options)
 

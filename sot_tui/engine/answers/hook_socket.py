@@ -1,7 +1,8 @@
-"""The socket on which hooks wait for answers and Claude Code's plugin waits for prompts.
+"""The socket on which agents' hooks wait for the user's answers, and Claude Code's plugin waits for prompts.
 
-A request is accepted only from a descendant of the agent whose session it names, and is answered only on its own
-connection. Clients of this socket cannot answer requests or send prompts.
+Each request names an agent session, and is accepted only from a process that descends from that agent. The answer is
+sent only on the connection that made the request. A client of this socket cannot itself answer a request or send a
+prompt.
 
 See docs/internals/agent-integration.md.
 """

@@ -1,9 +1,11 @@
-"""Notifies idle agent sessions of new mail, following `fleet.notice_policy`.
+"""Notifies idle agent sessions of new mail, by the rules in `fleet.notice_policy`.
 
-The engine and the agent's hooks can both announce mail, so each first claims the new messages, and they are announced
-only once. If a session's hook watches a signal file, the engine only signals through that file, and repeats this with
-backoff until the hook has claimed the messages. For Codex the engine claims them itself, and releases the claim if
-Codex did not accept the notice.
+Both the engine and an agent's hooks can announce mail. To avoid a double notice, whichever does so first records the
+messages as announced (it claims them).
+
+If a session watches a signal file, the engine only touches that file, which makes the agent run its hook. The engine
+repeats this with backoff until the hook has claimed the messages. For Codex, the engine claims the messages and sends
+the notice itself. It undoes the claim if Codex does not accept the notice.
 """
 
 from __future__ import annotations

@@ -19,9 +19,10 @@ if TYPE_CHECKING:
 
 
 class CodexServerRequests:
-    """Lists and answers the requests of Codex's servers.
+    """Lists the pending requests of Codex's servers, and sends the user's answers back.
 
-    Only the thread that scans sessions may use the server connections. `in_scan_thread` runs a function in that thread.
+    The server connections may be used only from the worker thread that scans sessions. The constructor argument
+    `in_scan_thread` runs a function in that thread.
     """
 
     def __init__(

@@ -31,9 +31,9 @@ class SubagentDialogCloser:
         self._core, self._dialogs, self._rows = core, dialogs, rows
 
     async def find_closing_keypress(self, session: str, subagent: str) -> AnswerDialog | None:
-        """Return the keypress that closes a sub-agent's dialog.
+        """Return the command that closes a sub-agent's dialog by choosing No.
 
-        There is one only if the sub-agent has a single open request, and its dialog is on screen.
+        Returns None unless the sub-agent has exactly one open request and its dialog is on screen.
         """
         fleet, rows = self._core.fleet, self._rows()
         row = next((line.row for line in fleet.sessions.values() if line.id == session and line.row), None)

@@ -66,7 +66,7 @@ class FoundConversation(NamedTuple):
 
 @frozen
 class ConversationSearchResults(ResultWithError):
-    """The next results of a search that may still be running, newest first."""
+    """One batch of results from a search of past conversations, newest first. The search may still be running."""
 
     found: tuple[FoundConversation, ...] = ()
     has_more: bool = False

@@ -15,7 +15,10 @@ class ContinueStoppedAgents(
     access=USER_ONLY,
     if_refused="nothing was changed",
 ):
-    """Tell this machine's interrupted or rate-limited agents to continue, except those still at their usage limit."""
+    """Tell this machine's stopped agents to continue after an interruption or a usage limit.
+
+    Agents whose limit has not reset yet are skipped, unless `early` is set.
+    """
 
     early: bool = False
     """Also prompt agents whose limit still applies."""

@@ -35,7 +35,10 @@ class AllLockStates(CommandResult):
 
 @frozen
 class InspectAllLocks(Command[AllLockStates], name="look_at_locks", access=READS):
-    """Inspect the registry lock, the marker files left by clearing it, and the inbox locks, without taking any."""
+    """Return the state of the registry lock and the inbox locks, without taking any of them.
+
+    The result includes the marker files that are left when a dead process's registry lock is removed.
+    """
 
 
 @frozen
@@ -49,7 +52,7 @@ class PauseRegistryWrites(Command[CommandOutcome], name="rest_writes", access=WR
     rest: bool
 
     def build_refusal(self, reason: str) -> CommandOutcome:  # noqa: ARG002
-        """Report success even when refused: screens send this command automatically, so no error should show."""
+        """Return success even if the engine refuses this command. The UI sends it unasked, so no error should show."""
         return CommandOutcome(good=True)
 
 

@@ -46,7 +46,7 @@ class PushSetupPreview(ResultWithError):
 
 @frozen
 class PreviewPushSetup(UsesCallerEnvironment, Command[PushSetupPreview], name="preview_push_setup", access=READS):
-    """Return the saved address for push notifications, and the changes that saving an address would make."""
+    """Return the push notification address that is saved now, and the changes that `ApplyPushSetup` would make."""
 
 
 @frozen

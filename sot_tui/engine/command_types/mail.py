@@ -110,10 +110,10 @@ class MessagePage(CommandResult):
 
 @frozen
 class ReadInbox(Command[MessagePage], name="open_mail", access=READS):
-    """Read an inbox, without marking anything as read.
+    """Return a page of an inbox's messages, without marking any as read.
 
-    With `poll`, which is allowed only on the user's own inbox, the result also identifies the batch of new messages, so
-    that `AdvanceInboxCursor` can mark them as read later.
+    If `poll` is set, the result also records which messages are new, so that `AdvanceInboxCursor` can mark them as read
+    later. `poll` is allowed only on the user's own inbox.
     """
 
     handle: str
@@ -152,7 +152,7 @@ class MarkMessageOpened(Command[CommandOutcome], name="mark_opened", access=WRIT
     letter: InboxMessage
 
     def build_refusal(self, reason: str) -> CommandOutcome:  # noqa: ARG002
-        """Report success even when refused: screens send this command automatically, so no error should show."""
+        """Return success even if the engine refuses this command. The UI sends it unasked, so no error should show."""
         return CommandOutcome(good=True)
 
 
@@ -263,7 +263,7 @@ class LoadDrafts(Command[SavedDraftList], name="load_drafts", access=READS):
 
 @frozen
 class SaveDraft(Command[CommandOutcome], name="keep_draft", access=WRITES):
-    """Save a draft, replacing any earlier draft with the same key (slot)."""
+    """Save an unsent message as a draft, replacing any earlier draft with the same `slot` key."""
 
     draft: SavedDraft
 
@@ -275,7 +275,7 @@ class DeleteDraft(Command[CommandOutcome], name="drop_draft", access=WRITES):
 
 @frozen
 class EditorFile(ResultWithError):
-    """A private file to open in an editor."""
+    """The path of a private file in which the user can edit text with an external editor, or an error."""
 
     path: str = ""
     fault: str = ""
@@ -299,14 +299,13 @@ class CollectEditorFile(Command[MessageBody], name="take_up", access=WRITES, if_
 
 @frozen
 class AdvanceInboxCursor(Command[CommandOutcome], name="listed", access=WRITES):
-    """Mark a fetched batch of messages as read, once all of them are on screen.
+    """Mark a batch of messages that `ReadInbox` returned as read. Send this once all of them are on screen.
 
-    This moves the inbox's read position (cursor) to a value computed from the fetched bytes, not from the current
-    inbox.
+    The inbox's read position (cursor) moves to the end of that batch, so messages that arrived later stay unread.
     """
 
     batch: int
 
     def build_refusal(self, reason: str) -> CommandOutcome:  # noqa: ARG002
-        """Report success even when refused: screens send this command automatically, so no error should show."""
+        """Return success even if the engine refuses this command. The UI sends it unasked, so no error should show."""
         return CommandOutcome(good=True)

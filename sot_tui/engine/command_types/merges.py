@@ -154,7 +154,7 @@ class ReadMergeOutput(Command[MergeOutput], name="read_merge_output", access=REA
 
 @frozen
 class MergeUndoPreview(ResultWithError):
-    """What undoing the last merge would do; `fault` says why it cannot be undone."""
+    """A description of what undoing the last merge would do. If it cannot be undone, `fault` holds the reason."""
 
     title: str = ""
     facts: tuple[tuple[str, str], ...] = ()
@@ -173,7 +173,10 @@ class PlanMergeUndo(UsesCallerEnvironment, Command[MergeUndoPreview], name="plan
 
 @frozen
 class UndoMerge(UsesCallerEnvironment, Command[CommandOutcome], name="undo_merge", if_refused="nothing was undone"):
-    """Undo a repository's last merge, provided that it produced `commit`, is not pushed and has no later commits."""
+    """Undo a repository's last merge.
+
+    Refused unless that merge produced `commit`, has not been pushed, and is not followed by later commits.
+    """
 
     repository: str
     commit: str

@@ -24,7 +24,7 @@ class MarkTurnSeen(Command[CommandOutcome], name="clear_done", access=WRITES):
 
 @frozen
 class SnoozeWaitingAgent(Command[CommandOutcome], name="set_aside", access=WRITES):
-    """Snooze an agent that is waiting for the user until its situation changes, or end the snooze."""
+    """Snooze an agent's request for attention until the agent's state changes. `aside=False` ends the snooze."""
 
     handle: str
     aside: bool = True
@@ -32,7 +32,7 @@ class SnoozeWaitingAgent(Command[CommandOutcome], name="set_aside", access=WRITE
 
 @frozen
 class RemoveStaleHandle(Command[CommandOutcome], name="leave", access=WRITES):
-    """Remove a stale address (handle) from the registry. The result message matches the `leave` command's."""
+    """Unregister the address of an agent that no longer runs. The result has the same message as `sot-tui leave`."""
 
     handle: str
 

@@ -1,4 +1,4 @@
-"""Commands that plan and take a pull request's next step, and read its feedback.
+"""Commands that open, update and merge pull requests, and read their failed checks and review comments.
 
 These commands can be slow, as they wait for the network and for the project's check command. So each starts a
 background job and returns at once. The caller then repeats `WaitForPullRequestJob` until the job is done.

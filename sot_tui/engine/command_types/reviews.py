@@ -10,7 +10,7 @@ from sot_tui.work.review.values import DiffRange, ReviewComment, ReviewDiff, Rev
 
 @frozen
 class RefreshGitStatus(Command[CommandOutcome], name="refresh_git_status", access=READS):
-    """Read the git status of the selected agent's folder again, ahead of all others."""
+    """Refresh the git status of the selected agent's folder, before any other folder that is due for a refresh."""
 
     folder: str
 

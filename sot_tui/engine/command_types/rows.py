@@ -69,7 +69,7 @@ class CreateRow(
     """With `worktree`: the local or remote branch to start from. Defaults to the main checkout's branch."""
 
     def is_user_only(self) -> bool:
-        """Return whether the command includes a first task. That is a prompt, which only the user may send."""
+        """Return whether only the user may send this command, which is the case if it gives the agent a first task."""
         return bool(self.task.strip())
 
 
@@ -147,7 +147,10 @@ class FolderSuggestions(ResultWithError):
 
 @frozen
 class ListFolders(UsesCallerEnvironment, Command[FolderSuggestions], name="list_folders", access=READS):
-    """Return the folders whose path begins with a prefix, and the accounts that an agent can use. `~` is expanded."""
+    """Return suggestions for starting an agent: the folders whose path begins with `prefix`, and the agent accounts.
+
+    A `~` in `prefix` is expanded.
+    """
 
     prefix: str
 

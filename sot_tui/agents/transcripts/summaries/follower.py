@@ -1,4 +1,8 @@
-"""Summarises growing transcripts, reading a bounded head and tail at first and then only appended bytes."""
+"""Keeps summaries of growing transcripts up to date.
+
+The first read takes a limited number of bytes from the start and the end of a file. Later reads take only the bytes
+that were appended since.
+"""
 
 from __future__ import annotations
 
